@@ -1,4 +1,4 @@
-// Agents that want more than a limit allows. The provider's meter shows how many calls got through.
+// Agents whose demand exceeds a limit. The provider's meter shows how many calls got through.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Arrived, excessOf } from '../examples/provider/excess.ts';
@@ -22,7 +22,7 @@ export class AgentsUnderLimit {
     this.#flyball = flyball;
   }
 
-  /** Watches while something happens. */
+  /** Measures the calls made while `happening` runs. */
   async during(happening: () => Promise<unknown>): Promise<Seen> {
     const fromMs = await this.#newestMs();
     await happening();

@@ -1,4 +1,4 @@
-// Checks the books of a budget against the provider's meter: used = metered + listed write-offs. No call may be open.
+// Reconciles a budget against the provider's meter: used = metered + listed write-offs. No call may be in flight.
 // Amounts are in the smallest steps of the unit, such as millionths of a dollar.
 
 import { setTimeout as pause } from 'node:timers/promises';
@@ -8,9 +8,9 @@ import type { Installation } from './installation.ts';
 
 /** The totals of one budget, or their change between two readings. */
 export type Books = {
-  /** According to Flyball, without what sidecars hold. */
+  /** Usage according to Flyball, excluding units leased to sidecars. */
   readonly used: number;
-  /** According to the provider. */
+  /** Usage according to the provider. */
   readonly metered: number;
   /** The write-offs of `budget history` for sidecars that ended without a report, and may have spent part of them. */
   readonly writtenOffForSidecars: number;
@@ -38,7 +38,7 @@ export function unexplainedOf({ used, metered, writtenOffForSidecars, writtenOff
   return rest < 0 ? rest : Math.max(0, rest - writtenOffForSidecars);
 }
 
-/** Follows the books of one budget without `per`. */
+/** Audits one budget that has no `per`. */
 export class Auditor {
   readonly #flyball: Installation;
   readonly #limit: string;

@@ -5,7 +5,7 @@ import { AgentsUnderLimit } from './agents-under-limit.ts';
 import { Installation } from './installation.ts';
 
 const CHART = new URL('../helm/flyball', import.meta.url).pathname;
-// Made with `helm package`, as a repository of charts has it.
+// Built with `helm package`, as a chart repository would serve it.
 const PREVIOUS = new URL('fixtures/flyball-0.1.0.tgz', import.meta.url).pathname;
 const WAIT = ['--wait', '--timeout', '2m'];
 
@@ -80,7 +80,7 @@ describe('the chart', () => {
     await expectHarmless(() => helm('governance', 'upgrade', 'limits', CHART, ...WAIT));
   }, 180_000);
 
-  it('proves with helm test that a sidecar gets policies', async () => {
+  it('verifies with helm test that a sidecar gets policies', async () => {
     expect(await helm('governance', 'test', 'limits')).toContain('Phase:          Succeeded');
   }, 90_000);
 
@@ -96,11 +96,11 @@ describe('the chart', () => {
     expect(await flyball.kubectl(...run)).toContain('created');
   });
 
-  it('can go back to the previous version', async () => {
+  it("can be rolled back to the previous version", async () => {
     await expectHarmless(() => withMoreRights(() => helm('governance', 'rollback', 'limits', '1', ...WAIT)));
   }, 180_000);
 
-  it('is installed again under another name, and enforces the policies that were there', async () => {
+  it("enforces existing policies after a reinstall under another name", async () => {
     await expect(helm('safe', 'install', 'safe', CHART, '--dry-run=server')).rejects.toThrow(
       /invalid ownership metadata/,
     );
@@ -117,7 +117,7 @@ describe('the chart', () => {
       .toMatchObject({ status: 'True', observedGeneration: 2 });
   }, 480_000);
 
-  it('has three of each with values-ha.yaml, and goes on when an etcd is lost', async () => {
+  it("runs three replicas of each component with values-ha.yaml and survives losing an etcd member", async () => {
     await expect(helm('safe', 'upgrade', 'safe', CHART, '--reset-values')).rejects.toThrow(
       /etcd has 3 member/,
     );
@@ -125,7 +125,7 @@ describe('the chart', () => {
     expect(await helm('safe', 'test', 'safe')).toContain('Phase:          Succeeded');
   }, 180_000);
 
-  it('leaves nothing when it is uninstalled but policies and volumes', async () => {
+  it("leaves only policies and volumes after an uninstall", async () => {
     await helm('safe', 'uninstall', 'safe', '--wait');
     const kept = [
       'CustomResourceDefinition/clusterratelimitpolicies.flyball.dev',

@@ -18,7 +18,7 @@ const HOUR_MS = 3_600_000;
 let flyball: Installation;
 let doctor: Doctor;
 
-/** For the files of the user. */
+/** Holds the user's files. */
 const folder = mkdtempSync(join(tmpdir(), 'flyball-doctor-'));
 
 beforeAll(async () => {
@@ -49,7 +49,7 @@ describe('kubectl flyball', { timeout: 600_000 }, () => {
     });
   });
 
-  it('shows the limits that hold for a pod, and why one of its calls was decided as it was', async () => {
+  it("shows the limits that apply to a pod and explains a decision", async () => {
     expect(await plugin('explain', 'deployment/code-review', '-n', 'agents')).toMatch(
       /^agents\/code-review\/calls /m,
     );
@@ -62,12 +62,12 @@ describe('kubectl flyball', { timeout: 600_000 }, () => {
     );
   });
 
-  it('proves that the record of policies is whole', async () => {
+  it("verifies the integrity of the policy audit log", async () => {
     expect(await plugin('audit', 'verify')).toMatch(/^unbroken: \d+ entr/);
     expect(await plugin('audit', 'list')).toContain('RateLimitPolicy/agents/code-review');
   });
 
-  it('saves a backup, also as one file', async () => {
+  it("saves a backup, optionally as a single file", async () => {
     const file = join(folder, 'kubectl-flyball');
     await writePlugin(file);
     const save = ['-c', '"$0" backup save "$1"', file, join(folder, 'flyball.backup')];
@@ -85,7 +85,7 @@ describe('kubectl flyball', { timeout: 600_000 }, () => {
     expect(injected).toContain('https://flyball.flyball.svc:15590');
   });
 
-  it('upgrades a sidecar, and its agent goes on', async () => {
+  it("upgrades a sidecar without interrupting its agent", async () => {
     await flyball.apply('old-sidecar.yaml');
     await flyball.kubectl('wait', '--for=condition=Ready', 'pod/old', '-n', 'agents', '--timeout=5m');
     expect(await plugin('upgrade', '-A', '--dry-run')).toBe(`agents/old: example.com/agent:1 -> ${IMAGE}\n`);
@@ -102,7 +102,7 @@ describe('kubectl flyball', { timeout: 600_000 }, () => {
   });
 });
 
-/** Problems that can all exist at once, each with the place where the doctor finds it. */
+/** Problems that can coexist, each with the location that the doctor reports. */
 const TOGETHER: Readonly<Record<string, string>> = {
   'installed-twice': 'deployment other/other',
   'one-replica': 'deployment other/other',
@@ -141,18 +141,18 @@ describe('the doctor', { timeout: 600_000 }, () => {
   });
 
   // This test runs early, so that the minute passes while other problems are set up.
-  it('does not name a sidecar as missing that froze just now', async () => {
+  it("does not report a sidecar as missing right after it freezes", async () => {
     await freezeSidecar();
     expect((await doctor.examine()).found.map(({ check }) => check)).not.toContain(FROZEN);
   });
 
-  it('names all errors that exist at the same time', async () => {
+  it("reports all simultaneous errors", async () => {
     await makeMistakes();
     await Promise.all(Object.entries(TOGETHER).map(([check, where]) => doctor.named(check, where)));
     expect((await doctor.examine()).code).toBe(1);
   });
 
-  it('offers fixes that end a certificate that is not renewed, and a second installation', async () => {
+  it("offers fixes for an unrenewed certificate and a duplicate installation", async () => {
     // The fake operator there reads its certificate from this Secret.
     await flyball.cluster.run('kubectl', ['apply', '-f', '-'], await certificateLasting(100 * HOUR_MS));
     await doctor.runFix('certificate-ends');
@@ -194,7 +194,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
     await doctor.fix('crd-missing');
   });
 
-  it(`names ${FROZEN} a minute after a sidecar froze, and its fix frees the allowance`, async () => {
+  it(`reports ${FROZEN} a minute after a sidecar froze, and its fix frees the allowance`, async () => {
     await doctor.fix('sidecar-missing', { at: 'sidecar agents/frozen' });
     await flyball.kubectl('delete', 'pod/frozen', 'pod/unpulled', 'deployment/past', '-n', 'agents');
   });
@@ -202,7 +202,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
   it('offers fixes that give sidecars more memory', async () => {
     const little = ['sidecar.memory=24Mi', 'sidecar.memoryLimit=24Mi'];
     await flyball.install('etcd.persistence.enabled=false', 'replicas=1', ...little);
-    // Operators that are ending still give pods the old limit.
+    // Terminating operators still inject the old limit.
     const operators = () => flyball.kubectl('get', 'pods', '-n', 'flyball', '-l', OPERATOR, '-o', 'name');
     await expect.poll(operators, { timeout: 300_000, interval: 500 }).toMatch(/^\S+\n$/);
     await flyball.kubectl(
@@ -219,7 +219,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
     await flyball.kubectl('delete', 'deployment/hungry', '-n', 'agents');
   });
 
-  it('offers fixes that let the API server ask the operators again', async () => {
+  it('offers fixes that let the API server reach the operators again', async () => {
     // Operators repair it within a minute.
     await doctor.runFix('webhook-distrusted', { provoke: distrust });
     await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=5m');
@@ -236,7 +236,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
     await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=5m');
   });
 
-  it('prints etcd alone as the cause when it stops, and its fix ends all that followed', async () => {
+  it("reports a stopped etcd as the only root cause, and its fix clears the resulting errors", async () => {
     await flyball.kubectl('scale', 'statefulset/flyball-etcd', '-n', 'flyball', '--replicas=0');
     const effects = ['operator-not-ready', 'webhook-unreachable'];
     await Promise.all(['etcd-unwell', ...effects].map((check) => doctor.named(check)));
@@ -253,7 +253,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
 
 const OPERATOR = 'app.kubernetes.io/component=operator';
 
-/** The command of a pod that does nothing, and ends when it is asked to. */
+/** The command for an idle pod that shuts down gracefully. */
 const IDLE = ['--', 'node', '-e', 'setInterval(() => {}, 1e6); process.on("SIGTERM", () => process.exit())'];
 
 /** kubectl rejects this policy unless validation is turned off. */
@@ -266,7 +266,7 @@ spec:
   limits: [{name: calls, unit: ToolCalls, rates: [{limit: 10, window: 1s}]}]
 `;
 
-/** The agent of this pod sees its sidecar, and stops it. */
+/** This pod's agent can see the sidecar process, and suspends it. */
 async function freezeSidecar(): Promise<void> {
   await flyball.apply('frozen.yaml');
   const counts = async () => (JSON.parse(await plugin('top', '--json')) as ControlPlaneView).replicas;
@@ -306,12 +306,12 @@ async function distrust(): Promise<void> {
   await patch('mutatingwebhookconfiguration', 'flyball', '/webhooks/0/clientConfig/caBundle', caBundle);
 }
 
-/** A push would be noticed only after the pause that the node makes between two pulls. */
+/** A pushed image would only be noticed after the node's image pull backoff. */
 function giveKnownImage(): Promise<string> {
   return flyball.kubectl('set', 'image', 'pod/unpulled', `flyball=${IMAGE}`, '-n', 'agents');
 }
 
-/** Replaces what is there, or takes it out. */
+/** Replaces or removes the value at `path`. */
 async function patch(type: string, name: string, path: string, value?: string): Promise<void> {
   const change = value === undefined ? { op: 'remove', path } : { op: 'replace', path, value };
   await flyball.kubectl('patch', type, name, '--type=json', '-p', JSON.stringify([change]));

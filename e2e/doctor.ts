@@ -1,4 +1,4 @@
-// The doctor as a user has it: findings, and their fixes run as they are printed.
+// Runs the doctor as a user would, and executes its fixes exactly as printed.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Diagnosis } from '../cli/doctor/checks.ts';
@@ -8,21 +8,21 @@ import type { Placeholders } from './manual.ts';
 
 const ROOT = new URL('../', import.meta.url).pathname;
 
-/** For a busy machine. */
+/** Long enough for a busy machine. */
 const PATIENCE_MS = 300_000;
 
 export type Examined = { readonly code: number | null; readonly found: readonly Diagnosis[] };
 
-/** What the person adds to a fix. */
+/** The user's input to a fix. */
 export type Person = {
   /** A part of the finding's `where`, where the check has several findings. */
   readonly at?: string;
   /** Causes the problem again before each run of the doctor, if something else may fix it first. */
   readonly provoke?: () => Promise<unknown>;
   readonly placeholders?: Placeholders;
-  /** What they do in the editor of `kubectl edit`, as a script for sed. */
+  /** A sed script that simulates the user's changes in `kubectl edit`. */
   readonly edit?: string;
-  /** For a fix that only shows the cause: what it must print, and what they do about it. */
+  /** For a fix that only shows the cause: the expected output, and the user's repair. */
   readonly reads?: { readonly cause: RegExp; readonly mend: () => Promise<unknown> };
 };
 
@@ -99,7 +99,7 @@ export class Doctor {
   ): Promise<Seen> {
     for (const endMs = performance.now() + PATIENCE_MS; ; await pause(500)) {
       await provoke?.();
-      // It fails while an API goes away under it.
+      // The doctor fails if an API is removed while it runs.
       const examined = await this.examine().catch(String);
       const seen = typeof examined === 'string' ? undefined : see(examined.found);
       if (seen !== undefined) return seen;

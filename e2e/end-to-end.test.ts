@@ -6,7 +6,7 @@ import { Installation } from './installation.ts';
 
 const OPERATOR = 'app.kubernetes.io/component=operator';
 
-/** Prints its base URL, then the status of each call. Like an SDK it comes back after a 429. */
+/** Prints its base URL, then the status of each call. Like an SDK it retries after a 429. */
 const TWO_CALLS_OF_ANN = `
   const { OPENAI_BASE_URL: url, OPENAI_API_KEY: key } = process.env;
   const body = JSON.stringify({ model: 'gpt-5-mini', user: 'ann', messages: [{ role: 'user', content: 'Hello' }] });
@@ -18,7 +18,7 @@ const TWO_CALLS_OF_ANN = `
     else { console.log(String(status)); left -= 1; }
   }`;
 
-/** Signs in with the link that it is given. Each request has a connection of its own, so the Service leads it to any replica. */
+/** Signs in with the given link. Each request uses a new connection, so the Service may route it to any replica. */
 const OPEN_LINK = `
   const [address, token] = process.argv[1].split('#link=');
   const ask = (path, headers, more) =>
@@ -38,7 +38,7 @@ beforeAll(async () => {
 
 afterAll(() => flyball?.cluster.stop());
 
-/** Pods from before the restart may still be ending. */
+/** Pods from before the restart may still be terminating. */
 async function findNewestPod(): Promise<string> {
   const byAge = '--sort-by=.metadata.creationTimestamp';
   const names = await flyball.kubectl('get', 'pods', '-n', 'agents', byAge, '-o', 'name');
@@ -47,7 +47,7 @@ async function findNewestPod(): Promise<string> {
 
 describe('a user of a cluster', () => {
   it('installs Flyball with helm', async () => {
-    // The node has the images under the names that the chart has by default.
+    // The images are on the node under the chart's default names.
     const withPage = '--wait --set page.url=http://flyball.flyball.svc:15598';
     await flyball.follow('docs/kubernetes/install.md#the-chart', {
       REGISTRY: 'flyball.dev',
@@ -71,7 +71,7 @@ describe('a user of a cluster', () => {
   }, 120_000);
 
   it('labels the namespace, restarts them, and sees that the policy is enforced in all of them', async () => {
-    // The limit of policy.yaml, by which the provider judges below.
+    // The limit from policy.yaml, which the provider's meter is checked against below.
     const limit = { 'window: 1m}]': 'window: 1m, burst: 10}], onLimit: {action: Deny}' };
     expect(await flyball.follow('docs/kubernetes/install.md#the-first-policy', limit)).toMatch(
       /^code-review +Enforce /m,
@@ -82,7 +82,7 @@ describe('a user of a cluster', () => {
       .toMatchObject({ message: expect.stringContaining('3/3 sidecars') });
   }, 120_000);
 
-  it('has one exact limit over all pods: the provider sees what it allows, and hardly less', async () => {
+  it("gets one limit across all pods that is almost fully used and never exceeded", async () => {
     const seen = await new AgentsUnderLimit(flyball).undisturbed();
     expect(seen).toMatchObject({ over: 0 });
     expect(seen.usedPercent).toBeGreaterThan(90);
@@ -131,7 +131,7 @@ describe('a user of a cluster', () => {
       .toContain('maria resumed namespace agents, tool pay');
   }, 150_000);
 
-  it('is asked when a budget is used up, and an approval lets the call of the pod go on', async () => {
+  it("is asked for approval when a budget is exhausted, and approving releases the call", async () => {
     await flyball.apply('ask.yaml');
     await flyball.waitFor('Enforced=True');
     const pod = await findNewestPod();
@@ -149,7 +149,7 @@ describe('a user of a cluster', () => {
     expect(await flyball.kubectl('flyball', 'budget', 'history')).toContain(`approval-${id}`);
   }, 120_000);
 
-  it('makes a link, whose holder sees on the page what the agents have spent', async () => {
+  it("creates a link that shows agent spending in the web UI", async () => {
     const link = (await flyball.kubectl('flyball', 'page', '-n', 'agents')).trim();
     const inAgent = ['exec', await findNewestPod(), '-n', 'agents', '-c', 'agent', '--'];
     const open = async (): Promise<unknown> =>
@@ -159,7 +159,7 @@ describe('a user of a cluster', () => {
       .toEqual({ page: 200, stranger: 401, namespaces: ['agents'], hasSpent: true });
   }, 150_000);
 
-  it('keeps a ready pod whose sidecar starts again while no control replica runs', async () => {
+  it("keeps a pod ready when its sidecar restarts while the control plane is down", async () => {
     await flyball.kubectl('scale', 'deployment/flyball', '-n', 'flyball', '--replicas=0');
     await flyball.kubectl('wait', 'pod', '-n', 'flyball', '-l', OPERATOR, '--for=delete', '--timeout=60s');
     const pod = await findNewestPod();

@@ -26,7 +26,7 @@ afterAll(async () => {
   await flyball?.cluster.stop();
 });
 
-/** A line for each object: these fields of it. */
+/** Prints the given fields, one line per object. */
 function fieldsOf(fields: string, ...what: readonly string[]): Promise<string> {
   return flyball.kubectl('get', ...what, '-o', `jsonpath={range .items[*]}${fields}{"\\n"}{end}`);
 }
@@ -39,7 +39,7 @@ const restarts = (): Promise<string> =>
     '--field-selector=metadata.namespace!=kube-system',
   );
 
-/** What the control plane has made for the role with this uid: names, and contents. */
+/** The names and contents of the objects that the control plane created with this role uid as their owner. */
 async function ownedBy(uid: string): Promise<readonly string[]> {
   const fields = '{.metadata.ownerReferences[*].uid}|{.metadata.namespace}/{.metadata.name} {.data.ca\\.crt}';
   const text = await fieldsOf(`${fields}|END`, 'secrets,configmaps', '-A');
@@ -126,7 +126,7 @@ describe('an installation from rendered manifests', () => {
     await callAs('flyball');
   }, 240_000);
 
-  it('makes Secrets and CA bundles again when its role is replaced, and says so', async () => {
+  it("recreates Secrets and CA bundles when its role is replaced, and reports it", async () => {
     const before = await ownedBy(await roleUid());
     expect(before).toHaveLength(4);
     const etcdSecret = (path: string): Promise<string> =>
@@ -151,7 +151,7 @@ describe('an installation from rendered manifests', () => {
     expect(await restarts()).toBe(before);
   }, 420_000);
 
-  it('gives a sidecar its old image back when the new one cannot be pulled', async () => {
+  it("rolls back a sidecar whose new image cannot be pulled", async () => {
     await expect(flyball.kubectl('flyball', 'upgrade', '-n', 'agents')).rejects.toThrow(
       new RegExp(`127.0.0.1:1/flyball:next cannot be pulled .* runs ${IMAGE} again`),
     );

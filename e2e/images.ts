@@ -18,7 +18,7 @@ const NODE = '/usr/local/bin/node';
 const FLYBALL_TAGS = [VERSION, '0.1.0'];
 const ETCD_TAGS = [ETCD_VERSION, '3.6.8'];
 
-/** Source files of programs by the names of their images. */
+/** Program source files, keyed by image name. */
 export type Programs = Readonly<Record<string, string>>;
 
 const PROGRAMS: Programs = {

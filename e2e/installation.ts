@@ -1,4 +1,4 @@
-// Flyball installed on a cluster of its own, as the README of the chart says, with a model provider outside of what is governed.
+// Flyball installed on a dedicated cluster following the chart's README, with an ungoverned model provider.
 
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -19,7 +19,10 @@ export class Installation {
     this.cluster = cluster;
   }
 
-  /** A new cluster with the images, those of more `programs` too, and the provider. `env` is that of `startCluster`. */
+  /**
+   * Creates a cluster with the provider and the images, including those for `programs`. `env` is passed to
+   * `startCluster`.
+   */
   static async create(name: string, programs: Programs = {}, env = process.env): Promise<Installation> {
     const cluster = await startCluster(name, env);
     await buildImages((archive) => cluster.load(archive), programs);
@@ -35,7 +38,7 @@ export class Installation {
     await this.cluster.run('helm', ['upgrade', '--install', 'flyball', CHART, ...where, ...settings]);
   }
 
-  /** With `kubectl flyball`. */
+  /** Runs kubectl with the `flyball` plugin available. */
   kubectl(...args: readonly string[]): Promise<string> {
     return this.cluster.run('kubectl', args);
   }
@@ -45,13 +48,13 @@ export class Installation {
     return this.cluster.run('sh', ['-ec', `cd "$0"\n${scriptOf(section, placeholders)}`, ROOT]);
   }
 
-  /** Applies a file of `manifests/`, after the change that is wanted. */
+  /** Applies a file from `manifests/`, transformed by `change`. */
   async apply(manifest: string, change: (text: string) => string = (text) => text): Promise<string> {
     const text = readFileSync(new URL(`manifests/${manifest}`, import.meta.url), 'utf8');
     return this.cluster.run('kubectl', ['apply', '-f', '-'], change(text));
   }
 
-  /** Three agents in a namespace that wants sidecars. */
+  /** Starts three agents in a namespace with sidecar injection enabled. */
   async startAgents(): Promise<void> {
     await this.kubectl('create', 'namespace', 'agents');
     await this.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
@@ -59,7 +62,7 @@ export class Installation {
     await this.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents', '--timeout=2m');
   }
 
-  /** Resolves once the condition of the policy has this status, `TYPE=STATUS`; rejects when it has not within a minute. */
+  /** Waits for a policy condition, given as `TYPE=STATUS`. Rejects after one minute. */
   async waitFor(condition: string, policy = 'code-review'): Promise<void> {
     const name = `ratelimitpolicy.flyball.dev/${policy}`;
     await this.kubectl('wait', `--for=condition=${condition}`, name, '-n', 'agents', '--timeout=60s');

@@ -17,7 +17,7 @@ let flyball: Installation;
 const folder = mkdtempSync(join(tmpdir(), 'flyball-keys-'));
 const at = (name: string): string => join(folder, name);
 
-/** What people have on their machine: keys, prices, and a CA that has signed the certificate of the provider. */
+/** Writes the user's local files: keys, prices, and the CA that signed the provider's certificate. */
 function writeFiles(): void {
   writeFileSync(at('first'), `${FIRST_KEY}\n`);
   writeFileSync(at('second'), SECOND_KEY);
@@ -54,7 +54,7 @@ beforeAll(async () => {
   await flyball.follow('docs/kubernetes/install.md#sidecar-injection');
   await inAgents('label', 'namespace', 'agents', 'flyball.dev/enforce=true');
   await inAgents('create', 'configmap', 'own-ca', `--from-file=ca.crt=${at('ca.crt')}`);
-  // Until the API server reaches the webhook, the namespace takes no pod.
+  // Until the API server reaches the webhook, the namespace rejects all pods.
   await vi.waitFor(() => flyball.apply('private-models.yaml'), PATIENCE);
   await flyball.kubectl('wait', '--for=condition=Ready', 'pod/private', '-n', 'models', '--timeout=2m');
   await inAgents('wait', '--for=condition=Ready', 'pod/early', '--timeout=2m');
@@ -80,12 +80,12 @@ function exec(pod: string, ...command: readonly string[]): Promise<string> {
   return inAgents('exec', pod, '-c', 'agent', '--', ...command);
 }
 
-/** `served`, or the error of the SDK. */
+/** Resolves to `served` or the SDK's error. */
 async function call(pod: string, provider: string): Promise<string> {
   return (await exec(pod, 'node', '/app/main.js', 'call', provider)).trim();
 }
 
-/** The same from an agent with the address in its code. */
+/** Like `call`, from an agent with a hard-coded provider address. */
 async function callPast(pod: string): Promise<string> {
   const words = ['/app/main.js', 'call', 'openai', 'https://private.models.svc/v1'];
   const script = `
@@ -166,7 +166,7 @@ describe('protocols in pods', { timeout: STEP_MS }, () => {
   });
 
   it('Bedrock accepts calls that are signed with keys from a Secret, up to a budget of two pods', async () => {
-    // A sidecar without the keys would look for others, at last at the machine's metadata service.
+    // A sidecar without the keys would search for other credentials, and eventually query the metadata service.
     for (const agent of ['planner', 'worker']) {
       const inSidecar = ['exec', `deployment/${agent}`, '-c', 'flyball', '--', 'node', '-p'];
       const values = await inTeam(...inSidecar, 'Object.values(process.env).join()');
@@ -194,7 +194,7 @@ describe('protocols in pods', { timeout: STEP_MS }, () => {
   });
 });
 
-it('a pod that captures is counted and denied at a hard-coded URL, also after a restart of its sidecar', async () => {
+it("captured calls to a hard-coded URL are counted and denied, even after a sidecar restart", async () => {
   const inCaptured = (...words: readonly string[]) => flyball.kubectl('-n', 'captured', ...words);
   const address = await flyball.kubectl(
     'get',
@@ -231,7 +231,7 @@ it('a pod that captures is counted and denied at a hard-coded URL, also after a 
 
 describe('a private CA', () => {
   it(
-    'is taken over from the variable and the volume of the agent',
+    "is inherited from the agent's environment variable and volume",
     async () => {
       await expect.poll(() => call('early', 'openai'), PATIENCE).toBe('served');
     },
@@ -239,7 +239,7 @@ describe('a private CA', () => {
   );
 
   it(
-    'that the sidecar cannot see gives a 502 with the fix, and the fix works',
+    "causes a 502 with a working fix when the sidecar cannot read it",
     async () => {
       expect(await call(await reviewer(), 'openai')).toMatch(
         /502 The certificate .* flyball\.dev\/upstream-ca/,
@@ -279,7 +279,7 @@ describe('the key in the sidecar', () => {
   );
 
   it(
-    'a Secret that comes late is used, by the SDKs of Anthropic and Gemini too',
+    "a Secret created later is picked up, including for the Anthropic and Gemini SDKs",
     async () => {
       await expect.poll(() => callAfterRenewal('early', 'anthropic'), PATIENCE).toBe('served');
       expect(await call('early', 'gemini')).toBe('served');
@@ -301,7 +301,7 @@ describe('the key in the sidecar', () => {
   );
 
   it(
-    'under the egress policy of the manual the provider is reached, and no other one',
+    "the documented egress policy allows only the configured provider",
     async () => {
       const pod = await reviewer();
       const script = `
@@ -321,7 +321,7 @@ describe('the key in the sidecar', () => {
       await flyball.cluster.enforceNetworkPolicies();
       await expect.poll(other, PATIENCE).toBe('closed');
       expect(await call(pod, 'openai')).toBe('served');
-      // The policy is for the pod: it is the key that this container lacks.
+      // The policy applies to the whole pod, so the call fails only because this container lacks the key.
       expect(await callPast(pod)).toMatch(/^Error: 401 /);
     },
     STEP_MS,
@@ -330,7 +330,7 @@ describe('the key in the sidecar', () => {
 
 describe('other settings of a sidecar', () => {
   it(
-    'prices of the chart reach a sidecar that runs, and its decision log makes a policy',
+    "chart prices reach a running sidecar, and a policy can be generated from its decision log",
     async () => {
       await flyball.follow('docs/kubernetes/install.md#the-decision-log');
       const pod = await reviewer();

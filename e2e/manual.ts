@@ -8,7 +8,7 @@ export type Placeholders = Readonly<Record<string, string>>;
 /** A page and a heading, as a link has them: `docs/kubernetes/install.md#the-first-policy`. */
 export type Section = `${string}.md#${string}`;
 
-/** The blocks of a page in one language, in order, by the anchors of the headings that they stand under. */
+/** A page's code blocks in one language, in order, keyed by heading anchor. */
 export function readCommands(page: string, wanted = 'sh'): ReadonlyMap<string, readonly string[]> {
   const text = readFileSync(new URL(`../${page}`, import.meta.url), 'utf8');
   const sections = new Map<string, string[]>();

@@ -40,12 +40,12 @@ async function openToOtherPod(component: string, ports: readonly number[]): Prom
 }
 
 describe('where traffic is denied by default', () => {
-  it('proves with helm test that a sidecar gets policies', async () => {
+  it('verifies with helm test that a sidecar gets policies', async () => {
     const printed = await flyball.cluster.run('helm', ['test', 'flyball', '--namespace', 'flyball']);
     expect(printed).toContain('Phase:          Succeeded');
   }, 90_000);
 
-  it('a pod that cannot reach the control plane has an event with the rule to add, and the doctor mends it', async () => {
+  it('a pod that cannot reach the control plane has an event with the rule to add, and the doctor fixes it', async () => {
     await flyball.apply('hidden.yaml');
     const events = [
       'get',
@@ -86,7 +86,7 @@ describe('agents under the NetworkPolicy of the manual', () => {
     expect(seen.usedPercent).toBeGreaterThan(90);
   }, 300_000);
 
-  it('are on record, with their pods, policy and last call', async () => {
+  it("are listed with their pods, policy and last call", async () => {
     const listed = await flyball.kubectl('flyball', 'agents', '-n', 'agents');
     expect(listed).toMatch(/^code-review +3 +deployment\/code-review +code-review +\d+ s ago$/m);
   }, 60_000);

@@ -34,13 +34,13 @@ function writePod(): string {
   return file;
 }
 
-/** `APP READY/CONTAINERS` of every pod, in order. */
+/** `APP READY/CONTAINERS` of every pod, sorted. */
 async function listPods(): Promise<readonly string[]> {
   const rows = (await inAgents('get', 'pods', '--no-headers', '-L', 'app')).trim().split('\n');
   return rows.map((row) => `${row.split(/ +/).at(-1)} ${row.split(/ +/)[1]}`).sort();
 }
 
-it('after the restarts of the manual, every kind of workload has a sidecar', {
+it('after the documented restarts, every kind of workload has a sidecar', {
   timeout: 400_000,
 }, async () => {
   const apps = ['code-review', 'code-review', 'code-review', 'memory', 'nightly', 'node-watch', 'scratch'];
@@ -58,13 +58,13 @@ it('after the restarts of the manual, every kind of workload has a sidecar', {
 describe(`while the control plane is gone for ${OUTAGE_S} s`, { timeout: (OUTAGE_S + 300) * 1_000 }, () => {
   const slices = ['endpointslices', '-l', 'kubernetes.io/service-name=code-review'];
   const readyEndpoints = 'jsonpath={.items[*].endpoints[*].conditions.ready}';
-  /** Any change of an endpoint makes another one, however short it is. */
+  /** Any endpoint change, however brief, produces a new version. */
   const versionOfEndpoints = (): Promise<string> =>
     inAgents('get', ...slices, '-o', 'jsonpath={.items[*].metadata.resourceVersion}');
   let injected: string;
   let versionBefore: string;
 
-  it('agents behind a Service use their limit before', async () => {
+  it("agents behind a Service use their limit before the outage", async () => {
     await inAgents('delete', 'statefulset,daemonset,job', '--all');
     await inAgents('delete', 'pod', 'scratch');
     await inAgents('expose', 'deployment/code-review', '--port=8080');
@@ -78,7 +78,7 @@ describe(`while the control plane is gone for ${OUTAGE_S} s`, { timeout: (OUTAGE
     versionBefore = await versionOfEndpoints();
   });
 
-  it('calls go on, within the limit, and a pod that never had policies is not ready', async () => {
+  it('calls continue within the limit, and a pod that never had policies is not ready', async () => {
     const agents = new AgentsUnderLimit(flyball);
     const seen = await agents.during(async () => {
       await flyball.kubectl('scale', ...CONTROL_PLANE, '-n', 'flyball', '--replicas=0');
@@ -91,7 +91,7 @@ describe(`while the control plane is gone for ${OUTAGE_S} s`, { timeout: (OUTAGE
     await expect.poll(listPods, PATIENTLY).toContain('scratch 1/2');
   });
 
-  it('no Service loses an endpoint, neither when it is back; then the new pod is ready', async () => {
+  it("no Service loses an endpoint, and the new pod becomes ready after recovery", async () => {
     await flyball.kubectl('scale', ...CONTROL_PLANE, '-n', 'flyball', '--replicas=1');
     await expect.poll(listPods, PATIENTLY).toContain('scratch 2/2');
     await flyball.waitFor('Enforced=True');

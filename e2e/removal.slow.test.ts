@@ -40,7 +40,7 @@ async function columns(): Promise<string> {
   return [...rows].map(([, enforced, reason]) => `${enforced} ${reason}`).join(', ');
 }
 
-/** Apps whose pods have a sidecar, and are not ending. */
+/** Apps whose pods have a sidecar, and are not terminating. */
 async function governedApps(): Promise<readonly string[]> {
   const fields =
     'custom-columns=:.metadata.labels.app,:.spec.initContainers[0].name,:.metadata.deletionTimestamp';
@@ -73,7 +73,7 @@ describe('a cluster with agents, a database and other services', () => {
     expect(await shell('kubectl flyball doctor || true')).not.toMatch(/pod\/(?:db|web)|restart/);
   }, 400_000);
 
-  it('has counted each new pod once, although the API server asks twice', async () => {
+  it("counts each new pod once although the webhook is called twice", async () => {
     const scrape = `for pod in $(kubectl get pods -n flyball -l app.kubernetes.io/component=operator -o name); do
       kubectl get --raw "/api/v1/namespaces/flyball/pods/\${pod#pod/}:15592/proxy/metrics"; done`;
     const counted = [
@@ -149,7 +149,7 @@ describe('a cluster with agents, a database and other services', () => {
     expect(await database()).toBe(before);
   }, 400_000);
 
-  it('has nothing left to do the second time, with or without policies', async () => {
+  it("treats a second uninstall as a no-op, with or without policies", async () => {
     expect(await flyball.kubectl('flyball', 'uninstall')).toContain('Nothing is left to do');
     await flyball.follow('docs/kubernetes/install.md#remove-policies-and-volumes');
     expect(await flyball.kubectl('flyball', 'uninstall')).toContain('Nothing is left to do');

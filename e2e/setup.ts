@@ -1,4 +1,4 @@
-// What the clusters of one run share. Called by vitest.
+// Setup shared by all clusters of a test run. Called by vitest.
 
 import { findTestbed, startCluster } from './cluster/start-cluster.ts';
 import { prebuildImages } from './images.ts';

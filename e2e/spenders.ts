@@ -29,7 +29,7 @@ const PATIENCE = { timeout: 120_000, interval: 1_000 };
 export class Spenders {
   readonly #flyball: Installation;
   readonly #auditors: Readonly<Record<Budget, Auditor>>;
-  /** The last known state of each pod, also of those that have ended. */
+  /** The last known state of each pod, including terminated pods. */
   readonly #states = new Map<string, SpenderState>();
 
   private constructor(flyball: Installation) {

@@ -7,18 +7,18 @@ import type { Arrival } from '../examples/provider/meter.ts';
 import { conditionOf, type Resource } from '../operator/kube/api/resource.ts';
 import type { Installation } from './installation.ts';
 
-/** What a policy promises: its bucket, and the pods that it selects, by their accounts at the provider. */
+/** A policy's guarantee: its bucket, and the pods that it selects, identified by provider account. */
 export type Promised = Allowed & { selects(account: string): boolean };
 
 type Sample = {
   readonly wallMs: number;
-  /** By name of the policy. */
+  /** Keyed by policy name. */
   readonly statuses: ReadonlyMap<string, Resource>;
   /** The provider's time of the newest call, read after the statuses. */
   readonly meterMs: number;
 };
 
-/** How long a change may take to show in a status, on a busy machine. Newer calls are judged by later samples. */
+/** How long a change may take to show in a status, on a busy machine. Newer calls are checked by later samples. */
 const LAG_MS = 8_000;
 
 /** Samples from construction until `stop`. */
@@ -27,10 +27,10 @@ export class StatusSamples {
   readonly contradictions: string[] = [];
   readonly #flyball: Installation;
   readonly #samples: Sample[] = [];
-  /** By policy: the time up to which its calls were judged. */
+  /** The time up to which each policy's calls have been checked. */
   readonly #judgedMs = new Map<string, number>();
   readonly #promises: Map<string, Promised>;
-  /** By account: when a pod was created while no operator ran. */
+  /** Creation times of pods created while no operator was running, keyed by account. */
   readonly #unseenMs = new Map<string, number>();
   readonly #ended: Promise<void>;
   #isStopping = false;
@@ -46,12 +46,12 @@ export class StatusSamples {
     return this.#samples.at(-1)?.statuses.get(policy) ?? {};
   }
 
-  /** The time up to which the policy's calls were judged, in milliseconds since 1970. */
+  /** The time up to which the policy's calls were checked, in milliseconds since 1970. */
   judgedMsOf(policy: string): number {
     return this.#judgedMs.get(policy) ?? 0;
   }
 
-  /** A confirmation from before now says nothing about this pod. Any later one does. */
+  /** Records a pod created during an outage. Only later confirmations apply to it. */
   createdInOutage(account: string): void {
     this.#unseenMs.set(account, Date.now());
   }
@@ -74,7 +74,7 @@ export class StatusSamples {
     }
   }
 
-  /** Judges the calls since the policy has been `True` without a break, if the newest sample has a fresh `True`. */
+  /** Checks the calls since the policy has been `True` without a break, if the newest sample has a fresh `True`. */
   #judge(policy: string, promised: Promised, arrivals: readonly Arrival[]): void {
     const isTrue = ({ statuses }: Sample): boolean =>
       conditionOf(statuses.get(policy) ?? {}, 'Enforced').status === 'True';

@@ -1,5 +1,6 @@
-// `Enforced=True` must be true. While labels change, a pod opts out, a sidecar is lost and the control plane is away,
-// each `True` that was confirmed within a minute is compared with the provider's meter. Each test builds on the last.
+// `Enforced=True` must be accurate. While labels change, a pod opts out, a sidecar is lost and the control plane is
+// down, each `True` that was confirmed within a minute is compared with the provider's meter. Each test builds on the
+// last.
 
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { mapOf } from '../core/common/plain-value.ts';
@@ -68,8 +69,8 @@ async function runUnlimited(name: string, labels = ''): Promise<void> {
   await expect.poll(async () => (await flyball.meter()).accounts[name]?.calls, SOON).toBeGreaterThan(30);
 }
 
-describe('a True that was confirmed within a minute agrees with the meter', { timeout: 400_000 }, () => {
-  it('while nothing happens, and shows the fullest limit', async () => {
+describe("a True status confirmed in the last minute matches the measured traffic", { timeout: 400_000 }, () => {
+  it("in steady state, and shows the most utilized limit", async () => {
     await judged('code-review');
     await expect
       .poll(() => Number(mapOf(samples.statusOf('code-review').fullestLimit).usedPercent), SOON)
@@ -104,7 +105,7 @@ describe('a True that was confirmed within a minute agrees with the meter', { ti
     await judged('code-review', 'free-tier');
   });
 
-  it('when the control plane is away, and a pod starts without its sidecar', async () => {
+  it('when the control plane is down, and a pod starts without its sidecar', async () => {
     await flyball.kubectl('scale', 'deployment/flyball', '-n', 'flyball', '--replicas=0');
     await flyball.kubectl('wait', 'pod', ...OPERATORS, '--for=delete', '--timeout=60s');
     samples.createdInOutage('late');

@@ -63,7 +63,7 @@ async function callFrom(pod: string): Promise<{ readonly status: number; readonl
   return JSON.parse(await inAgents('exec', pod, '-c', 'agent', '--', 'node', '-e', CALL));
 }
 
-describe('the page on troubleshooting shows the cause when', { timeout: 900_000 }, () => {
+describe("the troubleshooting guide finds the cause when", { timeout: 900_000 }, () => {
   it('helm install hangs', async () => {
     const withoutDefault = `
       kubectl get storageclass -o name | xargs -r -I{} kubectl annotate {} storageclass.kubernetes.io/is-default-class-
@@ -130,7 +130,7 @@ describe('the page on troubleshooting shows the cause when', { timeout: 900_000 
   });
 
   it('a pod is 1/2, and its agent gets 503', async () => {
-    // So a pod gets its sidecar while no operator runs.
+    // This lets a pod get a sidecar while no operator is running.
     const late = AGENT.replaceAll('code-review', 'late');
     const injected = await flyball.cluster.run('kubectl', ['flyball', 'inject', '-f', '-'], late);
     await flyball.kubectl('scale', 'deployment/flyball', '-n', 'flyball', '--replicas=0');

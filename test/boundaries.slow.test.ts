@@ -56,7 +56,7 @@ const LINT_BREACHES: readonly Breach[] = [
 
 const fileOf = ([folder, what]: Breach): string => `${folder}/breach-${what.replace(/\W/g, '-')}.ts`;
 
-/** A tool's errors for the copy with these breaches; '' if there are none. */
+/** Runs a tool on a copy with these violations. Returns its errors, or '' if there are none. */
 function complaints(breaches: readonly Breach[], tool: readonly string[]): string {
   for (const breach of breaches) writeFileSync(join(copy, fileOf(breach)), breach[2]);
   const { status, stdout, stderr } = spawnSync(process.execPath, tool, { cwd: copy, encoding: 'utf8' });
@@ -67,20 +67,20 @@ function complaints(breaches: readonly Breach[], tool: readonly string[]): strin
 const TSC = [join(ROOT, 'node_modules/typescript/bin/tsc'), '-b'];
 const BIOME = [join(ROOT, 'node_modules/@biomejs/biome/bin/biome'), 'lint', '--reporter=github'];
 
-describe('the compiler rejects', () => {
-  it('nothing in the tree as it is', () => {
+describe("compiler boundary checks", () => {
+  it("accept the current source tree", () => {
     expect(complaints([], [...TSC, 'core'])).toBe('');
   });
 
-  it.each(TYPE_BREACHES)('in %s: %s', (...breach) => {
+  it.each(TYPE_BREACHES)("reject in %s: %s", (...breach) => {
     expect(complaints([breach], [...TSC, breach[0]])).toMatch(breach[3]);
   });
 });
 
-describe('the linter rejects', () => {
+describe("linter boundary checks", () => {
   const allowed: Breach = ['core/policy', 'a library', LINT_BREACHES[0]?.[2] ?? '', ''];
   let lines: readonly string[];
-  // One run for all, because each reads the whole tree.
+  // Check all violations in one run, because each run reads the entire tree.
   beforeAll(() => {
     const breaches = [...LINT_BREACHES, allowed];
     lines = complaints(breaches, [...BIOME, ...breaches.map(fileOf)]).split('\n');
@@ -88,11 +88,11 @@ describe('the linter rejects', () => {
   const linesOn = (breach: Breach): string =>
     lines.filter((line) => line.includes(fileOf(breach))).join('\n');
 
-  it.each(LINT_BREACHES)('in %s: %s', (...breach) => {
+  it.each(LINT_BREACHES)("reject in %s: %s", (...breach) => {
     expect(linesOn(breach)).toMatch(breach[3]);
   });
 
-  it('no library in core/policy', () => {
+  it("allow libraries in core/policy", () => {
     expect(linesOn(allowed)).toBe('');
   });
 });

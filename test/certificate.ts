@@ -5,7 +5,7 @@ import { KeyObject, webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
 import { createFolder, type Folder } from './folder.ts';
 
-/** Files in PEM. */
+/** Paths of PEM files. */
 export type Certificate = { readonly certFile: string; readonly keyFile: string };
 
 /** Signs certificates, by default for this machine. */
@@ -20,7 +20,7 @@ const DAY_MS = 86_400_000;
 
 type Signer = { readonly name: string; readonly keys: webcrypto.CryptoKeyPair };
 
-/** A certificate that signs itself, for a subject as openssl writes it: `DNS:localhost`, `IP:127.0.0.1`. */
+/** Creates a self-signed certificate. The subject uses openssl syntax: `DNS:localhost`, `IP:127.0.0.1`. */
 export async function createCertificate(folder: Folder, name: string, subject: string): Promise<Certificate> {
   const own = await createSigner(name);
   return writeCertificate(folder, own, subject, own);
@@ -62,7 +62,7 @@ async function writeCertificate(
     ],
   });
   folder.write(`${name}.pem`, `${certificate.toString('pem')}\n`);
-  // kube-apiserver reads an EC key for service accounts in no other form.
+  // kube-apiserver accepts an EC service account key only in this format.
   folder.write(`${name}-key.pem`, KeyObject.from(keys.privateKey).export({ type: 'sec1', format: 'pem' }));
   return { certFile: folder.pathOf(`${name}.pem`), keyFile: folder.pathOf(`${name}-key.pem`) };
 }

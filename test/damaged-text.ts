@@ -1,10 +1,10 @@
-// Input for parsers that is nearly right.
+// Slightly corrupted input for parser tests.
 
 import fc from 'fast-check';
 
 const PIECES = [...'{}[]",:\\\'#=. \r\n\0é', '', '//', '/*', '"""', 'null', '\\u00'];
 
-/** These texts with up to three places overwritten. */
+/** Corrupts each string in up to three places. */
 export function damaged(texts: fc.Arbitrary<string>): fc.Arbitrary<string> {
   const changes = fc.array(fc.tuple(fc.nat(), fc.nat(3), fc.constantFrom(...PIECES)), { maxLength: 3 });
   return fc.tuple(texts, changes).map(([whole, all]) =>

@@ -1,10 +1,10 @@
-// Transcripts: the full expected text lies beside the test. `REWRITE=1` writes what the code says now; commit such a
-// change only when you know what caused it and want it.
+// Golden files: the full expected output is stored next to the test. `REWRITE=1` updates it. Commit an update only if
+// you understand and intend the change.
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { expect } from 'vitest';
 
-/** Compares `actual` with the file beside the calling test (`import.meta.url`), or rewrites the file. */
+/** Compares `actual` with the file next to the calling test (`import.meta.url`), or rewrites the file. */
 export function expectGolden(testUrl: string, fileName: string, actual: string): void {
   const file = new URL(fileName, testUrl);
   if (process.env.REWRITE === '1') {

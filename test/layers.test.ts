@@ -48,7 +48,7 @@ const IMPORTS = FILES.flatMap((from) =>
 
 const toText = ({ from, to }: Import): string => `${from} imports ${to}`;
 
-/** The same import between the two entries of the deepest folder that holds both files. */
+/** Maps an import to the two children of the files' deepest common folder. */
 function betweenSiblings({ from, to }: Import): Import {
   const [fromParts, toParts] = [from.split('/'), to.split('/')];
   const depth = fromParts.findIndex((name, at) => name !== toParts[at]) + 1;
@@ -74,7 +74,7 @@ function isForbidden(imported: Import): boolean {
   return fromLevel !== undefined && toLevel !== undefined && toLevel >= fromLevel;
 }
 
-/** The imports that remain when those from and to dead ends are removed, again and again. */
+/** Finds imports in cycles by repeatedly pruning nodes with no incoming or no outgoing imports. */
 function inCycles(imports: readonly Import[]): readonly Import[] {
   const importers = new Set(imports.map(({ from }) => from));
   const imported = new Set(imports.map(({ to }) => to));

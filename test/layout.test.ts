@@ -1,4 +1,4 @@
-// Conventions of the source that no linter knows. The order of imports is in layers.test.ts.
+// Source conventions that no linter checks. The order of imports is in layers.test.ts.
 
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ const SOURCES = globSync('{core,lib,web,sidecar,operator,cli}/**/*.{ts,tsx}', {
   cwd: ROOT,
 });
 
-it('the proxy, the life of a call and the upstreams name no tool protocol', () => {
+it("the proxy, call lifecycle and upstream code reference no tool protocol", () => {
   const neutral = SOURCES.filter((file) => /^sidecar\/(?:front-ends\/http|call|upstream)\//.test(file));
   expect(neutral).toContain('sidecar/front-ends/http/exchange.ts');
   expect(neutral.filter((file) => /mcp|a2a/i.test(file + read(file)))).toEqual([]);

@@ -1,4 +1,4 @@
-// A server of published prices on this machine, and what a sidecar makes of them.
+// A local price server, and helpers to check which prices a sidecar uses.
 
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -29,8 +29,8 @@ export async function startPriceServer(body: string | number) {
 }
 
 /**
- * Makes a call to gpt-5-mini, whose built-in prices are at most 2, and returns its dollars for a million tokens. Undefined
- * while the sidecar has no policies.
+ * Makes a call to gpt-5-mini, whose built-in prices are at most 2, and returns its price in dollars per million tokens.
+ * Returns undefined while the sidecar has no policies.
  */
 export async function dollarsAt(governed: Governed): Promise<number | undefined> {
   const before = governed.sidecar.usage()[0] ?? { spendMicros: 0, inputTokens: 0, outputTokens: 0 };

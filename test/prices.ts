@@ -14,7 +14,7 @@ export const TODAY_MS = Date.parse('2026-12-27T12:00:00Z');
 
 export const LIST = new PriceList(BUILT_IN);
 
-/** The built-in prices under a price file with these models. With `alone`, that file replaces them. */
+/** The built-in prices, extended by a price file with these models. With `alone`, the file replaces them. */
 export function bookOf(models?: object, alone?: 'alone'): PriceBook {
   const file = { date: '2026-01-31', ...(alone === undefined && { extends: 'built-in' }), models };
   return new PriceBook(LIST, models && parsePrices(JSON.stringify(file), 'own', LIST));
@@ -46,7 +46,7 @@ export function publishedModel(id: string, prices: object): object {
   return { id, match: { equals: id }, prices };
 }
 
-/** A published file in which gpt-5-mini costs so many dollars for a million tokens of input or output. */
+/** A published file in which gpt-5-mini costs `usd` per million input or output tokens. */
 export function miniAt(usd: number): string {
   const prices = { input_mtok: usd, output_mtok: usd };
   const edit = (model: PublishedModel) =>

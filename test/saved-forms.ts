@@ -1,10 +1,10 @@
-// The ways in which editors and shells save a text.
+// The ways in which editors and shells save text files.
 
 const BOM = '\ufeff';
 const crlf = (text: string): string => text.replaceAll('\n', '\r\n');
 const utf16 = (text: string): Buffer => Buffer.from(text, 'utf16le');
 
-/** Each must be read like the text itself. */
+/** Each form must parse the same as the original text. */
 export const SAVED_FORMS: readonly (readonly [name: string, save: (text: string) => Buffer])[] = [
   ['UTF-8 with a byte order mark and CRLF', (text) => Buffer.from(BOM + crlf(text))],
   ['UTF-8 with the marks that cat leaves', (text) => Buffer.from(BOM + text.replace(/\n(?!$)/g, `\n${BOM}`))],

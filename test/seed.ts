@@ -1,5 +1,5 @@
-// The seed of all random properties. It stays the same, so that a run that fails says something of the change, not of the day;
-// `make explore` draws other cases, `make fuzz` more of them.
+// The seed for all property tests. It is fixed, so that a failure points to a code change rather than chance. `make
+// explore` uses other seeds, and `make fuzz` runs more cases.
 
 import fc from 'fast-check';
 

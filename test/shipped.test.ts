@@ -1,4 +1,4 @@
-// What the manifests declare as shipped, against what the build has put into the bundles.
+// Compares the dependencies that the manifests declare as shipped with the bundles' contents.
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';

@@ -1,4 +1,4 @@
-// A log that nobody reads.
+// A logger that discards everything.
 
 import type { Log } from '../lib/runtime/log.ts';
 

@@ -1,16 +1,16 @@
-// A folder that lives as long as its test.
+// Temporary folders that are deleted after the test.
 
 import { onTestFinished } from 'vitest';
 import { createFolder, type Folder } from './folder.ts';
 
-/** One with these files. */
+/** Creates a temporary folder with these files. */
 export function folderOf(files: Parameters<typeof createFolder>[0] = {}): Folder {
   const folder = createFolder(files);
   onTestFinished(folder.remove);
   return folder;
 }
 
-/** The path of an empty one. */
+/** Creates an empty temporary folder and returns its path. */
 export function temporaryFolder(): string {
   return folderOf().path;
 }

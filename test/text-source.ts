@@ -1,11 +1,11 @@
-// Policies from a text of YAML documents, which a test may change.
+// A policy source backed by a YAML string that a test can change.
 
 import { parseAllDocuments } from 'yaml';
 import { parsePolicies } from '../core/policy/parse.ts';
 import type { Policy } from '../core/policy/policy.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 
-/** A source that has this text; throws where it is not valid. */
+/** Creates a source with this text. Throws if the text is invalid. */
 export function createTextSource(text: string): PolicySource & { set(text: string): void } {
   let load = loadOf(text);
   let changed: (load: PolicyLoad) => void = () => undefined;

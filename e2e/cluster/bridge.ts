@@ -13,19 +13,19 @@ import type { Cluster } from './cluster.ts';
 export const BRIDGE_HOST = '10.95.0.1';
 
 export type Bridge = {
-  /** Connections stay open and carry nothing, as when packets are dropped. */
+  /** Keeps connections open but stops forwarding, to simulate dropped packets. */
   cut(): void;
   mend(): void;
   close(): void;
 };
 
-/** The end in the network of the cluster. */
+/** The end of the bridge that runs in the cluster's network. */
 const INSIDE = `
   const [host, port, path] = process.argv.slice(1);
   const forward = (near) => stream.pipeline(near, net.connect(path), near, () => undefined);
   net.createServer({ noDelay: true }, forward).listen(Number(port), host);`;
 
-/** The same for connections into the cluster. */
+/** Like INSIDE, for connections into the cluster. */
 const INSIDE_TO_SERVICE = `
   const [host, port, path] = process.argv.slice(1);
   const forward = (near) => stream.pipeline(near, net.connect({ host, port, noDelay: true }), near, () => undefined);

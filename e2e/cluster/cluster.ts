@@ -9,9 +9,9 @@ export interface Cluster {
   run(program: 'kubectl' | 'helm' | 'sh', args: readonly string[], input?: string): Promise<string>;
   /** Runs a shell command on the first node, among the processes of its pods and of the control plane of Kubernetes. */
   onNode(command: string): Promise<string>;
-  /** Brings an image archive to every node. */
+  /** Loads an image archive onto every node. */
   load(archive: string): Promise<void>;
-  /** From now on NetworkPolicies hold, until the cluster stops. A pod that is new may be without them for a second. */
+  /** Enforces NetworkPolicies until the cluster stops. They may take a second to apply to a new pod. */
   enforceNetworkPolicies(): Promise<void>;
   /** Deletes the cluster with everything in it. */
   stop(): Promise<void>;

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { runProgram } from './program.ts';
 import { findTestbed } from './start-cluster.ts';
 
-/** Called by vitest. The tests take the copy for the testbed. */
+/** Called by vitest. The tests use the copy as their testbed. */
 export async function setup(): Promise<void> {
   const [version, testbed] = [process.env.KUBE, findTestbed()];
   if (!version || testbed === undefined) return;

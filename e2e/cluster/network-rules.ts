@@ -1,5 +1,6 @@
-// NetworkPolicies as rules for nftables, for a cluster whose network plugin ignores them. It knows what our own policies use, and throws
-// at anything else. https://kubernetes.io/docs/concepts/services-networking/network-policies/
+// NetworkPolicies as rules for nftables, for a cluster whose network plugin ignores them. Supports only the features
+// that our own policies use, and throws on anything else.
+// https://kubernetes.io/docs/concepts/services-networking/network-policies/
 
 import { z } from 'zod';
 
@@ -48,11 +49,12 @@ type Pod = z.infer<typeof pod>;
 type Item = Policy | Pod | z.infer<typeof namespace>;
 
 /**
- * What `kubectl get networkpolicies,namespaces,pods -A -o json` prints, as input of `nft -f` on the one node. It replaces earlier rules.
+ * Converts the output of `kubectl get networkpolicies,namespaces,pods -A -o json` to input for `nft -f` on the single
+ * node, replacing earlier rules.
  *
- * A pod that is not known yet may do anything. But every packet is judged, so what it connected ends once it is known, if it must not.
- * What the node sends to pods passes, as probes must. But what it sends through a Service is the API server asking a webhook, from
- * another machine in most clusters: that is judged as if it came from there.
+ * A pod is unrestricted until it is listed, but every packet is checked, so its forbidden connections break then.
+ * Traffic from the node to pods is allowed, because probes need it. Traffic from the node through a Service is the API
+ * server calling a webhook. In most clusters that comes from another machine, so it is treated as external.
  */
 export function toNetworkRules(printed: string): string {
   const { items } = resources.parse(JSON.parse(printed));
@@ -101,7 +103,7 @@ export function toNetworkRules(printed: string): string {
     }`;
 }
 
-/** What this policy lets come to the pod, and below what it lets go from it. */
+/** The ingress that this policy allows for the pod. Egress is handled below. */
 function arriving({ spec, status }: Pod, policy: Policy, items: readonly Item[]): readonly string[] {
   const own = spec.containers.flatMap(({ ports }) => ports);
   const numbers = new Map<unknown, number>(own.map(({ name, containerPort }) => [name, containerPort]));
@@ -131,7 +133,7 @@ function addressesOf(peers: Peers | undefined, policy: Policy, items: readonly I
   return [...blocks, ...choose(peers, policy, items).map(({ status }) => status.podIP)];
 }
 
-/** The pods that one of these in a policy means. */
+/** The pods that a policy's peers select. */
 function choose(peers: Peers, { metadata: { namespace } }: Policy, items: readonly Item[]): readonly Pod[] {
   const namespaces = items.filter((item) => item.kind === 'Namespace');
   const labelsOf = (name: string): Labels =>

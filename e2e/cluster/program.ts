@@ -10,7 +10,7 @@ export type ProgramOptions = { readonly env?: NodeJS.ProcessEnv; readonly input?
 /** The failure of a program. The message is its error output. */
 export type ProgramFailure = Error & { readonly code: number | null; readonly printed: string };
 
-/** Resolves to what the program prints; rejects with a ProgramFailure. */
+/** Resolves to the program's output; rejects with a ProgramFailure. */
 export function runProgram(
   program: string,
   args: readonly string[],
@@ -30,7 +30,7 @@ export function runProgram(
       const complaint = Buffer.concat(complained).toString().trim();
       reject(Object.assign(new Error(`${program} ${args.join(' ')}: ${complaint}`), { code, printed: text }));
     });
-    // It may end before it has read everything.
+    // The program may exit before reading all input.
     child.stdin.on('error', () => undefined);
     child.stdin.end(input);
   });

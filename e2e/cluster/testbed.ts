@@ -6,7 +6,7 @@ import type { Cluster } from './cluster.ts';
 import { toNetworkRules } from './network-rules.ts';
 import { runProgram } from './program.ts';
 
-/** Starts it. Needs root. */
+/** Starts a testbed cluster. Requires root. */
 export async function createTestbedCluster(
   folder: string,
   name: string,

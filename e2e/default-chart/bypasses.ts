@@ -14,7 +14,7 @@ const inAgents = (...words: readonly string[]): Promise<string> => flyball.kubec
 const runIn = (pod: string, script: string): Promise<string> =>
   inAgents('exec', pod, '-c', 'agent', '--', 'node', '-e', script);
 
-/** As a mesh's network plugin does: what leaves the pod goes to its proxy. Then its agent begins. */
+/** Redirects the pod's outbound traffic to its proxy, like a mesh's network plugin, then starts the agent. */
 async function joinMesh(): Promise<void> {
   const rule = 'meta skuid != 1337 tcp dport 80 redirect to :15001';
   const table = `table ip mesh { chain leaving { type nat hook output priority -100; ${rule}; }; }`;
@@ -22,7 +22,7 @@ async function joinMesh(): Promise<void> {
   await runIn('meshed', 'fs.writeFileSync("/dev/shm/go", "")');
 }
 
-/** What the doctor says of calls past sidecars, by a clock that is ten minutes ahead: pods have so long for their first call. */
+/** The doctor's bypass findings. Its clock is set ten minutes ahead, past the grace period for a pod's first call. */
 async function examine(): Promise<readonly string[]> {
   const later = '--import=data:text/javascript,Date.now=(now=>()=>now()+6e5)(Date.now)';
   const printed = await flyball.cluster.run('sh', [
@@ -53,7 +53,7 @@ export function describeBypasses(installation: () => Installation): void {
     await joinMesh();
   }, 900_000);
 
-  it('an agent that makes 116 calls under a limit of 5 a minute is not called enforced', async () => {
+  it("does not report enforcement when an agent makes 116 calls under a limit of 5 a minute", async () => {
     await expect.poll(() => callsOf('key-of-code-review'), PATIENCE).toBeGreaterThanOrEqual(116);
     await expect
       .poll(() => flyball.conditionOf('Enforced'), PATIENCE)
@@ -65,8 +65,8 @@ export function describeBypasses(installation: () => Installation): void {
       );
   });
 
-  it('a pod in a mesh stays enforced, and another site at the address of a provider is a hint', async () => {
-    // That the pod in the mesh has called is reported by a scan, which has seen the connections of its proxy too.
+  it("a pod in a mesh stays enforced, and a site sharing a provider's IP only produces a hint", async () => {
+    // The scan that reports the mesh pod's call has also seen its proxy's connections.
     await expect
       .poll(examine, PATIENCE)
       .toEqual([

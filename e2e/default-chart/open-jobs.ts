@@ -15,7 +15,7 @@ function toScript(path: string, body?: object): string {
   return `fetch(process.env.OPENAI_BASE_URL + '${path}', ${init}).then((r) => r.json()).then(({ id = '' }) => process.stdout.write(id))`;
 }
 
-/** Leaves no agent behind. */
+/** These tests delete their agents afterwards. */
 export function describeOpenJobs(installation: () => Installation): void {
   const kubectl = (...words: readonly string[]) => installation().kubectl(...words, '-n', 'research');
   const run = (script: string) =>
@@ -36,7 +36,7 @@ export function describeOpenJobs(installation: () => Installation): void {
 
   afterAll(() => installation().kubectl('delete', 'namespace', 'research'), 300_000);
 
-  it('is listed as an estimate, and charged its bill once the next pod has fetched it', async () => {
+  it("is listed as an estimate, then charged its actual cost once the next pod fetches it", async () => {
     const flyball = installation();
     await flyball.apply('jobs.yaml');
     await kubectl('rollout', 'status', 'deployment/researcher', '--timeout=3m');

@@ -9,7 +9,7 @@ let flyball: Installation;
 const rolledOut = (namespace: string): Promise<string> =>
   flyball.kubectl('rollout', 'status', 'deployment', '-n', namespace, '--timeout=8m');
 
-/** A line for each item. */
+/** Returns one line per item. */
 async function list(type: string, namespace: string, path: string, ...words: readonly string[]) {
   const form = `jsonpath={range .items[*]}${path}{"\\n"}{end}`;
   const printed = await flyball.kubectl('get', type, '-n', namespace, '-o', form, ...words);
@@ -23,7 +23,7 @@ async function failedStartupProbes(namespace: string): Promise<readonly string[]
   return warnings.filter((line) => line.includes('Startup probe') && !line.includes('-etcd-'));
 }
 
-/** Leaves no agent behind. */
+/** These tests delete their agents afterwards. */
 export function describeQuotas(installation: () => Installation): void {
   beforeAll(async () => {
     flyball = installation();
@@ -37,7 +37,7 @@ export function describeQuotas(installation: () => Installation): void {
   }, 600_000);
 
   describe('a namespace with a quota', { timeout: 600_000 }, () => {
-    it('is named by the doctor before a pod is denied, with a fix that makes room', async () => {
+    it("is reported by the doctor, with a working fix, before a pod is rejected", async () => {
       await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
       const doctor = new Doctor(flyball.cluster);
       await doctor.fix('quota-without-room', { at: 'resourcequota agents/compute' });
@@ -74,7 +74,7 @@ export function describeQuotas(installation: () => Installation): void {
     it.each([
       ['sidecar', ['-n', 'tight', 'deployment/small', '-c', 'flyball']],
       ['operator', ['-n', 'flyball', 'deployment/flyball']],
-    ])('have a log of JSON lines: %s', async (process, words) => {
+    ])("log JSON lines: %s", async (process, words) => {
       const lines = (await flyball.kubectl('logs', ...words)).trimEnd().split('\n');
       expect(lines.filter((line) => !/^\{.*"timestamp":"\d{4}-[\d-]+T[\d:.]+Z"/.test(line))).toEqual([]);
       expect(lines.map((line) => JSON.parse(line))).toContainEqual(

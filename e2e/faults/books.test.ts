@@ -1,4 +1,4 @@
-// `make e2e-books`: routine operations on two nodes, under load, with the provider's meter as the judge. It prints the
+// `make e2e-books`: routine operations on two nodes, under load, checked against the provider's meter. It prints the
 // table of docs/kubernetes/production.md#what-operations-cost. Each test builds on the previous ones.
 
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -31,7 +31,7 @@ const table = [
 let flyball: Installation;
 let spenders: Spenders;
 
-/** Pods that are created meanwhile do not get these nodes. */
+/** Cordons the nodes while `action` runs. */
 async function withCordoned(nodes: readonly string[], action: () => Promise<unknown>): Promise<void> {
   await flyball.kubectl('cordon', ...nodes);
   await action();
@@ -100,7 +100,7 @@ async function drain(): Promise<void> {
   await Promise.all([spenders.followPodsOn(DRAINED), drained]);
 }
 
-/** etcd stays away for longer than the operators' leases last, as when its volume moves. */
+/** etcd stays down until the operators' leases expire, as when its volume moves. */
 function restartEtcd(): Promise<void> {
   return withCordoned([STAYING], async () => {
     await flyball.kubectl('delete', 'pod', 'flyball-etcd-0', '-n', 'flyball');
@@ -129,7 +129,7 @@ function rollBack(): Promise<string> {
   return flyball.cluster.run('helm', ['rollback', 'flyball', '--namespace', 'flyball', '--wait']);
 }
 
-describe('nothing is over, and the books balance', { timeout: 600_000 }, () => {
+describe("budget accounting under faults", { timeout: 600_000 }, () => {
   it.each<readonly [name: string, operation: () => Promise<unknown>]>([
     ['no operation', () => Promise.resolve()],
     ['drain of the node with etcd, an operator and an agent', drain],

@@ -42,15 +42,15 @@ beforeAll(async () => {
 
 afterAll(() => flyball?.cluster.stop());
 
-/** How many authorities the sidecars trust. */
+/** How many CAs the sidecars trust. */
 async function trusted(): Promise<number> {
   const path = 'jsonpath={.data.ca\\.crt}';
   const certificates = await flyball.kubectl('get', 'configmap', 'flyball-ca', '-n', 'agents', '-o', path);
   return certificates.split('BEGIN CERTIFICATE').length - 1;
 }
 
-describe('when another authority signs the certificates of the control plane', () => {
-  it('agents hardly notice, and no more comes through than the limit says', async () => {
+describe('when another CA signs the certificates of the control plane', () => {
+  it("agents are barely affected and the limit is not exceeded", async () => {
     expect(await trusted()).toBe(2);
     const seen = await agents.during(() =>
       expect.poll(trusted, { timeout: 6 * MINUTE_MS, interval: 1_000 }).toBe(1),

@@ -33,7 +33,7 @@ afterAll(async () => {
 const helm = (...args: readonly string[]): Promise<string> =>
   flyball.cluster.run('helm', [...args, '--namespace', 'flyball']);
 
-/** Pods, and how often their containers were started again. */
+/** Lists pods with their container restart counts. */
 function podsOf(namespace: string, selector: string): Promise<string> {
   const path = 'jsonpath={range .items[*]}{.metadata.uid} {.status..restartCount}{"\\n"}{end}';
   return flyball.kubectl('get', 'pods', '-n', namespace, '-l', selector, '-o', path);
@@ -104,14 +104,14 @@ describe('an etcd of three members', { timeout: 900_000 }, () => {
       expect(await flyball.follow('docs/kubernetes/production.md#replace-one-etcd-member')).toContain(
         'was replaced',
       );
-      // Now the new one is needed for a majority.
+      // The new member is now needed for quorum.
       await flyball.kubectl('delete', 'pod', 'flyball-etcd-0', '-n', 'flyball');
       await expect.poll(verify, { timeout: 120_000 }).toBe(record);
     });
     expectBalanced(cost);
   });
 
-  it('is restored from a backup: agents go on without a restart', async () => {
+  it('is restored from a backup: agents continue without a restart', async () => {
     const before = await agents();
     const cost = await spenders.during(async () => {
       await flyball.follow('docs/kubernetes/production.md#save-a-backup', FILE);

@@ -36,7 +36,7 @@ const SIDECAR = '[m]ain.js serve';
 
 type FaultCase = readonly [what: string, happening: () => Promise<unknown>];
 
-describe('no more comes through than the limit says, and agents go on, when', () => {
+describe("the limit is enforced and agents keep running when", () => {
   it.each<FaultCase>([
     ['the replica that publishes is killed', () => kill('KILL', OPERATOR, 1)],
     ['all replicas are killed', () => kill('KILL', OPERATOR)],
@@ -111,11 +111,11 @@ describe('no more comes through than the limit says, and agents go on, when', ()
 });
 
 describe('the status of a policy', () => {
-  it('names a sidecar that does not take a new version', async () => {
+  it("reports a sidecar that does not apply a new version", async () => {
     // The frozen sidecar must be one that this policy selects.
     await flyball.kubectl('delete', 'namespace', 'bank');
     await flyball.kubectl('scale', 'deployment/code-review', '-n', 'agents', '--replicas=3');
-    // Sidecars of pods that are ending run as well.
+    // Terminating pods still have running sidecars.
     const pods = (): Promise<string> => flyball.kubectl('get', 'pods', '-n', 'agents', '--no-headers');
     await expect
       .poll(pods, { timeout: 120_000, interval: 1_000 })

@@ -1,5 +1,5 @@
-// Two clusters spend the budgets of one policy through a hub, with one provider as the judge. Each has agents of two
-// teams, which want more than they may have. The hub is installed as the guide says. The steps build on each other.
+// Two clusters share one policy's budgets through a hub, checked against one provider's meter. Each runs agents of two
+// teams whose demand exceeds the budgets. The hub is installed following the guide. The steps build on each other.
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -28,7 +28,7 @@ const folder = mkdtempSync(join(tmpdir(), 'flyball-hub-'));
 const TLS = { 'hub-tls': join(folder, 'hub-tls') };
 const cleanups: (() => unknown)[] = [() => rmSync(folder, { recursive: true })];
 let provider: Provider;
-/** The hub runs in this cluster, which reaches it by the same way as the other. */
+/** This cluster hosts the hub, but reaches it by the same route as the other cluster. */
 let eu: Site;
 let us: Site;
 
@@ -158,7 +158,7 @@ async function kill({ installation }: Site, component: 'operator' | 'hub'): Prom
   await expect.poll(() => field('ready'), PATIENCE).toMatch(/^true( true)*$/);
 }
 
-it('a cluster that is cut off reports it while it still spends its chunk, and the other continues', async () => {
+it("a partitioned cluster reports the partition and spends its lease while the other continues", async () => {
   const readOutage = async () =>
     Math.max(...(await scrape(us, 'operator', 'flyball_control_hub_outage_seconds')));
   const doctor = new Doctor(us.installation.cluster);
@@ -181,12 +181,12 @@ it('a cluster that is cut off reports it while it still spends its chunk, and th
   await doctor.gone('hub-unreachable');
 }, 400_000);
 
-it('both go on after the operators of one are killed', async () => {
+it("both clusters continue after one cluster's operators are killed", async () => {
   await kill(eu, 'operator');
   await expectResearchToGoOn();
 }, 300_000);
 
-it('both go on after the hub is killed and started again', async () => {
+it("both clusters continue after the hub is killed and restarted", async () => {
   await kill(eu, 'hub');
   await expectResearchToGoOn();
 }, 300_000);
@@ -201,7 +201,7 @@ it('the budgets are used up, and none is exceeded', async () => {
   expect(billed()).toBeLessThanOrEqual(BUDGET.company);
   expect(billed('sales')).toBeLessThanOrEqual(BUDGET.sales);
   expect(billed('research')).toBeLessThanOrEqual(BUDGET.research);
-  // A killed owner costs the use that it had saved ahead, and the shares that were in transit.
+  // Killing an owner forfeits the usage that it had persisted in advance, and the shares in transit.
   expect(billed()).toBeGreaterThan(0.97 * BUDGET.company);
   expect(billed('sales')).toBeGreaterThan(0.9 * BUDGET.sales);
   for (const cluster of ['eu', 'us'])
@@ -259,7 +259,7 @@ it("a cluster's control plane cannot be turned into a hub by mistake", async () 
   );
 });
 
-it('a cluster without a hub says so, and the fix of the doctor removes the scope', async () => {
+it("a cluster reports a missing hub, and the doctor's fix removes the scope", async () => {
   await us.installation.install('hub.url=');
   await new Doctor(us.installation.cluster).fix('hub-missing', { edit: '/^ +scope: AllClusters/d' });
   await expect.poll(() => readReason(us), PATIENCE).toBe('Enforced');

@@ -14,7 +14,10 @@ const inAgents = (...args: readonly string[]): Promise<string> => flyball.kubect
 const helm = (...args: readonly string[]): Promise<string> =>
   flyball.cluster.run('helm', [...args, '--namespace', 'flyball', '--wait', '--timeout', '5m']);
 
-/** With one replica, the new agent starts right after the new owner of its limit, when that owner knows least. */
+/**
+ * With one replica, the new agent starts right after the new owner of its limit, when that owner has the least
+ * information.
+ */
 const install = (): Promise<string> =>
   helm('install', 'flyball', CHART, '--create-namespace', '--set', 'replicas=1');
 
@@ -42,13 +45,13 @@ async function startAgents(name: string, replicas: number): Promise<void> {
   await inAgents('rollout', 'status', `deployment/${name}`, '--timeout=3m');
 }
 
-/** A line for each call of its agents. */
+/** One line per call made by the Deployment's agents. */
 async function callsOf(name: string): Promise<readonly string[]> {
   const text = await inAgents('logs', '--selector', `group=${name}`, '--container=agent', '--tail=-1');
   return text.split('\n').filter((line) => line !== '');
 }
 
-/** Only the new control plane can say that all sidecars have a version that was written after its start. */
+/** Only the new control plane can confirm that all sidecars have a version that was written after its start. */
 async function untilObeyed(round: number): Promise<void> {
   await flyball.apply('policy.yaml', (text) =>
     text.replace(', burst: 10', '').replace('limit: 600', `limit: ${600 + round}`),
@@ -59,13 +62,13 @@ async function untilObeyed(round: number): Promise<void> {
     .toMatchObject({ status: 'True', observedGeneration: Number(generation) });
 }
 
-describe('no call is denied, of old sidecars or of a new one, when the chart is installed again', () => {
+describe("reinstalling the chart denies no calls on old or new sidecars", () => {
   const reported = new Set<string>();
   it.each(ROUNDS)('round %i', async (round) => {
     await helm('uninstall', 'flyball');
     await install();
     await startAgents('new', 1);
-    // Kubelet brings new certificates to a pod within 90 s, or when the pod changes. Every tenth round waits for it.
+    // Kubelet delivers new certificates to a pod within 90 s, or when the pod changes. Every tenth round waits for it.
     if (round % 10 !== 0) await inAgents('annotate', 'pods', '--all', '--overwrite', `round=${round}`);
     await untilObeyed(round);
     await expect.poll(async () => (await callsOf('new')).length, { timeout: 60_000 }).toBeGreaterThan(5);

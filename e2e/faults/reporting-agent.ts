@@ -1,4 +1,4 @@
-// An agent that calls once a second, and prints a line for each call: its status, and for one that failed when and why.
+// An agent that calls once a second and prints each call's status, plus the time and cause of any failure.
 
 import OpenAI, { APIError } from 'openai';
 

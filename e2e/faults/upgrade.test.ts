@@ -24,7 +24,7 @@ spec:
   - {name: ann, match: {when: 'call.user == "ann"'}, unit: Requests, budget: {limit: 200, period: Total}}
 `;
 
-/** Calls as ann until so many calls were allowed, or the budget is used up. Prints how many were. */
+/** Calls as ann until the given number of calls is allowed or the budget is exhausted. Prints the number allowed. */
 const CALLS_OF_ANN = `
   const body = JSON.stringify({ model: 'gpt-5-mini', user: 'ann', messages: [{ role: 'user', content: 'Hello' }] });
   const headers = { authorization: 'Bearer key', 'content-type': 'application/json' };
@@ -80,7 +80,7 @@ async function readAuditEntries(): Promise<readonly string[]> {
   return lines.filter((line) => line.startsWith('{"revision"'));
 }
 
-/** They get a changed policy. */
+/** Checks that old sidecars receive a policy update. */
 async function expectOldSidecarsServed(): Promise<void> {
   expect(await ofPods('{.spec.initContainers[0].image}')).toBe('flyball.dev/flyball:released\n'.repeat(4));
   await flyball.apply('policy.yaml', (text) => `${text}  restrictedTools: [delete_all]\n`);
@@ -116,7 +116,7 @@ it('an upgrade keeps agents running, their limit, budgets and the audit record',
   await flyball.waitFor('Enforced=True');
   const left = await callAsAnn(200);
   expect(left).toBeLessThanOrEqual(100);
-  // An owner that ends while etcd restarts cannot hand over, which costs up to 1/64 of the budget.
+  // An owner that exits while etcd restarts cannot hand over, which costs up to 1/64 of the budget.
   expect(left).toBeGreaterThanOrEqual(88);
   // One policy was changed since.
   expect((await readAuditEntries()).slice(0, -1)).toEqual(entries);

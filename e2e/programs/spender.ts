@@ -6,7 +6,7 @@
 
 import { createServer } from 'node:http';
 
-/** `failed`: the calls that got no response of the model, for any reason but a limit that was reached. */
+/** `failed` counts calls that got no model response for any reason other than a limit. */
 export type SpenderState = { failed: number; isExhausted: boolean };
 
 type Call = { readonly limit: string; readonly model: string; readonly tokens: number };

@@ -28,7 +28,7 @@ const AUTH_FILE = pathOf('auth.json');
 
 let flyball: Installation;
 
-/** Runs a script outside the checkout, with trust in the registry's certificate and without its password. */
+/** Runs a script outside the checkout, trusting the registry's certificate and without its password. */
 const shell = (script: string): Promise<string> =>
   flyball.cluster.run('sh', [
     '-ec',
@@ -87,13 +87,13 @@ it('three commands install it, with both images from the registry', { timeout: 3
   );
 });
 
-it('the folder from `helm pull` serves the commands that name helm/flyball', {
+it("the folder from `helm pull` works with commands that refer to helm/flyball", {
   timeout: 360_000,
 }, async () => {
   // The node has the image now. With Always, a sidecar needs the password as on any other node.
   await shell(`helm pull oci://${REGISTRY}/charts/flyball --version ${VERSION} --untar --untardir helm --registry-config ${AUTH_FILE}
     helm upgrade flyball helm/flyball --namespace flyball --reuse-values --wait --set image.pullPolicy=Always`);
-  // An operator that is still ending could inject the old pull policy.
+  // An operator that is still terminating could inject the old pull policy.
   const policies = () => ofPods('flyball', '.spec.containers[*].imagePullPolicy');
   await expect
     .poll(async () => (await policies()).match(/IfNotPresent/g), { timeout: 120_000 })

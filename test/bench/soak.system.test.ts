@@ -12,7 +12,7 @@ describe.runIf(process.platform === 'linux')('calls of every kind, with aborts a
     ({ books } = await soak(DECK_CALLS));
   });
 
-  it('leave nothing open, and are counted as the upstream and the callers count them', () => {
+  it("leak nothing, and match the upstream's and the callers' counts", () => {
     expect(judgeBooks(books)).toEqual([]);
     expect(Object.keys(books.played).sort()).toEqual(Object.keys(CALL_KINDS).sort());
     expect(toCounts(books).filter(({ sidecar }) => sidecar === 0)).toEqual([]);
@@ -37,11 +37,11 @@ describe('memory after the warm-up', () => {
   const judge = (at: (part: number) => Memory) =>
     judgeMemory(Array.from({ length: 20 }, (_, part) => at(part)));
 
-  it('may swing', () => {
+  it("may fluctuate", () => {
     expect(judge((part) => ({ live: part === 19 ? 60 : 30, resident: 150 + (part % 2) * 50 }))).toEqual([]);
   });
 
-  it('may not go on growing, in the heap or outside it', () => {
+  it("must not keep growing, on or off the heap", () => {
     expect(judge((part) => ({ live: 30 + part, resident: 150 + 5 * part }))).toEqual([
       'live memory has grown from 32 MiB after the warm-up to 47 MiB',
       'resident memory has grown from 160 MiB after the warm-up to 235 MiB',

@@ -1,4 +1,4 @@
-// The rules of helm/flyball/alerts.yaml, and promtool, which plays them.
+// Evaluates the rules in helm/flyball/alerts.yaml with promtool.
 
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -20,7 +20,7 @@ export const GROUPS: readonly Group[] = parse(
   readFileSync(new URL('../../helm/flyball/alerts.yaml', import.meta.url), 'utf8'),
 ).groups;
 
-/** What `promtool test rules` says of these tests of one group. */
+/** Runs `promtool test rules` on one group and returns the result. */
 export function playRules(group: string, interval: string, tests: readonly object[]): Promise<string> {
   const folder = createFolder({
     'rules.yaml': JSON.stringify({ groups: GROUPS.filter(({ name }) => name === group) }),

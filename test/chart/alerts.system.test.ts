@@ -1,4 +1,4 @@
-// Each alert fires for its cause and for no other, as promtool plays it.
+// Uses promtool to check that each alert fires only for its own cause.
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
@@ -29,7 +29,7 @@ function certificate(name: string, lifetimeDays: number, remainingDays: number):
   };
 }
 
-/** A value a minute, for 40 minutes. */
+/** One sample per minute for 40 minutes. */
 const WELL: Record<string, string> = {
   [SILENCE]: '0x40',
   [SERVING]: '64x40',

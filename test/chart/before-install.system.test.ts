@@ -1,4 +1,5 @@
-// `kubectl flyball doctor --before-install` on a real API server: what it names does make an installation fail, and its fix ends that.
+// `kubectl flyball doctor --before-install` on a real API server: each finding really breaks an installation, and its
+// fix resolves the problem.
 
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -14,11 +15,11 @@ import { find, render, template } from './chart.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-describe('what the doctor knows of the chart', () => {
-  // No hook runs at an install.
+describe("the doctor's chart metadata", () => {
+  // No hooks run on install.
   const chart = () => render().filter(({ metadata }) => metadata.annotations?.['helm.sh/hook'] === undefined);
 
-  it('is the oldest Kubernetes that it takes', () => {
+  it("matches the minimum Kubernetes version", () => {
     const checksOf = (version: string) =>
       runChecks(BEFORE_INSTALL_CHECKS, {
         release: 'a',
@@ -33,7 +34,7 @@ describe('what the doctor knows of the chart', () => {
     expect(checksOf(`v1.${MIN_MINOR}.0`)).toEqual([]);
   });
 
-  it('is every type that it creates, and the names of what has no namespace', () => {
+  it("lists every resource type and the names of cluster-scoped objects", () => {
     const objects = chart();
     const typeOf = ({ kind, apiVersion }: (typeof objects)[number]): string =>
       [`${kind.toLowerCase().replace(/y$/, 'ie')}s`, ...apiVersion.split('/').slice(0, -1)].join('.');
@@ -50,7 +51,7 @@ describe('what the doctor knows of the chart', () => {
     ).toEqual(new Set(named));
   });
 
-  it('is what its pods need', () => {
+  it("matches the pods' requirements", () => {
     const objects = chart();
     const [operator, etcd] = [
       find(objects, 'Deployment', 'limits').spec,
@@ -80,7 +81,7 @@ let server: ApiServer;
 const home = createFolder();
 afterAll(() => home.remove());
 
-/** Runs a line in the checkout as the administrator. Rejects with what it complains of. */
+/** Runs a command in the checkout as the administrator. Rejects with its error output. */
 async function shell(line: string, more: NodeJS.ProcessEnv = {}): Promise<string> {
   const PATH = `${findPrograms()}:${ROOT}/bin:${process.env.PATH}`;
   const env = { PATH, HOME: home.path, KUBECONFIG: server.kubeconfig, ...more };
@@ -94,7 +95,7 @@ async function examine(flags = ''): Promise<readonly Diagnosis[]> {
 
 type Person = { readonly flags?: string; readonly CLASS?: string; readonly edit?: string };
 
-/** Runs the fixes of this check as they are printed; then it must find nothing. Resolves to the findings. */
+/** Runs this check's fixes as printed, then expects the check to pass. Resolves to the findings. */
 async function fix(
   check: string,
   { flags, CLASS = 'CLASS', edit = '' }: Person = {},
@@ -130,7 +131,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
   }, 600_000);
   afterAll(() => server?.stop());
 
-  it('names a cluster without a default StorageClass, and reports nothing once it has one', async () => {
+  it("reports a missing default StorageClass until one exists", async () => {
     await create(
       '{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: disks}, provisioner: example.com/disks}',
     );
@@ -142,7 +143,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     );
   });
 
-  it('names the rights that a user lacks, and nothing that follows from that', async () => {
+  it("reports missing permissions without follow-on errors", async () => {
     const flags = `--kubeconfig ${home.pathOf('ann')}`;
     await shell(`cp "$KUBECONFIG" ${home.pathOf('ann')}; kubectl config set users.admin.act-as ann ${flags}`);
     await expect(shell(`${INSTALL} ${flags}`)).rejects.toThrow('forbidden');
@@ -153,7 +154,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     });
   });
 
-  it('tells an admin of one namespace what they may not read, and skips the checks that need optional rights', async () => {
+  it("reports what a namespace admin cannot read and skips checks that need optional permissions", async () => {
     const doctor = `kubectl flyball doctor --kubeconfig ${home.pathOf('bob')} 2>&1 || echo "exit $?"`;
     await shell(`cp "$KUBECONFIG" ${home.pathOf('bob')}
       kubectl config set users.admin.act-as bob --kubeconfig ${home.pathOf('bob')}
@@ -177,7 +178,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     expect(partial).not.toContain('Forbidden');
   });
 
-  it('names a LimitRange that denies its pods, and is content with Pod Security restricted', async () => {
+  it("reports a LimitRange that rejects its pods, and accepts Pod Security restricted", async () => {
     await shell(
       'kubectl create namespace small; kubectl label namespace small pod-security.kubernetes.io/enforce=restricted',
     );
@@ -189,7 +190,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     await tryOperator('small');
   });
 
-  it('names a quota that is too small or demands a CPU limit', async () => {
+  it('reports a quota that is too small or requires a CPU limit', async () => {
     const hard = { 'limits.memory': '4Gi', 'limits.cpu': '8', cpu: '1', pods: '10' };
     const used = { 'limits.memory': '3Gi', 'limits.cpu': '1', cpu: '950m', pods: '1' };
     const count = (amounts: object) =>
@@ -216,12 +217,12 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     await tryOperator('tight');
   });
 
-  it('names a namespace that is being deleted', async () => {
+  it("reports a terminating namespace", async () => {
     await shell('kubectl create namespace ending; kubectl delete namespace ending --wait=false');
     const [finding] = await examine('-n ending');
     expect(finding).toMatchObject({ check: 'namespace-ending' });
     const waited = shell(finding?.fix ?? 'false');
-    // What the controller of namespaces does when all in it is gone.
+    // Simulate the namespace controller finalizing an empty namespace.
     const body = {
       apiVersion: 'v1',
       kind: 'Namespace',
@@ -233,7 +234,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     expect(await examine('-n ending')).toEqual([]);
   });
 
-  it('names an installation under another name, and then what is left of it', async () => {
+  it("reports an installation under another name, and later its leftovers", async () => {
     await shell('helm install old helm/flyball --namespace old --create-namespace');
     const webhook = await shell('kubectl get mutatingwebhookconfiguration old -o json');
     await fix('already-installed');
@@ -247,7 +248,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     await shell(`${INSTALL}; helm uninstall flyball -n flyball`);
   });
 
-  it('warns of the volume of an earlier etcd and of a NetworkPolicy, and ends with 0', async () => {
+  it("warns about a leftover etcd volume and a NetworkPolicy, and exits with 0", async () => {
     const spec = '{accessModes: [ReadWriteOnce], resources: {requests: {storage: 8Gi}}}';
     await create(
       `{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data-flyball-etcd-0, namespace: flyball}, spec: ${spec}}`,
@@ -261,7 +262,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     await fix('volume-left');
   });
 
-  it('takes a namespace only for that', async () => {
+  it("accepts a namespace only for the pre-install check", async () => {
     await expect(shell('kubectl flyball doctor -n agents')).rejects.toMatchObject({
       code: 2,
       stderr: expect.stringContaining('is for --before-install'),

@@ -9,7 +9,7 @@ import { findPrograms } from '../operator/kube/api-server/api-server.ts';
 
 const CHART = fileURLToPath(new URL('../../helm/flyball', import.meta.url));
 
-/** An object for Kubernetes. */
+/** A Kubernetes object. */
 export type Manifest = {
   readonly apiVersion: string;
   readonly kind: string;
@@ -19,18 +19,18 @@ export type Manifest = {
     readonly labels?: Readonly<Record<string, string>>;
     readonly annotations?: Readonly<Record<string, string>>;
   };
-  // Each kind has fields of its own; what is missing fails the test.
+  // Fields vary by kind. A missing field fails the test.
   // biome-ignore lint/suspicious/noExplicitAny: as above.
   readonly [field: string]: any;
 };
 
-/** KUBEBUILDER_ASSETS has no helm: then it is the one in PATH. */
+/** Falls back to the helm in PATH if KUBEBUILDER_ASSETS has none. */
 function findHelm(): string {
   const own = join(findPrograms(), 'helm');
   return existsSync(own) ? own : 'helm';
 }
 
-/** What helm prints for these further arguments; throws what it complains of. */
+/** Returns helm's output for these extra arguments. Throws its error output on failure. */
 export function template(...args: readonly string[]): string {
   const where = ['--namespace', 'governance', '--kube-version', '1.36.0'];
   return execFileSync(findHelm(), ['template', 'limits', CHART, ...where, ...args], {
@@ -44,7 +44,7 @@ export function render(...values: readonly string[]): readonly Manifest[] {
   return parse(template(...values.flatMap((value) => ['--set', value])));
 }
 
-/** The objects of what helm has printed. */
+/** Parses helm's output into objects. */
 export function parse(text: string): readonly Manifest[] {
   return parseAllDocuments(text).flatMap((document) => {
     const [error] = document.errors;
@@ -54,7 +54,7 @@ export function parse(text: string): readonly Manifest[] {
   });
 }
 
-/** The one of this kind and name. */
+/** Finds a manifest by kind and name. */
 export function find(manifests: readonly Manifest[], kind: string, name: string): Manifest {
   const found = manifests.filter((each) => each.kind === kind && each.metadata.name === name);
   const [manifest] = found;

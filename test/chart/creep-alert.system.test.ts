@@ -1,4 +1,4 @@
-// The alert for low and slow use, played by promtool.
+// Tests the alert for slowly creeping usage with promtool.
 
 import { expect, it } from 'vitest';
 import { playRules } from './alert-rules.ts';
@@ -7,7 +7,7 @@ const DAYS = 19;
 
 const creep = (day: number): number => 10 * 1.25 ** Math.max(0, day - 13);
 
-/** By upstream: what each of 8 callers uses in an hour of this day, which has fractions. */
+/** Hourly usage of each of 8 callers on a given (fractional) day, keyed by upstream. */
 const USES: Record<string, (day: number, caller: number) => number> = {
   creep,
   steady: () => 10,
@@ -33,7 +33,7 @@ function toSeries(name: string, scale: number, uses: typeof USES) {
   );
 }
 
-it('Prometheus alerts of a creep over many sidecars, and not of one heavy caller, a rhythm or a cold start', async () => {
+it("alerts on usage creep across sidecars, but not on one heavy caller, cycles or a cold start", async () => {
   const test = {
     interval: '1h',
     input_series: [

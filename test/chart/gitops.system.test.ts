@@ -22,7 +22,7 @@ describe('the webhooks of the chart under server-side apply', () => {
   let server: ApiServer;
   let operator: OperatorClient;
   let today: Manifest;
-  /** Has the first webhook under another name, and the last one no more. */
+  /** A later version that renames the first webhook and drops the last. */
   let later: Manifest;
 
   beforeAll(async () => {
@@ -37,7 +37,7 @@ describe('the webhooks of the chart under server-side apply', () => {
     await server?.stop();
   });
 
-  /** Resolves to what the API server objects; '' for nothing. */
+  /** Resolves to the API server's error, or '' on success. */
   async function apply(manager: string, body: object): Promise<string> {
     const path = `${CONFIGURATION}?fieldManager=${manager}`;
     const answer = await server.call({ method: 'PATCH', path, body, contentType: APPLY });
@@ -64,7 +64,7 @@ describe('the webhooks of the chart under server-side apply', () => {
     expect(await bundles()).toEqual({ 'renamed.flyball.dev': CA_BUNDLE, 'pods.flyball.dev': CA_BUNDLE });
   });
 
-  it('can be so where an earlier version has applied the same caBundle, once a replica has started', async () => {
+  it("can be dropped and renamed after a replica starts if an older version applied the caBundle", async () => {
     await install();
     const webhooks = today.webhooks.map(({ name }: { name: string }) => ({
       name,
@@ -77,7 +77,7 @@ describe('the webhooks of the chart under server-side apply', () => {
     expect(await bundles()).toEqual({ 'renamed.flyball.dev': undefined, 'pods.flyball.dev': CA_BUNDLE });
   });
 
-  it('get their caBundle from replicas that start at once, and are then left alone', async () => {
+  it('get their caBundle from replicas that start concurrently, and are then left alone', async () => {
     await install();
     await Promise.all([1, 2, 3].map(() => trustWebhooks(operator.client, 'limits', 'pem')));
     const written = await server.call({ method: 'GET', path: CONFIGURATION });
@@ -113,7 +113,7 @@ describe('upgrades against an API server', () => {
     return execFileSync('sh', ['-ec', script], { cwd: ROOT, env, encoding: 'utf8', stdio: 'pipe' });
   }
 
-  /** Runs the commands, except that which waits for pods. */
+  /** Runs the commands, except the one that waits for pods. */
   function sync(values: string): void {
     folder.write('values.yaml', values);
     const files = { VALUES: folder.pathOf('values.yaml'), MANIFESTS: folder.pathOf('all.yaml') };

@@ -17,7 +17,7 @@ it('a hub has no webhook, CRD or cluster-wide right, so it can share a cluster w
   );
 });
 
-it('its container has probes, and only settings that `flyball control` knows', () => {
+it('its container has probes, and only settings that `flyball control` accepts', () => {
   const [container] = find(render(...HUB), 'Deployment', 'limits').spec.template.spec.containers;
   expect(container).toMatchObject({
     args: expect.arrayContaining(['control', '--clusters=eu,us']),

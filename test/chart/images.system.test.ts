@@ -1,4 +1,4 @@
-// How images and chart get to a registry, with a real registry on loopback.
+// Publishes the images and the chart to a real registry on loopback.
 
 import { execFile, spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -24,7 +24,7 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
 const GITHUB = { GITHUB_SERVER_URL: 'https://github.com', GITHUB_REPOSITORY: 'example/flyball' };
 
-/** Resolves to its HOST:PORT, and to a shell in the checkout in which skopeo and helm take it without TLS. */
+/** Resolves to its HOST:PORT, and to a shell in the checkout in which skopeo and helm use the registry without TLS. */
 async function startRegistry() {
   const address = `127.0.0.1:${(await freePorts(1))[0]}`;
   const folder = createFolder();
@@ -85,7 +85,7 @@ const imagesOf = (chart: ReturnType<typeof render>): string[] =>
     ({ spec }) => spec.template.spec.containers[0].image,
   );
 
-it('`make image` builds the image that the chart names, with the licences of what it holds', {
+it('`make image` builds the image that the chart names, with the licences of its contents', {
   timeout: 600_000,
 }, async () => {
   const [{ path }, run] = [folderOf(), promisify(execFile)];
@@ -114,7 +114,7 @@ it('`make image` builds the image that the chart names, with the licences of wha
   });
 });
 
-it('a published chart pulls the images of its release, and the manual mirrors them for both processors', async () => {
+it('a published chart pulls the images of its release, and the manual mirrors them for both architectures', async () => {
   const { address, shell } = await startRegistry();
   const [SOURCE, REGISTRY] = [`${address}/published`, `${address}/mine`];
   await shell((await buildRelease(SOURCE)).publish);
@@ -151,7 +151,7 @@ it('publishing can be repeated, but moves no tag and pushes no changed file', as
   await expect(shell(otherFlyball.publish)).rejects.toThrow(
     'exists with other content: give this release a new version',
   );
-  // An etcd that is kept is not ours to sign.
+  // An existing etcd image that is kept must not be signed by us.
   const otherEtcd = await buildRelease(address, { flyball: 'flyball', etcd: 'other' });
   expect(await shell(otherEtcd.publish)).toBe(digests.replace(/^.*\/etcd@.*\n/m, ''));
   expect(await shell(publish)).toBe(digests);

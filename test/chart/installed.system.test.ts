@@ -22,7 +22,7 @@ import { template } from './chart.ts';
 
 const UID = 15_580;
 
-/** Of the namespace. */
+/** The namespace's labels. */
 const LABELS = { 'flyball.dev/inject': 'enabled', 'flyball.dev/enforce': 'true' };
 
 const WORKFLOW = {
@@ -33,7 +33,7 @@ const WORKFLOW = {
   controller: true,
 };
 
-/** Fields of a container beside its name. */
+/** Container fields other than the name. */
 type Fields = Readonly<Record<string, unknown>>;
 
 function podOf(fields: Fields = {}, spec: Fields = {}): Pod {
@@ -44,10 +44,10 @@ function podOf(fields: Fields = {}, spec: Fields = {}): Pod {
   };
 }
 
-/** An init container that is none of the native sidecars, which alone have probes. */
+/** A regular init container. Only native sidecars may have probes. */
 const ENDS = { restartPolicy: undefined, startupProbe: undefined, readinessProbe: undefined };
 
-/** As our webhook changes it, and then somebody else the sidecar. */
+/** The pod after injection, with `change` then applied to the sidecar by a third party. */
 function injected(pod: Pod, change: Fields = {}, labels: LabelSet = {}): Pod {
   const settings = {
     ...injectionSettings(),
@@ -62,20 +62,20 @@ function injected(pod: Pod, change: Fields = {}, labels: LabelSet = {}): Pod {
   return { ...rest, spec: { ...spec, initContainers: [{ ...sidecar, ...change } as never, ...inits] } };
 }
 
-/** With one more variable in its sidecar. */
+/** A pod whose sidecar has an extra environment variable. */
 function withVariable(name: string, value: string): Pod {
   const [sidecar] = injected(podOf()).spec.initContainers ?? [];
   return injected(podOf(), { env: [...(sidecar?.env ?? []), { name, value }] });
 }
 
-/** Its sidecar finds what it kept elsewhere. */
+/** A pod whose sidecar reads its persisted state from another path. */
 function keepingAt(value: string): Pod {
   const [sidecar] = injected(podOf()).spec.initContainers ?? [];
   const env = sidecar?.env?.map((each) => (each.name === 'FLYBALL_POD_STATE' ? { ...each, value } : each));
   return injected(podOf(), { env });
 }
 
-/** Its sidecar keeps its policies in another volume. */
+/** A pod whose sidecar persists its policies in another volume. */
 function keepingIn(source: Fields): Pod {
   const pod = injected(podOf());
   const volumes = (pod.spec.volumes ?? []).map((each) =>
@@ -107,8 +107,8 @@ afterAll(async () => {
   folder?.remove();
 });
 
-describe('a namespace that enforces', () => {
-  // The API server takes a moment to heed a new rule.
+describe("an enforcing namespace", () => {
+  // The API server takes a moment to enforce a new rule.
   beforeAll(async () => {
     await until(
       () => create(podOf()),
@@ -140,7 +140,7 @@ describe('a namespace that enforces', () => {
     cpuLimit: '1',
     baseUrls: 'keep',
   };
-  // An annotation that has no value here is not valid, so that none is forgotten.
+  // An annotation missing from this table gets an invalid value, so omissions fail the test.
   const annotations = Object.fromEntries(
     Object.entries(POD_KEYS).flatMap(([name, { key, kind }]) =>
       kind === 'annotation' ? [[key, values[name] ?? '']] : [],
@@ -239,14 +239,14 @@ describe('a namespace that enforces', () => {
   it.each([
     ['of the agent, which other webhooks copy', 'SETTING_'],
     ['that say where the calls of containers go', 'FLYBALL_1_SETTING_'],
-  ])('takes a pod with 2,000 variables %s', async (_, prefix) => {
+  ])('admits a pod with 2,000 variables %s', async (_, prefix) => {
     const env = Array.from({ length: 2_000 }, (__, at) => ({ name: `${prefix}${at}`, value: 'x' }));
     const [sidecar] = injected(podOf({ env })).spec.initContainers ?? [];
     const { body } = await create(injected(podOf({ env }), { env: [...env, ...(sidecar?.env ?? [])] }));
     expect(body.message).toBeUndefined();
   });
 
-  it('takes a pod of 30 containers that each have 8 sources of variables', async () => {
+  it('admits a pod of 30 containers that each have 8 sources of variables', async () => {
     const containers = Array.from({ length: 30 }, (_, at) => ({
       name: `agent-${at}`,
       image: 'example.com/agent:1',
@@ -257,7 +257,7 @@ describe('a namespace that enforces', () => {
     expect((await create(pod)).body.message).toBeUndefined();
   });
 
-  it('lets a pod be changed, but not its sidecar into something else', async () => {
+  it("allows pod updates but rejects replacing the sidecar", async () => {
     expect(await create(injected(podOf()), '')).toMatchObject({ status: 201 });
     const patch = (path: string, body: unknown): Promise<ApiAnswer> =>
       server.call({
@@ -296,15 +296,15 @@ describe('the control plane', () => {
   });
   afterAll(() => client?.close());
 
-  it('has the rights that it asks for at its start, and reports which are missing', async () => {
+  it("has the permissions that it checks at startup, and reports missing ones", async () => {
     await checkRights(client, installed);
     await expect(checkRights(client, { ...installed, ownEtcd: 'other' })).rejects.toThrow(
       'the service account may not get secrets/other, update secrets/other, patch secrets/other, delete secrets/other',
     );
   });
 
-  // Whatever has an owner that is gone Kubernetes deletes.
-  it('makes nothing that stays when its role goes', async () => {
+  // Kubernetes garbage-collects objects whose owner was deleted.
+  it("leaves no objects behind when its role is deleted", async () => {
     const clock = createClock();
     const certificates = await Certificates.open({ client, clock, ...installed, names: ['a'] });
     await new EtcdCertificates({ client, ...installed, name: installed.ownEtcd }).renew(clock.wallMs());
@@ -337,13 +337,13 @@ describe('the control plane', () => {
     ['no', 'patch ratelimitpolicies.flyball.dev -n agents'],
     ['no', 'patch mutatingwebhookconfigurations/other'],
     ['no', 'patch clusterroles/limits'],
-  ])('may do what it must and nothing else: %s, %s', (answer, question) => {
+  ])("has only the permissions that it needs: %s, %s", (answer, question) => {
     const account = 'system:serviceaccount:governance:limits';
     const ask = (): string => {
       try {
         return server.kubectl('auth', 'can-i', ...question.split(' '), '--as', account);
       } catch (error) {
-        // After a no kubectl fails.
+        // kubectl exits with an error when it prints "no".
         return (error as { stdout: string }).stdout;
       }
     };

@@ -36,7 +36,7 @@ const POLICY = policyOf([
   '{name: once, unit: Requests, match: {models: [gpt-5]}, budget: {limit: 1, period: Total}}',
 ]);
 
-/** What needs an API server, a pod, a hub, certificates, a full etcd or a failing webhook of another kind. */
+/** Series that need an API server, a pod, a hub, certificates, a full etcd or a failing webhook of another kind. */
 const WITHOUT_SERIES = [
   'flyball_operator_unready_policies',
   'flyball_past_sidecar{certainty="sure"}',
@@ -58,7 +58,7 @@ async function startScraped() {
     provider: { behaviour: { thinkMs: 20 } },
     upstreams: { tools: '/tools' },
   });
-  // Without their own intervals, so that every rule runs at once.
+  // Remove the groups' intervals, so that every rule is evaluated immediately.
   const folder = createFolder({
     rules: JSON.stringify({ groups: GROUPS.map(({ name, rules }) => ({ name, rules })) }),
   });
@@ -95,7 +95,7 @@ it('every query of the dashboard and of the alerts finds its series, and alerts 
         expr.replaceAll('$namespace', 'team').replace(/\$__(rate_interval|range)/g, '5m'),
       );
       const labels = [...legendFormat.matchAll(/{{(\w+)}}/g)].map(([, label = '']) => label);
-      // Of these only a failure or a single event makes more than 0.
+      // These are nonzero only after a failure or a one-off event.
       const least = /silence|notices/.test(expr) ? 0 : Number.MIN_VALUE;
       if (
         !samples.some(

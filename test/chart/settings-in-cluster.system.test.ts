@@ -38,7 +38,7 @@ const ANNOTATIONS: Partial<Record<keyof typeof POD_KEYS, string>> = {
   grace: '7s',
 };
 
-/** Longer than other settings may be, and with what Kubernetes takes for variables. */
+/** Exceeds the length limit of other settings, and contains text that Kubernetes would expand as variables. */
 const PRICES = JSON.stringify({ extends: 'built-in', date: '2026-12-24', models: { a$$b: 'gpt-5' } }).padEnd(
   9_000,
   '\n',
@@ -69,7 +69,7 @@ function renderWith(values: object): readonly Manifest[] {
   }
 }
 
-/** As the process reads what is written out in its container. */
+/** Parses a container's settings as its process would. */
 function read<Table extends SettingsTable>(table: Table, container: Container | undefined) {
   const env = new Map(container?.env?.map(({ name, value }) => [name, value?.replaceAll('$$', '$')]));
   const settings = readSettings(table, { flag: new Map(), env });
@@ -77,7 +77,7 @@ function read<Table extends SettingsTable>(table: Table, container: Container | 
   return settings.settings;
 }
 
-/** The sidecar of a pod with these annotations under these values, and what it is sent. */
+/** The sidecar injected for these annotations and chart values, and the configuration sent to it. */
 function install(values: object, given: typeof ANNOTATIONS) {
   const [operator] = find(renderWith(values), 'Deployment', 'limits').spec.template.spec.containers;
   const annotations = Object.fromEntries(
@@ -102,7 +102,7 @@ function install(values: object, given: typeof ANNOTATIONS) {
 }
 
 describe('in a cluster', () => {
-  it('each setting of a sidecar is reached as the manual says, or has a reason why not', () => {
+  it("each sidecar setting is configurable as documented or explicitly exempt", () => {
     const pricesUrl = 'https://mirror.example/data.json';
     const { sidecar, sent, fetched } = install(
       { ...VALUES, sidecar: { ...VALUES.sidecar, pricesUrl } },
@@ -142,13 +142,13 @@ describe('in a cluster', () => {
     expect(parseClusterSettings(sent)).toMatchObject({ unpricedModels: 'deny', userAudience: 'agents' });
   });
 
-  it('the values of an earlier chart, which lack these, change nothing', () => {
+  it("values from an older chart without these settings change nothing", () => {
     const absent = Object.fromEntries(Object.keys(CLUSTER_SETTINGS).map((name) => [name, null]));
     expect(parseClusterSettings(install({ sidecar: absent }, {}).sent)).toEqual(parseClusterSettings(''));
     expect(parseClusterSettings(install({}, {}).sent)).toEqual(parseClusterSettings(''));
   });
 
-  it("capture is off unless the chart or the pod says otherwise, and the pod's word counts", () => {
+  it("capture is off by default, and the pod's setting overrides the chart's", () => {
     const modeOf = (sidecar: object, given = {}) =>
       read(SIDECAR_SETTINGS, install({ sidecar }, given).sidecar).podCapture;
     expect([
@@ -159,7 +159,7 @@ describe('in a cluster', () => {
     ]).toEqual([undefined, undefined, 'hooks', undefined]);
   });
 
-  it('the runs of a workflow are one agent, unless the chart gives the earlier names back', () => {
+  it("workflow runs share one agent name unless the chart restores legacy names", () => {
     const agentOf = (sidecar: object) => read(SIDECAR_SETTINGS, install({ sidecar }, {}).sidecar).agent;
     expect([agentOf({}), agentOf({ agentNames: null }), agentOf({ agentNames: 'per-run' })]).toEqual([
       'report',
@@ -168,7 +168,7 @@ describe('in a cluster', () => {
     ]);
   });
 
-  it('prices that no process could be started with are rejected by helm', () => {
+  it("helm rejects prices that would prevent a process from starting", () => {
     expect(() => renderWith({ sidecar: { prices: ' '.repeat(2 ** 17) } })).toThrow('exceed 127 KiB');
   });
 });

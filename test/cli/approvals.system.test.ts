@@ -1,4 +1,4 @@
-// `approvals`, `approve` and `deny` as people type them.
+// The `approvals`, `approve` and `deny` commands, run as a user would.
 
 import { fileURLToPath } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
@@ -10,7 +10,7 @@ import { createKubectl } from './kubectl.ts';
 
 const PLUGIN = fileURLToPath(new URL('../../bin/kubectl-flyball', import.meta.url));
 
-it('the terminal of run says how to answer, and an approval needs its code', async () => {
+it("run prints how to approve a request, and approving requires its confirmation code", async () => {
   const folder = createFolder({ 'p.yaml': payments() });
   onTestFinished(folder.remove);
   const env = { XDG_STATE_HOME: folder.path };
@@ -39,7 +39,7 @@ it('the terminal of run says how to answer, and an approval needs its code', asy
   expect(out + history.out).not.toContain('secret');
 });
 
-it('a request rings the terminal of a command that draws the whole screen, and prints nothing into it', async () => {
+it("an approval request rings the bell but prints nothing over a full-screen command", async () => {
   const folder = createFolder({ 'p.yaml': payments() });
   onTestFinished(folder.remove);
   const bank = await startRecorder((response) => response.end());
@@ -59,7 +59,7 @@ it('a request rings the terminal of a command that draws the whole screen, and p
   );
 });
 
-it('a control plane is answered by flyball with --control, and by kubectl flyball', async () => {
+it("flyball --control and kubectl flyball can decide approval requests on a control plane", async () => {
   const { sidecars, replicas, person } = await startFleet(
     payments(['{name: a, unit: Concurrency, per: [pod], max: 9}']),
   );

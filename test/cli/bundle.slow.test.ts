@@ -1,4 +1,4 @@
-// What `make build` makes of the sources, as bin/flyball runs it.
+// The bundle from `make build`, run through bin/flyball.
 
 import { isAscii } from 'node:buffer';
 import {
@@ -29,7 +29,7 @@ function preloading(script: string): NodeJS.ProcessEnv {
   return { NODE_OPTIONS: `--require ${folder.pathOf('before.cjs')}` };
 }
 
-/** Says which files have no compiled code that fits, and on SIGUSR2 which files and modules of Node are loaded. */
+/** Prints the files that have no matching code cache, and on SIGUSR2 the loaded files and Node modules. */
 const LISTER = `const vm = require('node:vm');
 const files = [];
 vm.Script = class extends vm.Script {
@@ -59,13 +59,13 @@ describe('the bundle', () => {
     expect(files.filter((file) => !isAscii(readFileSync(new URL(file, folder))))).toEqual([]);
   });
 
-  it('is started with flags under which V8 takes the code that the build has compiled', async () => {
+  it("starts with flags that let V8 accept the prebuilt code cache", async () => {
     // The help loads every command.
     expect(await flyball(['--help'], { env: preloading(LISTER) })).toMatchObject({ code: 0, err: '' });
   });
 });
 
-/** `flyball run` of a command that waits, once that has started. */
+/** Starts `flyball run` with an idle command, and waits for that command to start. */
 async function startRun(policies: Folder, before = ''): Promise<Running> {
   const words = runWords(policies.path, [], ['sh', '-c', 'trap "" USR2; echo started; exec sleep 600']);
   const running = startFlyball(words, { env: preloading(LISTER + before) });
@@ -100,15 +100,15 @@ async function loadedBy(running: Running) {
 const limitOf = (match: string): string =>
   policyOf([`{name: calls, match: {${match}}, unit: Requests, rates: [{limit: 5, window: 1m}]}`]);
 
-// What fits in 66 MiB. Before you add to either, measure: see docs/adr/0053-memory-and-start.md.
+// These limits keep memory within 66 MiB. Measure before raising either: see docs/adr/0053-memory-and-start.md.
 const MAX_BYTES_AT_REST = 1_850_000;
 const OF_NODE_AT_REST =
   `async_hooks buffer child_process cluster dgram diagnostics_channel events fs fs/promises
   http module net os path perf_hooks querystring stream stream/promises string_decoder timers url util util/types v8
   vm`.split(/\s+/);
 
-describe('a sidecar at rest', () => {
-  it('has loaded no package and no more code than fits its memory, also after its policies have changed', async () => {
+describe("an idle sidecar", () => {
+  it("loads no packages and stays within its code size limit, even after a policy change", async () => {
     const policies = createFolder({ 'policy.yaml': limitOf('models: [a]') });
     const running = await startRun(policies);
     policies.write('policy.yaml', limitOf('models: [b]'));
@@ -121,12 +121,12 @@ describe('a sidecar at rest', () => {
     expect(bytes).toBeLessThanOrEqual(MAX_BYTES_AT_REST);
   });
 
-  it('has the library of expressions where a policy has one, and no other', async () => {
+  it("loads only the expression library when a policy has an expression", async () => {
     const running = await startRun(createFolder({ 'policy.yaml': limitOf(`when: 'call.user == "a"'`) }));
     expect((await loadedBy(running)).packages).toEqual(['@marcbachmann/cel-js']);
   });
 
-  it('has parsed its policies itself where it cannot start Node again', async () => {
+  it("parses policies in-process if it cannot spawn Node", async () => {
     const policies = createFolder({ 'policy.yaml': limitOf('models: [a]') });
     const running = await startRun(policies, `process.execPath = '${policies.pathOf('gone')}';`);
     expect((await loadedBy(running)).packages).toContain('yaml');
@@ -162,7 +162,7 @@ describe('a sidecar whose installation is', () => {
     expect(await running.said('revision 1 stays')).toMatch(/^flyball: .* process started: restart it$/m);
   });
 
-  it('replaced sends its first WebSocket to HTTP, and runs on', async () => {
+  it("replaced falls back to HTTP for its first WebSocket and keeps running", async () => {
     const { copy, url } = await startCopy(['--upstream', `openai=${DEAD_UPSTREAM}`]);
     copy.write(join('dist/bundle', BUILD_ID_FILE), 'other');
     expect(await refusalOf({ url })).toMatchObject({

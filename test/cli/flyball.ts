@@ -19,15 +19,15 @@ export type Finished = {
 export type Running = {
   readonly process: ChildProcess;
   readonly finished: Promise<Finished>;
-  /** Resolves to standard output so far once it holds the text; rejects when the process ends before. */
+  /** Resolves to standard output once it contains `text`. Rejects if the process exits first. */
   printed(text: string): Promise<string>;
   /** Like `printed`, for standard error. */
   said(text: string): Promise<string>;
 };
 
 /**
- * Starts flyball with these words. The environment is the test's own without base URLs and proxies, and what flyball keeps for its user
- * is kept for this process alone.
+ * Starts flyball with these arguments and its own user state. It inherits the test's environment, except base URLs and
+ * proxies.
  */
 export function startFlyball(
   words: readonly string[],
@@ -84,13 +84,13 @@ export function startFlyball(
   };
 }
 
-/** The same on a terminal of its own, whose screen is the standard output. */
+/** Like `startFlyball`, on a pseudo-terminal whose screen is captured as standard output. */
 export function startOnTerminal(words: readonly string[], env: NodeJS.ProcessEnv): Running {
   const quoted = [FLYBALL, ...words].map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(' ');
   return startFlyball(['-qec', `exec ${quoted}`, '/dev/null'], { file: 'script', env });
 }
 
-/** Runs to the end. */
+/** Runs flyball to completion. */
 export function flyball(
   words: readonly string[],
   options: Parameters<typeof startFlyball>[1] = {},
@@ -117,7 +117,7 @@ function cleanEnvironment(): NodeJS.ProcessEnv {
   return cleaned;
 }
 
-/** `flyball serve` on free ports, and where it listens. */
+/** Starts `flyball serve` on free ports and returns its addresses. */
 export async function startServe(
   words: readonly string[],
   env: NodeJS.ProcessEnv = {},
@@ -127,7 +127,7 @@ export async function startServe(
   return { ...running, url: /listening on (\S+),/.exec(said)?.[1] ?? '' };
 }
 
-/** The words of `flyball run` on free ports. */
+/** The arguments for `flyball run` on free ports. */
 export function runWords(
   policies: string,
   flags: readonly string[],
@@ -136,7 +136,7 @@ export function runWords(
   return ['run', '--policies', policies, '--port', '0', '--health-port', '0', ...flags, '--', ...command];
 }
 
-/** A script as a command. */
+/** The command that runs a script with Node. */
 export function nodeCommand(script: string): readonly string[] {
   return [process.execPath, '--input-type=module', '-e', script];
 }

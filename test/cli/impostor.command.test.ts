@@ -60,7 +60,7 @@ const DECISION = {
   limits: [],
 };
 
-/** What a program answers that listens where a sidecar is expected. */
+/** Responses from an impostor that listens on a sidecar's port. */
 const ANSWERS: Readonly<Record<string, unknown>> = {
   '/v1/top': {
     flyball: HOSTILE,
@@ -87,7 +87,7 @@ afterEach(() => {
   server.closeAllConnections();
 });
 
-describe('what a stranger answers in place of a sidecar', () => {
+describe("a response from a program impersonating a sidecar", () => {
   it.each([
     ['top', ['top', '--once'], '--url'],
     ['explain', ['explain', ID], '--url'],

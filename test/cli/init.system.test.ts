@@ -22,7 +22,7 @@ it('without a terminal it writes the defaults', async () => {
   expect(await readPolicyFiles(path)).toMatchObject(policyWith(5e6, 60, []));
 });
 
-it('on a terminal it asks for what no flag gives, and again after a wrong answer', async () => {
+it("prompts on a terminal for values not set by flags, and again after invalid input", async () => {
   const path = temporaryFolder();
   const words = ['-qec', `'${FLYBALL}' init '${path}' --calls-per-minute 7`, '/dev/null'];
   const { out } = await flyball(words, { file: 'script', input: 'lots\n$2.50\nno, delete_*\n' });
@@ -43,13 +43,13 @@ it('it overwrites no file, and follows no link', async () => {
   expect(existsSync(folder.pathOf('elsewhere'))).toBe(false);
 });
 
-it.each(['limits.json', 'limits.YAML'])('the name %s is not taken for a directory', async (name) => {
+it.each(['limits.json', 'limits.YAML'])('the name %s is not treated as a directory', async (name) => {
   const path = folderOf().pathOf(name);
   expect(await invoke(init, [path])).toMatchObject({ code: 2, err: expect.stringContaining('.yaml') });
   expect(existsSync(path)).toBe(false);
 });
 
-it('a wrong flag is named, and nothing is written', async () => {
+it("reports an invalid flag and writes nothing", async () => {
   const folder = folderOf();
   const end = await invoke(init, [folder.path, '--calls-per-minute', '10K']);
   expect(end).toMatchObject({ code: 2, err: expect.stringMatching(/--calls-per-minute: .*10k/) });

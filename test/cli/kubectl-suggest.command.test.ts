@@ -18,7 +18,7 @@ case "$*" in
 esac
 `;
 
-/** `pods`: by their names, whether the sidecar logs decisions. */
+/** `pods` maps each pod name to whether its sidecar logs decisions. */
 async function suggest(pods: Record<string, boolean>, logs: Record<string, string>) {
   const items = Object.entries(pods).map(([name, isLogging]) => ({
     metadata: { name },
@@ -32,7 +32,7 @@ async function suggest(pods: Record<string, boolean>, logs: Record<string, strin
   return { ...finished, folder };
 }
 
-it('suggests what flyball suggest does of the logs of all pods, and names those that are left out', async () => {
+it("matches flyball suggest on the logs of all pods and lists skipped pods", async () => {
   const lines = logOf(createTraffic(1, 1).slice(0, 200)).split(/(?<=\n)/);
   const logs = { 'a.log': `listening\n${lines.slice(0, 100).join('')}`, 'b.log': lines.slice(100).join('') };
   const { code, out, err, folder } = await suggest({ a: true, b: true, gone: true, silent: false }, logs);
@@ -49,7 +49,7 @@ it.each([
     'no pods of agents log their decisions; give their template the annotation flyball.dev/decision-log',
   ],
   [{ a: true }, 'the pods of agents have logged no allowed call'],
-])('of the pods %j it says why there is nothing to suggest', async (pods, sentence) => {
+])("explains why there is nothing to suggest for pods %j", async (pods, sentence) => {
   const { code, out, err } = await suggest(pods, { 'a.log': 'listening\n' });
   expect([err, out]).toEqual([expect.stringContaining(`kubectl flyball suggest: ${sentence}`), '']);
   expect(code).not.toBe(0);

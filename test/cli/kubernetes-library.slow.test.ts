@@ -10,7 +10,10 @@ import { flyball } from './flyball.ts';
 
 const MAIN = fileURLToPath(new URL('../../cli/main.ts', import.meta.url));
 
-/** Does any code that a command can run import it, at once or later? `leftOut`: files that do not count. */
+/**
+ * Whether any code reachable from a command imports the library, statically or dynamically. Ignores files matching
+ * `leftOut`.
+ */
 async function isImported(leftOut: readonly RegExp[]): Promise<boolean> {
   const packages = /^[^./]/;
   const { output } = await build({

@@ -1,8 +1,8 @@
-// What a process in a pod has written.
+// Parses the log of a process in a pod.
 
 export type LogLine = Readonly<Record<string, unknown>> & { readonly msg: string };
 
-/** Throws, with the line, where one is not JSON or lacks its level, its message or one of its two times. */
+/** Throws, quoting the line, if a line is not JSON or lacks its level, its message or either timestamp. */
 export function logLines(text: string): readonly LogLine[] {
   return text
     .trimEnd()

@@ -1,4 +1,4 @@
-// Seeded traffic of a few agents over hours, as the decision log that it would have left, and as calls to play again.
+// Hours of seeded traffic from a few agents, both as a decision log and as calls to replay.
 
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
 import { createChoices } from '../../scripts/corpus/random.ts';

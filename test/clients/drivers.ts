@@ -1,4 +1,5 @@
-// A project outside the checkout that has installed both clients as docs/guides/your-own-code.md#limit-a-function says, and programs that use them.
+// A project outside the checkout that has installed both clients as docs/guides/your-own-code.md#limit-a-function
+// describes, and programs that use them.
 
 import { cpSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -25,7 +26,9 @@ export type DriverCall = {
    * - fork: a child makes a call and exits, then as `block`. fork-and-stay: that child blocks (Python).
    */
   readonly does?: 'throw' | 'cancel' | 'hang' | 'block' | 'leave' | 'fork' | 'fork-and-stay';
-  /** So many calls fail or are cancelled. The result is how many ended so, and `runs` the most runs of one. */
+  /**
+   * The number of calls to fail or cancel. The result is how many did, and `runs` is the maximum run count of any one.
+   */
   readonly count?: number;
   readonly user?: string;
   readonly userToken?: string;
@@ -62,7 +65,7 @@ export class Project {
     FLYBALL_URL: undefined,
   };
 
-  /** Installs the clients from what the package of Flyball has of them. */
+  /** Installs the clients from the files in Flyball's package. */
   async install(): Promise<void> {
     for (const name of ['driver.mjs', 'driver.py'])
       cpSync(join(import.meta.dirname, name), this.folder.pathOf(name));
@@ -100,7 +103,7 @@ export class Project {
   }
 }
 
-/** What became of each call. Rejects if the driver fails or warns. */
+/** The result of each call. Rejects if the driver fails or warns. */
 export async function resultsOf({ finished }: Running): Promise<readonly DriverResult[]> {
   const { code, out, err } = await finished;
   if (code !== 0 || err !== '') throw new Error(`the driver ended with ${code}: ${out}${err}`);

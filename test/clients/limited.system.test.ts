@@ -31,7 +31,7 @@ const project = new Project();
 beforeAll(() => project.install());
 afterAll(() => project.folder.remove());
 
-/** A sidecar with these limits, and all that it has decided. */
+/** Starts a sidecar with these limits and records its decisions. */
 async function govern(limits: readonly string[], rest = '', options: Partial<GovernedOptions> = {}) {
   const decisionLog = project.folder.pathOf(`${crypto.randomUUID()}.jsonl`);
   const governed = await start({ policies: policyOf(limits, rest), settings: { decisionLog }, ...options });
@@ -52,7 +52,7 @@ describe.each(CLIENTS)('%s', (client) => {
   const run = (sidecar: Pick<Governed, 'url'>, calls: readonly DriverCall[]) =>
     resultsOf(begin(sidecar, calls));
 
-  it('throws each class that waiting does not mend after one attempt, with the text for a model', async () => {
+  it("throws each non-retryable denial class after one attempt, with a message for the model", async () => {
     const governed = await govern(
       [
         '{name: hourly, match: {tools: [hourly]}, unit: ToolCalls, rates: [{limit: 1, window: 1h}]}',
@@ -86,12 +86,12 @@ describe.each(CLIENTS)('%s', (client) => {
     expect(denied.map(({ id }) => id)).toEqual(denials.map((each) => each.denied?.decisionId));
   });
 
-  it('repeats a throttled call after its wait, and not before', async () => {
+  it("retries a throttled call only after its wait", async () => {
     const governed = await govern([
       '{name: rate, unit: ToolCalls, rates: [{limit: 1, window: 1s}], onLimit: {action: Deny}}',
     ]);
     expect(await run(governed, [{ tool: 'work' }, { tool: 'work' }])).toEqual([DONE, DONE]);
-    // An early repeat would be denied again. On a stalled machine, the second call is not denied at all.
+    // An early retry would be denied again. On a stalled machine, the second call is not denied at all.
     expect((await governed.decisions()).map(({ outcome }) => outcome).join()).toMatch(/^\w+,(deny,)?\w+$/);
   });
 
@@ -113,7 +113,7 @@ describe.each(CLIENTS)('%s', (client) => {
     ]);
   });
 
-  it('waits for a person, who sees the arguments', async () => {
+  it("waits for approval and shows the arguments to the approver", async () => {
     const asking = await startAsking({ policies: payments() });
     const results = run(asking, [{ tool: 'make_payment', args: { amount: 500 }, timeoutMs: 600_000 }]);
     expect((await asking.person.answerNext(true)).shown).toBe('{"amount":500}');
@@ -148,7 +148,7 @@ describe.each(CLIENTS)('%s', (client) => {
     expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBe(1);
   });
 
-  it('keeps the slot of a function that blocks, charges no caller that leaves, and frees the slot at death', async () => {
+  it("keeps a blocking function's slot, charges no cancelled caller, and frees the slot on exit", async () => {
     const governed = await govern([
       SLOT,
       total('calls', 'ToolCalls', 100),
@@ -168,7 +168,7 @@ describe.each(CLIENTS)('%s', (client) => {
     expect(await readUsed(governed)).toMatchObject({ slot: 0, calls: 1 });
   });
 
-  it('returns the result if the sidecar ends meanwhile, denies the next call, and goes on with a new sidecar', async () => {
+  it("returns the result if the sidecar exits mid-call, denies the next call, then reconnects", async () => {
     const first = await start({ settings: { grace: 0 } });
     const running = begin(first, [
       { tool: 'work', does: 'block' },
@@ -187,7 +187,7 @@ describe.each(CLIENTS)('%s', (client) => {
     ]);
   });
 
-  it('runs nothing without a sidecar, unless none is named and FLYBALL_OPTIONAL allows that', async () => {
+  it("runs nothing without a sidecar, unless none is configured and FLYBALL_OPTIONAL is set", async () => {
     const { provider } = await start({});
     const reasons = await Promise.all(
       [{}, { FLYBALL_OPTIONAL: 'true' }, { FLYBALL_OPTIONAL: 'true', FLYBALL_URL: provider.url }].map(
@@ -207,7 +207,7 @@ it.each([
 ] as const)(`%s: ${ABORTS} failed or cancelled calls run at most once each, and leave every gauge at zero`, async (client) => {
   const sidecar = await startSidecarProcess(policyOf([SLOT.replace('max: 1', 'max: 8')]), {});
   onTestFinished(() => sidecar.kill());
-  // The driver stays alive, because its end would close what it has left open.
+  // Keep the driver alive, because exiting would close any leaked connections.
   const calls = [
     { tool: 'work', count: ABORTS },
     { tool: 'last', does: 'block' },
@@ -224,7 +224,7 @@ it.each([
   await untilNothingOpen(sidecar);
 });
 
-it('each client throws UNAVAILABLE with its wait, if that passes the timeout', async () => {
+it("each client throws UNAVAILABLE with the wait time if that exceeds the timeout", async () => {
   const control = { addresses: [DEAD_UPSTREAM.host], isEncrypted: false };
   const { url } = await start({ policies: undefined, settings: { control } });
   const denied = { class: 'UNAVAILABLE', reason: 'POLICIES_MISSING', retryAfterMs: expect.any(Number) };
@@ -234,7 +234,7 @@ it('each client throws UNAVAILABLE with its wait, if that passes the timeout', a
   }
 });
 
-it('TypeScript: an open reservation keeps no process alive', async () => {
+it("TypeScript: an open reservation does not keep the process alive", async () => {
   const governed = await start({});
   const { finished } = project.start('TypeScript', [{ tool: 'work', does: 'hang' }], {
     FLYBALL_URL: governed.url,
@@ -243,7 +243,7 @@ it('TypeScript: an open reservation keeps no process alive', async () => {
   expect(governed.sidecar.usage()).toMatchObject([{ admitted: 1 }]);
 });
 
-it('TypeScript: onDenied answers only its own denial', async () => {
+it('TypeScript: onDenied handles only its own denial', async () => {
   project.folder.write(
     'nested.mjs',
     `import { limited } from '@flyball/client';
@@ -255,7 +255,7 @@ it('TypeScript: onDenied answers only its own denial', async () => {
   expect(out).toBe('FORBIDDEN\nDeniedError\n');
 });
 
-it('TypeScript: a wrapped function has the types of the function', async () => {
+it("TypeScript: a wrapped function keeps its type signature", async () => {
   project.folder.write(
     'typed.ts',
     `import { limited } from '@flyball/client';
@@ -308,7 +308,7 @@ describe('docs/guides/your-own-code.md#limit-a-function', () => {
       project.folder.write(name, text);
   });
 
-  it('the first example prints what the page says, under `flyball run`', async () => {
+  it("the first example prints the documented output under `flyball run`", async () => {
     const { out } = await project.shell(scriptOf('docs/guides/your-own-code.md#wrap-a-function'), {
       FLYBALL_PORT: '0',
       FLYBALL_HEALTH_PORT: '0',

@@ -1,4 +1,4 @@
-// The clients are in no registry. Whoever installs one of these names gets another party's code.
+// The clients are not published to a registry, so installing one by name would fetch third-party code.
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { expect, it } from 'vitest';
 const ROOT = join(import.meta.dirname, '../..');
 const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 
-/** A command of a package manager that has one of our names among its words. Paths and files are no names. */
+/** Matches a package manager command with one of our package names as an argument. Paths and files do not match. */
 const BY_NAME =
   /\b(?:(?:npm|pnpm|yarn|bun|deno|pip[3x]?|uv|poetry|pdm|conda) +(?:tool +)?(?:install|add|i)(?: +[^\s`#&;|]+)*?|npx|uvx|bunx) +["']?(?:npm:)?(?:@flyball\/client|flyball(?:[-_]client)?)(?![\w/-]|\.\w)/i;
 

@@ -1,4 +1,5 @@
-// The built TypeScript client under `flyball run`. limited.system.test.ts installs both clients, and tries all else.
+// The built TypeScript client under `flyball run`. limited.system.test.ts installs both clients, and covers everything
+// else.
 
 import { expect, it } from 'vitest';
 import { flyball, nodeCommand, runWords } from '../cli/flyball.ts';

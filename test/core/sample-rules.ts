@@ -1,4 +1,4 @@
-// Rules, calls and costs with defaults, so that a test names only what it is about.
+// Rules, calls and costs with defaults, so that a test specifies only the relevant fields.
 
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
 import {
@@ -20,7 +20,7 @@ import {
 import type { SharedCall } from '../../core/lease/protocol/shared-call.ts';
 import type { LimitRule, RuleOverride, ToolRule } from '../../core/policy/plan.ts';
 
-/** An enforced rule that denies at once. Its id follows its names, unit, `per` and window, as in a plan. */
+/** An enforced rule that denies immediately. Its id is derived from its names, unit, `per` and window, as in a plan. */
 export function createRule(given: Partial<LimitRule> & Pick<LimitRule, 'shape'>): LimitRule {
   const unit = given.unit ?? 'Requests';
   const limit = given.limit ?? 'limit';
@@ -49,7 +49,7 @@ export function createRule(given: Partial<LimitRule> & Pick<LimitRule, 'shape'>)
   };
 }
 
-/** What a policy says about tools; nothing unless `given` says more. */
+/** A tool rule, empty by default. */
 export function createToolRule(given: Partial<ToolRule> = {}): ToolRule {
   return {
     namespace: 'agents',
@@ -100,7 +100,7 @@ export function amounts(given: Partial<Record<Unit, number>>): CostVector {
   return vector;
 }
 
-/** A cost that is the same in both strengths. All of it is known unless `known` says otherwise. */
+/** A cost that is the same for Learned and Strict limits. By default, all of it is known. */
 export function costOf(charged: Partial<Record<Unit, number>>, known = charged): CallCost {
   const cost = new Float64Array(NOTHING + 1);
   for (const block of [LEARNED, STRICT, TYPICAL]) cost.set(amounts(charged), block);

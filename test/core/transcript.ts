@@ -29,7 +29,7 @@ import { amounts, costOf, createCall, createRule, createToolRule } from './sampl
 
 type Options = ReadonlyMap<string, string>;
 
-/** The transcript with what the code says now. */
+/** Reruns a transcript and returns it with the current output. */
 export function replay(text: string): string {
   const conversation = new Conversation();
   const blocks = text.trimEnd().split(/\n\n+/);
@@ -205,7 +205,7 @@ function optionsOf(words: readonly string[]): Options {
   );
 }
 
-/** What the words say that a call used. */
+/** Parses a call's usage from a command's arguments. */
 function toActual(words: readonly string[]): CostVector | undefined {
   const options = optionsOf(words);
   const [used, ran] = [options.get('used'), options.get('ran')];
@@ -214,7 +214,7 @@ function toActual(words: readonly string[]): CostVector | undefined {
   return used === undefined ? undefined : amounts({ Requests: 1, TotalTokens: Number(used) });
 }
 
-/** A tool that is given tokens costs them too. */
+/** A tool call with a token count is also charged those tokens. */
 function toCost(tokens: number, isTool: boolean, options: Options): CallCost {
   const runsMs = isTool ? Number(options.get('runs') ?? COLD_TOOL_TIME.learnedMs) : 0;
   const count = { Requests: 1, Concurrency: 1, Sessions: 1, ToolCalls: isTool ? 1 : 0 };
@@ -233,7 +233,7 @@ function toRule([limit, unit, amount = '', ...rest]: readonly string[]): LimitRu
   if (unit === 'Sessions' || rest.includes('strict')) return toPlannedRule([limit, unit, amount, ...rest]);
   return createRule({
     limit: limit ?? '',
-    // A transcript with another unit fails by its text.
+    // An invalid unit shows up as a transcript mismatch.
     unit: unit as Unit,
     shape: {
       capacity: Number(options.get('burst') ?? most),
@@ -246,7 +246,7 @@ function toRule([limit, unit, amount = '', ...rest]: readonly string[]): LimitRu
   });
 }
 
-/** A rule whose bucket is not simply what the words say. */
+/** Builds a rule whose bucket is derived by the planner, not directly from the arguments. */
 function toPlannedRule([name, unit, amount = '', ...rest]: readonly (string | undefined)[]): LimitRule {
   const options = optionsOf(rest.flatMap((word) => word ?? []));
   const [most = '', window = '0'] = amount.split('/');
@@ -288,7 +288,7 @@ function toText(decision: Decision): string {
   return [`refused: ${denyClass} ${reason}${wait}`, ...limits].join('; ');
 }
 
-/** `a1 a2 a3` as `a1..a3`; names that are no single run one by one. */
+/** Abbreviates `a1 a2 a3` to `a1..a3`. Lists non-consecutive names individually. */
 function toRange(names: readonly string[]): string {
   const [first = '', last = ''] = [names[0], names.at(-1)];
   const numberOf = (name: string) => Number(name.replace(/^\D+/, ''));

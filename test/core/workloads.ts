@@ -1,16 +1,19 @@
 // Calls of typical agents, drawn from a seed: what they cost, and how long they take.
 
-/** Tokens of one call, and when they come. */
+/** The token counts and timing of one call. */
 export type DrawnCall = {
   readonly inputTokens: number;
   readonly outputTokens: number;
-  /** Nothing of the output shows before the end. */
+  /** Whether all output is hidden until the call ends. */
   readonly isHidden: boolean;
   readonly firstTokenMs: number;
   readonly tokensPerMs: number;
 };
 
-/** The `max_tokens` that an agent sends and does not use up, and its next call. A stream remembers what its calls have said. */
+/**
+ * An agent's `max_tokens`, which it never reaches, and a generator for its next call. A stream keeps the conversation's
+ * history.
+ */
 type Agent = { readonly cap: number; draw(random: () => number, stream: Stream): Tokens };
 type Tokens = { readonly input: number; readonly output: number; readonly isHidden?: boolean };
 export type Stream = { turnsLeft: number; context: number };
@@ -18,7 +21,7 @@ export type Stream = { turnsLeft: number; context: number };
 const FIRST_TOKEN_MS = 800;
 const TOKENS_PER_S = 70;
 
-/** Numbers in [0, 1) by their seed (mulberry32). */
+/** A seeded generator of numbers in [0, 1) (mulberry32). */
 export function randomFrom(seed: number): () => number {
   let state = Math.imul(seed, 2_654_435_761);
   return () => {
@@ -35,8 +38,8 @@ function logNormal(random: () => number, median: number, sigma: number): number 
 }
 
 /**
- * Quantiles of the Azure LLM inference traces of 2023 (Patel et al., ISCA 2024; CC-BY 4.0), at these shares. Between them values are
- * drawn on a log scale.
+ * Quantiles of the Azure LLM inference traces of 2023 (Patel et al., ISCA 2024; CC-BY 4.0), at these probabilities.
+ * Between them values are drawn on a log scale.
  */
 const SHARES = [0, 0.1, 0.5, 0.9, 0.95, 0.99, 0.999, 1];
 const CHAT = {
@@ -76,7 +79,7 @@ function growing(random: () => number, stream: Stream): Tokens {
   return { input, output };
 }
 
-/** Mostly chats, now and then an essay, and sometimes long thought before the first word. */
+/** Mostly short chats, with occasional essays and occasional long reasoning before the first token. */
 function essays(random: () => number): Tokens {
   const kind = random();
   const { input, output } = published(CHAT)(random);
@@ -97,7 +100,7 @@ const AGENTS = {
 } satisfies Record<string, Agent>;
 export type AgentName = keyof typeof AGENTS;
 
-/** Which agents the streams belong to, in turn. */
+/** The agents of each workload, assigned to streams round-robin. */
 export const WORKLOADS = {
   code: ['code'],
   chat: ['chat'],

@@ -12,7 +12,7 @@ import { folderOf } from '../temporary-folder.ts';
 
 const PATH = `${dirname(FLYBALL)}${delimiter}${process.env.PATH}`;
 
-/** The environment has no key and no base URL but those of the script. */
+/** The only keys and base URLs in the environment are those that the script sets. */
 function run(folder: Folder, script: string) {
   const env = { PATH, HOME: folder.path, FLYBALL_PORT: '0', FLYBALL_HEALTH_PORT: '0' };
   return promisify(execFile)('sh', ['-ec', script], { cwd: folder.path, env });

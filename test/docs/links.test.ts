@@ -22,7 +22,7 @@ const PRODUCT = globSync(
 ).filter((path) => statSync(join(ROOT, path)).isFile());
 const MANUAL_PATH = /(?<![\w./-])(docs\/[\w/-]+\.md)(?:#([\w#-]+))?/g;
 
-/** It only forwards the links of a `runbookUrl` that names it. */
+/** This page only redirects links from a `runbookUrl` that points to it. */
 const RUNBOOK_ALIAS = 'docs/notices.md';
 
 const CODE_BLOCK = /^ *```[\s\S]*?^ *```$/gm;
@@ -43,7 +43,7 @@ it('each relative link leads to a file, and each anchor to a heading', () => {
   expect(broken).toEqual([]);
 });
 
-it('each place in the manual that the product names exists', () => {
+it("every manual link in the product resolves", () => {
   const links = PRODUCT.flatMap((file) =>
     [...readFileSync(join(ROOT, file), 'utf8').matchAll(MANUAL_PATH)].map(([written, path = '', anchor]) => ({
       written: `${file}: ${written}`,

@@ -1,4 +1,4 @@
-// The generated parts of the manual say what the code does. After a change, run `make generate`.
+// The generated parts of the manual match the code. After a change, run `make generate`.
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
@@ -42,7 +42,7 @@ describe('the table of SDKs', () => {
     expect(covered).toEqual(expect.arrayContaining([...DENY_CLASSES]));
   });
 
-  it('says so where plain and streamed calls differ', () => {
+  it("shows where streamed and non-streamed calls differ", () => {
     const plain = { requests: 2, waited: 'as announced', status: 200, ends: 'served', reached: 1 };
     const stream = { requests: 1, waited: '', status: 429, ends: 'RateLimitError', reached: 0 };
     const text = renderSdks({

@@ -12,7 +12,7 @@ import { folderOf } from '../temporary-folder.ts';
 
 const PAGE = readFileSync(new URL('../../docs/guides/teams-and-clusters.md', import.meta.url), 'utf8');
 
-/** With an override that does not expire under this test. */
+/** Extend the override so that it does not expire during this test. */
 const POLICY = /```yaml\n(.*?)```/s.exec(PAGE)?.[1]?.replace('2027-', '2127-') ?? '';
 
 it('each team has its own amount and its own spend, and can be topped up and stopped', async () => {

@@ -14,9 +14,9 @@ export function createStandIns(scripts: Readonly<Record<string, string>>) {
     writeFileSync(join(folder, name), text, { mode: 0o755 });
   }
   return {
-    /** An environment in which they come first. */
+    /** An environment with the stand-ins first in PATH. */
     env: { PATH: `${folder}:${process.env.PATH}`, HOME: folder, KUBECONFIG: join(folder, 'of-the-user') },
-    /** A line for each call, after the name of its kubeconfig. */
+    /** One line per invocation, prefixed with the name of its kubeconfig. */
     calls: (): string[] => readFileSync(record, 'utf8').trimEnd().split('\n'),
   };
 }

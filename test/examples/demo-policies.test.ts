@@ -32,7 +32,7 @@ it('the agents of demo-governor have the priorities that it prints', () => {
   ]);
 });
 
-it('the calls of a second and those at once of demo-crowd are together what its model takes', () => {
+it("the rate and concurrency limits of demo-crowd together match its model's capacity", () => {
   const [rate, atOnce] = planOf('crowd', 'any').rules;
   expect(rate?.strict).toBe(true);
   expect((rate?.quota ?? 0) + (atOnce?.quota ?? 0)).toBe(CALLS_PER_S);

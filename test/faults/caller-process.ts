@@ -1,4 +1,5 @@
-// Makes calls on one machine of a test: a line in is a call to make, a line out is its answer. See caller.ts.
+// Makes calls from one test machine. Reads one request per input line and writes one response per output line. See
+// caller.ts.
 
 import { Agent, request } from 'node:http';
 import { createInterface } from 'node:readline';

@@ -1,4 +1,4 @@
-// An agent beside a sidecar on a machine of its own.
+// An agent that shares a dedicated machine with its sidecar.
 
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -16,11 +16,11 @@ import { type Etcd, startEtcdCluster } from '../operator/store/etcd.ts';
 import { Caller } from './caller.ts';
 import { type Machine, Network } from './network.ts';
 
-/** A process of flyball. */
+/** A flyball process. */
 export type Node = {
   readonly name: string;
   readonly machine: Machine;
-  /** Starts it on its machine. */
+  /** Starts the process on its machine. */
   readonly start: () => Running;
   running: Running;
 };
@@ -42,7 +42,7 @@ export class Cluster {
   etcd: readonly Etcd[] = [];
   #authority: Authority | undefined;
   readonly #policies: Folder = createFolder();
-  /** What sidecars keep for their next start. */
+  /** The state that sidecars persist across restarts. */
   readonly #states: Folder = createFolder();
   #provider: Provider | undefined;
   readonly #arrivals: (Arrived & { readonly path: string })[] = [];
@@ -106,7 +106,7 @@ export class Cluster {
     return this.#arrivals.filter(({ path }) => path === `/tools/${tool}`);
   }
 
-  /** Ends every process, whatever state it is in, and removes what was made. */
+  /** Kills every process, whatever its state, and cleans up. */
   async close(): Promise<void> {
     await Promise.all([...this.replicas, ...this.sidecars].map(kill));
     await Promise.all(this.sidecars.map(({ caller }) => caller.close()));

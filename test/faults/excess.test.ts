@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { type Arrived, excessOf } from '../../examples/provider/excess.ts';
 
-/** Two at once, and one more each second. */
+/** A burst of two, refilled at one per second. */
 const ALLOWED = { burst: 2, perSecond: 1 };
 
 const quick = (...timesMs: readonly number[]): Arrived[] =>

@@ -8,9 +8,9 @@ import { until } from '../sidecar/until.ts';
 import { Cluster, kill, monotonicMs, restart, type Sidecar } from './cluster.ts';
 import { askAtOnce, findOwner, RATE, SHARD, startLoad, toPolicies } from './trial.ts';
 
-/** Each sidecar may use as much by itself while it is cut off. */
+/** Each sidecar may use this full amount while disconnected. */
 const OPEN = { burst: 10, perSecond: 10 };
-/** In the shard of the other policy: both have the same owner, and miss it at the same time. */
+/** A name in the same shard as the other policy, so that both lose their owner at the same time. */
 const OPEN_NAME = Array.from({ length: 1_000 }, (_, i) => `open-${i}`).find(
   (policy) => shardOf({ namespace: 'default', policy }) === SHARD,
 );
@@ -49,7 +49,7 @@ const isAdmitted = (sidecar: Sidecar, tool: string): Promise<unknown> =>
     ({ status }) => status === 200,
   );
 
-it('a limit is used to the full and no further when one of four sidecars has nine tenths of the demand', async () => {
+it("a limit is fully used but not exceeded when one of four sidecars has 90 percent of the demand", async () => {
   await findOwner(cluster);
   await Promise.all(cluster.sidecars.map((sidecar) => isAdmitted(sidecar, 'count-first')));
   await askAtOnce(cluster.sidecars, 'rate-quiet', RATE.burst);
@@ -70,7 +70,7 @@ it('a limit is used to the full and no further when one of four sidecars has nin
   expect(excessOf(cluster.arrivedAt('rate-quiet'), RATE)).toBe(0);
 });
 
-it('a limit that is lowered under load is kept soon, and the old one until then', async () => {
+it("a limit lowered under load takes effect quickly, and the old one applies until then", async () => {
   await askAtOnce(cluster.sidecars, 'rate-lowered', RATE.burst);
   const stopLoad = startLoad(cluster.sidecars, 'rate-lowered');
   const lowered = { burst: 5, perSecond: 5 };

@@ -3,12 +3,12 @@
 
 import { execFileSync } from 'node:child_process';
 
-/** Where packets may go. */
+/** A packet destination. */
 export type Place = { /** Of IPv4. */ readonly address: string };
 
 /** One machine. */
 export type Machine = Place & {
-  /** Put before the words of a command, these run it here. Signals to the process reach the command itself. */
+  /** A command prefix that runs a command on this machine. Signals reach the command itself. */
   readonly command: readonly string[];
 };
 
@@ -26,7 +26,7 @@ export class Network {
   readonly #names = new Map<Machine, string>();
   readonly #removeAtExit = (): void => this.remove();
 
-  /** Throws an Error that says what is missing where this cannot be done. */
+  /** Throws an error that names the missing prerequisite if the network cannot be created. */
   constructor() {
     this.#prefix = findFreePrefix();
     process.once('exit', this.#removeAtExit);
@@ -44,7 +44,7 @@ export class Network {
     return { address: `${this.#prefix}.1` };
   }
 
-  /** One more machine. */
+  /** Adds a machine. */
   add(): Machine {
     const number = this.#machines.length + 2;
     if (number > MACHINES) throw new Error('the network is full');
@@ -70,7 +70,7 @@ export class Network {
     ip(`-n ${this.#names.get(from)} neigh del ${to.address} dev eth0`);
   }
 
-  /** Removes every trace. Processes on the machines must have ended. */
+  /** Deletes the network. Processes on the machines must have ended. */
   remove(): void {
     process.off('exit', this.#removeAtExit);
     for (const name of [...this.#names.values(), this.#id]) ip(`netns del ${name}`);

@@ -1,4 +1,5 @@
-// The control plane and its etcd are gone for a minute: whose agents notice? OUTAGE_S=600 makes it ten minutes.
+// The control plane and its etcd go down for a minute. Checks which agents are affected. OUTAGE_S=600 makes it ten
+// minutes.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -10,9 +11,9 @@ import { findOwner, startLoad } from './trial.ts';
 
 const OUTAGE_MS = 1_000 * Number(process.env.OUTAGE_S ?? 60);
 
-/** What teams give their agents: a few calls a second together, and far more than they use. */
+/** A typical limit: a few calls per second in total, far more than the agents use. */
 const USUAL: Allowed = { burst: 600, perSecond: 10 };
-/** One that is always used up. */
+/** A limit that is always saturated. */
 const FULL: Allowed = { burst: 100, perSecond: 10 };
 
 const POLICIES = `
@@ -37,7 +38,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.close());
 
 it(
-  'for a minute without owners and etcd every call under lightly used limits passes, also of new users and at a sidecar that is started again, no sidecar turns unready, and a full limit goes on',
+  "a one-minute outage denies no lightly limited calls, keeps sidecars ready and keeps serving a full limit",
   async () => {
     const { sidecars, replicas, etcd } = cluster;
     await findOwner(cluster);
@@ -52,9 +53,10 @@ it(
       );
     };
     const stopLoad = startLoad(sidecars, 'full');
-    // By then each has a share.
+    // After this, every sidecar has a share.
     await until(callAll, (answers) => answers.every(({ status }) => status === 200));
-    // A share of a budget follows the slower half of the sidecar's use so far, less one call. Both halves need several.
+    // A budget share is sized from the slower half of the sidecar's usage history, minus one call. Both halves need
+    // several calls.
     for (let i = 0; i < 12; i++) {
       await callAll();
       await pause(500);
@@ -96,7 +98,7 @@ it(
       (calls) => calls > before + FULL.burst,
     );
     stopLoad();
-    // Each sidecar may owe for one call when it is cut off.
+    // Each sidecar may be one call in debt when it is disconnected.
     expect(excessOf(cluster.arrivedAt('full'), FULL)).toBeLessThanOrEqual(sidecars.length);
     expect(excessOf(cluster.arrivedAt('usual'), USUAL)).toBe(0);
   },

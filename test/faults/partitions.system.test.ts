@@ -7,7 +7,7 @@ import { Cluster } from './cluster.ts';
 import type { Machine, Place } from './network.ts';
 import { endure, type Parts, toPolicies } from './trial.ts';
 
-/** More than a call waits for an owner. */
+/** Longer than a call waits for an owner. */
 const CUT_MS = 4_000;
 
 /** Longer than an owner keeps its shard without renewing its claim. */
@@ -30,7 +30,7 @@ it.each([
   ['does not hear the owner', { hears: false, isHeard: true }],
   ['is not heard by the owner', { hears: true, isHeard: false }],
   ['is cut off from the owner', { hears: false, isHeard: false }],
-])('a sidecar that %s takes nothing from the others', async (name, { hears, isHeard }) => {
+])("a sidecar that %s does not reduce the others' capacity", async (name, { hears, isHeard }) => {
   const strike = ({ owner: { machine: owner }, busy: { machine: busy }, goesOn: continues }: Parts) => {
     const ways = [...(hears ? [] : [[owner, busy] as const]), ...(isHeard ? [] : [[busy, owner] as const])];
     return Promise.all([cutFor(CUT_MS, ways), continues()]);
@@ -43,7 +43,7 @@ it('an owner that is cut off from etcd grants nothing once it may have a success
   await endure(cluster, 'no-etcd', strike, { recoveryMs: 5_000, isOwnerLost: true });
 });
 
-it('limits are kept while etcd loses its leader', async () => {
+it('limits are enforced while etcd loses its leader', async () => {
   const [leader] = await leaderFirst(cluster.etcd);
   const strike = async ({ goesOn: continues }: Parts) => {
     await leader.kill();
@@ -53,7 +53,7 @@ it('limits are kept while etcd loses its leader', async () => {
   await leader.restart();
 });
 
-it('while etcd stalls no replica grants what another could grant too', async () => {
+it("no units are granted twice while etcd stalls", async () => {
   const strike = async () => {
     for (const member of cluster.etcd) member.pause();
     await pause(CLAIM_MS);

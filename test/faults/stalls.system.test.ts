@@ -28,17 +28,17 @@ async function stall({ running }: Node, ms: number): Promise<void> {
 it.each([
   ['a while', CLAIM_MS],
   ['longer than every time-out', LONG_MS],
-])('an owner that stalled for %s has a successor, and grants nothing when it wakes', async (_, ms) => {
+])("an owner that stalls for %s is replaced and grants nothing when it resumes", async (_, ms) => {
   const strike = ({ owner, goesOn: continues }: Parts) => Promise.all([stall(owner, ms), continues()]);
   await endure(cluster, `owner-${ms}`, strike, { recoveryMs: 5_000, isOwnerLost: true });
 });
 
-it('a sidecar that stalled for longer than every time-out uses nothing that it was granted before', async () => {
+it("a sidecar that stalls beyond all timeouts does not use its earlier grants", async () => {
   const strike = ({ busy }: Parts) => stall(busy, LONG_MS);
   await endure(cluster, 'sidecar', strike, { recoveryMs: 10_000, isOwnerLost: false });
 });
 
-it('a sidecar that is killed gives back what its calls occupied once it runs again', async () => {
+it("a killed sidecar releases its calls' capacity after it restarts", async () => {
   const [other, mortal] = cluster.sidecars as [Sidecar, Sidecar];
   const call = (sidecar: Sidecar, thinkMs: number) =>
     sidecar.caller.call('slots-mortal', { 'x-provider-think-ms': String(thinkMs) });
@@ -57,7 +57,7 @@ it('a sidecar that is killed gives back what its calls occupied once it runs aga
   );
 });
 
-it('an owner that is killed has a successor, who knows what was used', async () => {
+it("a killed owner's successor recovers its usage", async () => {
   const strike = ({ owner }: Parts) => kill(owner);
   await endure(cluster, 'killed', strike, { recoveryMs: 10_000, isOwnerLost: true });
 });

@@ -8,8 +8,8 @@ import type { Answer } from './caller.ts';
 import { type Cluster, monotonicMs, type Node, type Sidecar } from './cluster.ts';
 
 /**
- * The limits of a trial. Each trial has tools of its own, and so buckets of its own. The first takes longer to fill than an owner
- * to be replaced: a successor that began with a full bucket would be found out.
+ * The limits of a trial. Each trial has its own tools, and therefore its own buckets. The first limit refills more
+ * slowly than an owner fails over, which exposes a successor that starts with a full bucket.
  */
 export const RATE: Allowed = { burst: 200, perSecond: 20 };
 const COUNT = 60;
@@ -18,15 +18,15 @@ const CHUNK = 2;
 export const SLOTS = 3;
 
 /**
- * Calls of a load that are open at one sidecar, at most: enough to empty the bucket at once, and no more than a sidecar that stalled soon
- * catches up with.
+ * The maximum in-flight calls per sidecar: enough to drain the bucket immediately, but few enough for a stalled sidecar
+ * to catch up quickly.
  */
 const MAX_OPEN = 300;
 
-/** By how many times a machine may be slower at times than those on which the costs were measured. */
+/** The tolerated slowdown relative to the machines on which the costs were measured. */
 const SLOWEST = 5;
 
-/** Long enough that calls which come at once are open at once, also on a slow machine. */
+/** Long enough for simultaneous calls to overlap, even on a slow machine. */
 const SLOW = { 'x-provider-think-ms': '1000' };
 
 export function toPolicies({ burst, perSecond } = RATE): string {
@@ -45,14 +45,14 @@ spec:
 `;
 }
 
-/** Of these limits. */
+/** The shard of these limits. */
 export const SHARD = shardOf({ namespace: 'default', policy: 'shared' });
 
-/** What a fault may cost. */
+/** The allowed impact of a fault. */
 export type Cost = {
   /** The time until calls of every sidecar are allowed again, counted from when `strike` has resolved. */
   readonly recoveryMs: number;
-  /** The owner is lost with what it had not given back. */
+  /** Whether the owner is lost, along with any units that it had not returned. */
   readonly isOwnerLost: boolean;
 };
 
@@ -125,7 +125,9 @@ export async function findOwner(cluster: Cluster): Promise<Node> {
   return owner as Node; // A name that one of them has.
 }
 
-/** A hundred calls a second, ninety of them at the first sidecar, until the test ends at the latest. Returns how to stop. */
+/**
+ * Sends 100 calls per second, 90 of them to the first sidecar, until the returned function is called or the test ends.
+ */
 export function startLoad(sidecars: readonly Sidecar[], tool: string): () => void {
   let turn = 0;
   const open = new Map<Sidecar | undefined, number>();
@@ -147,7 +149,7 @@ export function startLoad(sidecars: readonly Sidecar[], tool: string): () => voi
   return stop;
 }
 
-/** The answers to so many calls that come at once from all sides. */
+/** Sends concurrent calls through all sidecars and returns the responses. */
 export function askAtOnce(
   sidecars: readonly Sidecar[],
   tool: string,

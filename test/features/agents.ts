@@ -26,7 +26,7 @@ export type Sending = {
   readonly id: number;
   readonly caller: number;
   readonly call: Call;
-  /** How often this caller was denied, and answered, before. */
+  /** The numbers of earlier denials and responses for this caller. */
   readonly retries: number;
   readonly turns: number;
   readonly port: number;
@@ -96,7 +96,7 @@ function requestOf(sending: Sending): [string, unknown] {
   return [`upstream/${UPSTREAMS.mcp}`, batch.length === 1 ? batch[0] : batch];
 }
 
-/** Collects what the agent gets, and records each tool call when it first shows. */
+/** Collects what the agent gets, and records each tool call when it first appears. */
 function createReader({ id, call, record }: Sending) {
   const unseen = new Map(call.uses.map((use, at) => [`call_${id}_${at}_`, use]));
   const reader = {
@@ -110,7 +110,7 @@ function createReader({ id, call, record }: Sending) {
   return reader;
 }
 
-/** Every map in a JSON text, in an event stream or in lines of JSON, at any depth. */
+/** Every object, at any depth, in a JSON document, an event stream or JSON lines. */
 function mapsIn(text: string): Record<string, unknown>[] {
   const maps: Record<string, unknown>[] = [];
   for (const [json] of text.matchAll(/\[?\{.*\}\]?/g))
@@ -189,7 +189,7 @@ function overSocket(sending: Sending, end: (ending: Ending) => void): void {
   );
 }
 
-/** The program does the work itself, so the call has left when its reservation arrives. */
+/** The program does the work itself, so the call counts as sent when its reservation arrives. */
 async function reserve({ id, call, grpcTarget, retries, signal, record }: Sending): Promise<Ending> {
   const client = new LimitsClient(grpcTarget, { 'grpc.enable_http_proxy': 0 });
   const { agent, user, session, uses, timeoutS, thinkMs = 0 } = call;

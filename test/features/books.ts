@@ -10,7 +10,7 @@ import type { SharesView } from '../../operator/shares-view.ts';
 import { type Books, type Limit, type Policies, type Spent, START_MS, type Usage } from './model.ts';
 import { isMetered, limitsOf } from './rules.ts';
 
-/** `admin` is where a person gives commands: the replica if there is one, and otherwise the sidecar. */
+/** `admin` is the port for admin commands: the replica if there is one, and otherwise the sidecar. */
 export type Ports = { admin: number; metrics: number; hub: number | undefined };
 
 /** Sends a request without a body. `line` is its method and path. */
@@ -50,7 +50,7 @@ export async function readOpenJobs({ admin }: Ports): Promise<Record<string, Usa
   );
 }
 
-/** The running and waiting calls at a replica. A sidecar shows only what the owner said at its last call. */
+/** The running and waiting calls at a replica. A sidecar shows only what the owner reported for its last call. */
 export async function readSlots(port: number): Promise<number> {
   const { shares }: SharesView = await askJson('GET /v1/shares', port);
   return shares.reduce((sum, each) => sum + each.running + each.waiting, 0);

@@ -1,4 +1,4 @@
-// Scenarios that every run plays, because few drawn ones have these combinations.
+// Fixed scenarios for combinations that are rarely generated. Every run includes them.
 
 import type { Call, Limit, Scenario } from './model.ts';
 

@@ -1,4 +1,4 @@
-// Features that meet: random scenarios on a whole sidecar. See CONTRIBUTING.md.
+// Feature interactions: random scenarios on a complete sidecar. See CONTRIBUTING.md.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ const SEEDS = SCENARIO
   ? [Number(SCENARIO)]
   : [...new Set([...seedsOf(Number(FUZZ_CASES)), ...HUB_SEEDS.slice(0, 3)])];
 
-/** Below the time after which `make fuzz` takes a round for hung. */
+/** Shorter than the timeout after which `make fuzz` considers a round hung. */
 const TIMEOUT_MS = TALLY ? 3_600_000 : 280_000;
 
 async function run(scenario: Scenario): Promise<Run> {
@@ -48,13 +48,13 @@ async function run(scenario: Scenario): Promise<Run> {
   }
 }
 
-/** Leaves out parts of the scenario for as long as it has a violation of this kind. */
+/** Removes parts of the scenario as long as it still produces this kind of violation. */
 async function shrink(scenario: Scenario, kind: string): Promise<Scenario> {
   let least = scenario;
   for (let at = 0; ; ) {
     const less = smaller(least)[at];
     if (!less) return least;
-    // What is left of a policy may be invalid.
+    // A shrunk policy may be invalid.
     const violations = await run(less).then(judge, () => []);
     if (violations.some((each) => each.kind === kind)) least = less;
     else at += 1;
@@ -91,7 +91,7 @@ function describe(seen: Seen): string {
   }
 }
 
-/** What one request or event does at one time is one line. */
+/** Formats the timeline with one line per request or event and timestamp. */
 function toLines(timeline: Seen[]): string {
   const startOf = (seen?: Seen) =>
     seen && `${String(seen.atMs).padStart(7)} ms  ${'id' in seen ? `request ${seen.id}: ` : ''}`;
@@ -113,7 +113,7 @@ async function report(seed: number, first: Violation): Promise<string> {
   ].join('\n');
 }
 
-it('whatever features meet, the sidecar keeps its promises', { timeout: TIMEOUT_MS }, async () => {
+it("the sidecar keeps its guarantees under any combination of features", { timeout: TIMEOUT_MS }, async () => {
   const tally: Record<string, number[]> = {};
   for (const seed of SEEDS) {
     const played = await run(drawScenario(seed)).catch((cause) => {
@@ -135,7 +135,7 @@ it.skipIf(SCENARIO).each(Object.entries(EXAMPLES))('the bill is covered if %s', 
   expect(judge(played), toLines(played.timeline)).toEqual([]);
 });
 
-it.skipIf(SCENARIO)('a scenario runs the same way each time', async () => {
+it.skipIf(SCENARIO)("scenarios are deterministic", async () => {
   for (let seed = 0; seed < 4; seed += 1) {
     const once = async () => toLines((await run(drawScenario(seed))).timeline);
     expect(await once()).toBe(await once());
@@ -166,7 +166,7 @@ function pathsIn(value: unknown, path = ''): string[] {
   ]);
 }
 
-it('each field of a policy is drawn, or listed with a reason', () => {
+it("every policy field is fuzzed or explicitly exempt", () => {
   const documents = Array.from({ length: 1_000 }, (_, seed) => toDocuments(drawScenario(seed).policies));
   const drawn = new Set(pathsIn(documents));
   const fields = Object.values(DESCRIPTIONS).flatMap((description) =>

@@ -1,5 +1,5 @@
-// Judges a run by what the docs promise. It shares no code with the sidecar. Where two sets of rules may apply, as while a
-// change spreads, the sidecar may follow either.
+// Checks a run against the documented guarantees. It shares no code with the sidecar. Where two sets of rules may
+// apply, as while a change propagates, the sidecar may follow either.
 
 import {
   type Call,
@@ -48,7 +48,10 @@ const nounOf = (call: Call): string => (membersOf(call).length > 1 ? 'batch' : '
 
 // 1. Nothing passes that the rules of that moment forbid. One approval allows one call.
 
-/** The rules that judge a pass. None for a tool call of an answer that had begun while no rule on tools was active. */
+/**
+ * The rules that apply to an allowed call. Empty for a tool call in a response that began while no tool rule was
+ * active.
+ */
 function rulesFor(story: Story, { trip, moment, isInAnswer }: Pass): Rules[] {
   const head = trip.facts.find(({ is }) => is === 'head') ?? moment;
   const isRead = story.rules(head.at).every((rules) => guards(rules, trip.call, head.atMs));
@@ -81,7 +84,7 @@ function isAbout(subject: Subject | undefined, call: Call, use: ToolUse): boolea
 const isAt = (subject: Subject | undefined, call: Call): boolean =>
   subject?.upstream === (isModelCall(call) ? undefined : UPSTREAMS[call.via]);
 
-/** An approval in a model's answer also covers the call that the agent then sends. */
+/** An approval in a model's response also covers the call that the agent then sends. */
 function* unapprovedPasses(story: Story): Generator<Violation> {
   const answers = story.all('approve', 'deny').filter(({ outcome }) => outcome === 'done');
   const spent = new Set<string>();
@@ -112,10 +115,11 @@ function* failedWithdrawals(story: Story): Generator<Violation> {
       ({ trip, use, moment }) =>
         moment.at > yes.at && moment.at < at && use && isOwn(trip) && isAbout(subject, trip.call, use),
     );
-    // An approval that is on its way back cannot reach a control plane that is lost.
+    // An approval that is being returned cannot reach an unavailable control plane.
     if (hasLeft || story.has(['control-lost'], 0, at)) continue;
     const own = story.trips.filter((trip) => trip.at < at && isOwn(trip));
-    // docs/guides/tools-and-approvals.md#require-approval: an approval is consumed while a later call of an answer waits, or an equal call of a request.
+    // docs/guides/tools-and-approvals.md#require-approval: an approval is consumed while a later call in a response
+    // waits, or an identical call in a request.
     const isConsumed = ({ call }: Trip) =>
       call.uses.filter((use) => isModelCall(call) || isAbout(subject, call, use)).length > 1;
     if (own.some(isConsumed)) continue;
@@ -124,17 +128,17 @@ function* failedWithdrawals(story: Story): Generator<Violation> {
   }
 }
 
-/** The limits that count calls, in which the judge knows what each call takes. */
+/** The units that count calls, for which the judge knows each call's cost. */
 const COUNTED = ['Requests', 'ToolCalls', 'Concurrency'];
 
-/** How many of these passes may lie between the first and the last. */
+/** The maximum number of calls that the limit allows within `spanMs`. */
 function allowance({ rates, budget, max }: Limit, spanMs: number): number {
   const ofRates = (rates ?? []).map(({ limit, window, burst = limit, strict }) =>
     strict
       ? Number(limit) * (Math.floor(spanMs / toMs(window)) + 1)
       : Number(burst) + (Number(limit) * (spanMs + 1)) / toMs(window),
   );
-  // A day ends in each run, and an idle key may be forgotten.
+  // Every run crosses midnight, and an idle key may be evicted.
   const isKept = budget?.period === 'Month' || (budget?.period === 'Total' && spanMs < 60_000);
   return Math.min(
     ...ofRates,
@@ -167,20 +171,21 @@ function isExceeded(
       !(limit.max !== undefined && isOver(pass)) &&
       story.rules(pass.trip.at, moment.at).every(isSame),
   );
-  // docs/guides/tools-and-approvals.md#mcp-servers: the calls of a batch are counted while it is held, and leave together.
+  // docs/guides/tools-and-approvals.md#mcp-servers: the calls of a batch are counted while it is held, and are
+  // forwarded together.
   const countedMs = (pass: Pass) => (nounOf(pass.trip.call) === 'batch' ? pass.trip : pass.moment).atMs;
   const last = counted.at(-1);
   if (last === undefined || last !== passes.at(-1)) return false;
   return counted.some((_, at) => {
     const firstMs = Math.min(...counted.slice(at).map(countedMs));
-    // A rate may have had a higher amount for earlier calls. Other limits have the one of the last call.
+    // A rate may have had a higher amount for earlier calls. Other limits use the amount at the time of the last call.
     const [, largest] = between(limit, call, limit.rates ? firstMs : countedMs(last), moment.atMs);
     return counted.length - at > allowance(largest, moment.atMs - firstMs);
   });
 }
 
 function* exceededLimits(story: Story): Generator<Violation> {
-  // A call that an answer has announced was counted there.
+  // A tool call that appeared in a model's response was already counted there.
   const isAnnounced = ({ use, moment }: Pass) =>
     story.trips.some(
       ({ call, at }) =>
@@ -188,7 +193,7 @@ function* exceededLimits(story: Story): Generator<Violation> {
     );
   const direct = story.passes.filter((pass) => !pass.isInAnswer && !isAnnounced(pass));
   for (const [index, { trip, moment }] of direct.entries()) {
-    // A sidecar without an owner may exceed a rate by a call, but runs only as many calls at once as it has slots.
+    // A sidecar without an owner may exceed a rate by a call, but runs only as many concurrent calls as it has slots.
     const hadOutage = story.has(['control-lost'], 0, moment.at);
     const isOpen = story
       .rules(0, moment.at)
@@ -205,7 +210,7 @@ function* exceededLimits(story: Story): Generator<Violation> {
   }
 }
 
-/** Until when a stop can end the request. Undefined if none can. */
+/** The last moment at which a stop can end the request, or undefined if no stop can. */
 function stoppableUntil({ call, left, ended }: Trip): Moment | undefined {
   // A request that waits for memory is not yet read, so no stop is known to match it.
   if (call.isLarge && left === undefined) return undefined;
@@ -224,9 +229,12 @@ function* unendedCalls(story: Story): Generator<Violation> {
   }
 }
 
-// 2. No call waits longer than promised. Each gets one answer and one settlement.
+// 2. No call waits longer than promised. Each gets one response and one settlement.
 
-/** The longest wait of a request, or of the tool calls in its answer: docs/guides/limits-and-budgets.md#priorities-and-fair-shares, approvals.md, runaways.md. */
+/**
+ * The longest wait of a request, or of the tool calls in its response:
+ * docs/guides/limits-and-budgets.md#priorities-and-fair-shares, approvals.md, runaways.md.
+ */
 function promisedMs(call: Call, all: Rules[], isInAnswer: boolean): number {
   if (call.via === 'mcp') return 15_000;
   const limits = all.flatMap((rules) => [...limitsOf(rules).values()]);
@@ -257,7 +265,7 @@ function lostOwnerMs({ call }: Trip, rules: string): number {
   return Math.max(replies * 2_000, allowanceMs);
 }
 
-/** `start` is where a wait begins: at the request, or at the end of a model's answer. */
+/** `start` is where a wait begins: at the request, or at the end of a model's response. */
 function* longHold(story: Story, trip: Trip, start: Moment): Generator<Violation> {
   const { call, facts } = trip;
   const end = facts.find(({ is, at }) => at > start.at && (is === 'left' || is === 'ended'));
@@ -430,7 +438,7 @@ const isOfLimit = (denial: Denial | undefined): denial is Denial =>
   /^(THROTTLED|DEFERRED|EXHAUSTED)$/.test(denial?.class ?? '') &&
   /_(EXCEEDED|EXHAUSTED)$/.test(denial?.reason ?? '');
 
-/** Until when a request may take room of a limit. A denied caller keeps its place for a while after its wait. */
+/** The time until which a request may occupy a limit. A denied caller keeps its place for a while after its wait. */
 function claimsUntilMs(trip: Trip): number {
   const { ended, facts } = trip;
   if (ended === undefined || ended.how === 'task' || isJob(trip)) return Number.POSITIVE_INFINITY;
@@ -481,7 +489,7 @@ function* unexplainedDenials(story: Story): Generator<Violation> {
   }
 }
 
-/** A limit is smaller than written while its upstream is in trouble, or its owner is lost. */
+/** Whether a limit may be below its configured amount, because its upstream is degraded or its owner is unavailable. */
 function mayBeShrunk(story: Story, at: number): boolean {
   const isAdaptive = ({ policies }: Rules) => Object.values(policies).some(({ adaptive }) => adaptive);
   return story.has(['control-lost'], 0, at) || story.rules(0, at).some(isAdaptive);
@@ -521,7 +529,7 @@ function* uselessWaits(story: Story): Generator<Violation> {
     const told = first?.ended?.denial;
     if (!first || !ended || retry.call.habit === 'hammers' || !isOfLimit(told) || !isOfLimit(ended.denial))
       continue;
-    // docs/reference/errors.md#the-announced-wait: of the owners of several policies, the first denial counts.
+    // docs/reference/errors.md#the-announced-wait: if several policies have different owners, the first denial counts.
     if (story.run.hasControl && told.policy?.name !== ended.denial.policy?.name) continue;
     const isAlone = story.trips.every(
       (other) =>

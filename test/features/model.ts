@@ -1,11 +1,11 @@
-// What a scenario says, and what a run of it shows. The judge knows nothing else of the sidecar.
+// Types for scenarios and their recorded runs. They are the judge's only view of the sidecar.
 
 export type Stop = {
   agent?: string;
   user?: string;
   session?: string;
   tool?: string;
-  /** `PART=GLOB`, only in a stop by command. */
+  /** `PART=GLOB`. Only for stops issued by command. */
   key?: string;
   allCalls?: true;
   until?: string;
@@ -110,26 +110,29 @@ export type Call = {
   tag?: string;
   /** The claim `group` of its token. Without a token, its user is client-supplied. */
   claim?: string | string[];
-  /** The tools that it calls. Of a model call: the tool calls in its answer. */
+  /** The tools called. For a model call, the tool calls in its response. */
   uses: ToolUse[];
   /** The deadline that the client announces. */
   timeoutS?: number;
-  /** How long the upstream takes for its head, and then for the rest. A job runs for `restMs`. */
+  /** How long the upstream takes to send the headers, and then the body. A job runs for `restMs`. */
   thinkMs?: number;
   restMs?: number;
   /** The length of the model's response, unless a cap cuts it. By default 30. */
   outputTokens?: number;
-  /** The provider reads half of the prompt from its cache. */
+  /** Whether half of the prompt is read from the provider's cache. */
   isCached?: true;
   /** The client disconnects after this time. */
   leavesAfterMs?: number;
   /** The request whose job it fetches. */
   job?: number;
-  /** Its body has 3 MB more. Of those, one at a time can be read. */
+  /** Adds 3 MB to the body. The sidecar can read only one such body at a time. */
   isLarge?: true;
-  /** The upstream answers 503. */
+  /** Makes the upstream return 503. */
   fails?: true;
-  /** Retries a denial after its wait; also repeats a call that passed; retries too early; sends a history that grows without news. */
+  /**
+   * `waits` retries a denial after its wait; `repeats` also repeats allowed calls; `hammers` retries too early; `loops`
+   * sends a growing history with nothing new.
+   */
   habit?: 'waits' | 'repeats' | 'hammers' | 'loops';
 };
 
@@ -143,7 +146,7 @@ export const startsJob = ({ via }: Pick<Call, 'via'>): boolean =>
 
 export const modelOf = ({ via }: Call): string => (via === 'messageBatch' ? 'claude-haiku-4-5' : 'gpt-4o');
 
-/** How many requests to the model a call contains. They are all alike. */
+/** How many requests to the model a call contains. They are identical. */
 export const requestsIn = ({ via }: Call): number => (via === 'messageBatch' ? 2 : 1);
 
 /** The cap on output tokens that the client sets. Only the highest is above what a sidecar reserves at first. */
@@ -153,7 +156,7 @@ export const capOf = ({ outputTokens = 0 }: Call): number =>
 /** The provider's id of the response to a request. */
 export const responseIdOf = (id: number): string => `resp_${id}`;
 
-/** `pick` chooses among what there is at that moment, the newest first. */
+/** `pick` is an index into the candidates at that moment, newest first. */
 export type Action =
   | { do: 'call'; call: Call }
   | { do: 'edit'; policy: 'main' | 'cluster'; set?: Spec; unset?: string[] }
@@ -179,7 +182,7 @@ export type Denial = {
   limit: { quota: number; remaining: number; requested: number } | null;
 };
 
-/** `text` explains the denial. `answers`: how many the client got for each thing that it asked, if it can tell. */
+/** `text` explains the denial. `answers` is the number of responses that the client got for each request, if known. */
 export type Ending = {
   how: 'answered' | 'denied' | 'task' | 'broken' | 'aborted';
   denial?: Denial;
@@ -187,12 +190,12 @@ export type Ending = {
   answers?: number[];
 };
 
-/** The tool call that an approval request is for. It has no upstream if it is in a model's answer. */
+/** The tool call that an approval request is for. It has no upstream if it is in a model's response. */
 export type Subject = ToolUse & { agent: string; user: string; upstream: string | undefined };
 
 export type Rules = { policies: Policies; stops: Stop[] };
 
-/** `id` names a request. Each retry is a new one, of the same `caller`. */
+/** `id` identifies a request. Each retry gets a new id and keeps its `caller`. */
 export type Fact =
   /** From `change` to the next `active`, the rules before it and those after it may both apply. */
   | { is: 'change'; rules: Rules; by: object }
@@ -200,13 +203,16 @@ export type Fact =
   /** A person resets one key of a budget with this name. */
   | { is: 'top-up'; limit: string }
   | { is: 'sent'; id: number; caller: number; call: Call }
-  /** At the upstream: a request arrived; its answer began; it was complete; it was not, or was an error. */
+  /**
+   * Upstream events: the request arrived (`left`), or its response began (`head`), completed (`done`), or failed or was
+   * cut off (`cut`).
+   */
   | { is: 'left' | 'head' | 'done' | 'cut'; id: number }
-  /** The provider adds a request to its bill. `sentOutput` tokens were on their way when the connection closed. */
+  /** The provider adds a request to its bill. `sentOutput` tokens had been sent when the connection closed. */
   | { is: 'billed'; id: number; usage: Usage; sentOutput: number }
   /** The provider sends the usage of a finished job. */
   | { is: 'fetched'; id: number; job: number }
-  /** At the agent: a tool call of an answer arrived; the request ended. */
+  /** Agent events: a tool call arrived in a response, or the request ended. */
   | { is: 'tool'; id: number; use: ToolUse }
   | ({ is: 'ended'; id: number } & Ending)
   /** The sidecar logged an error, or that it has lost the control plane. */

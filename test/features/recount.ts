@@ -100,7 +100,7 @@ function estimatedCharge(story: Story, limit: Limit, item: Item): Range {
   return [Math.max(least, output), most];
 }
 
-/** What a call costs in the end, in whichever periods. */
+/** The final cost of a call, across all periods. */
 function chargeOf(story: Story, limit: Limit, item: Item): Range {
   if (item.seen === undefined)
     return isJob(item.trip) ? estimatedCharge(story, limit, item) : guessedCharge(limit, item);
@@ -325,8 +325,8 @@ function* wrongOpenJobs(story: Story): Generator<Violation> {
 }
 
 /**
- * docs/reference/routes.md#calls-that-end-early: after its client has left, a response is read to its end if the provider
- * bills all of it anyway, or if it has the id of a batch. Any other is closed at once.
+ * docs/reference/routes.md#calls-that-end-early: after its client disconnects, a response is read to its end if the
+ * provider bills all of it anyway, or if it has the id of a batch. Any other is closed immediately.
  */
 function* mishandledDisconnects(story: Story): Generator<Violation> {
   for (const { trip, left, at, atMs } of itemsOf(story)) {

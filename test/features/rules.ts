@@ -1,4 +1,4 @@
-// What a set of rules says about one call, read from the manual for the judge. It shares no code with the sidecar.
+// The judge's own implementation of the manual's rules for one call. It shares no code with the sidecar.
 
 import {
   APP,
@@ -63,7 +63,7 @@ export function isRestricted(rules: Rules, call: Call, use: ToolUse): boolean {
 export const needsYes = (rules: Rules, use: ToolUse): boolean =>
   enforced(rules).some(({ requireApproval }) => applies(requireApproval, use));
 
-/** Whether the answers to this call are surely read. */
+/** Whether the sidecar is certain to inspect this call's responses. */
 export function guards(rules: Rules, call: Call, atMs: number): boolean {
   const hasRule = (spec: Spec) =>
     spec.restrictedTools ?? spec.restrictedCalls ?? spec.restrictedActions ?? spec.requireApproval;
@@ -85,7 +85,10 @@ export function limitsOf({ policies }: Rules): Map<string, Limit> {
 const perMember = (call: Call): Call[] =>
   Array.isArray(call.claim) ? call.claim.map((claim) => ({ ...call, claim })) : [call];
 
-/** docs/reference/policy.md#custom-keys, for a call with at most one group. Undefined if the call has none. */
+/**
+ * The value of a custom key part (docs/reference/policy.md#custom-keys) for a call with at most one group, or undefined
+ * if it has none.
+ */
 function partOf(call: Call, part: string): string | undefined {
   const labels = Object.entries({ ...POD_LABELS, ...NAMESPACE_LABELS }).map(([name, value]) => [
     `label:${name}`,

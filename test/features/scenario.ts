@@ -1,5 +1,5 @@
-// Draws scenarios. Limits are tight, and calls and rules mostly name the same tool and caller. So calls are often held,
-// and events often concern a held call.
+// Generates scenarios. Limits are tight, and calls and rules mostly name the same tool and caller. So calls are often
+// held, and events often concern a held call.
 
 import {
   type Action,
@@ -21,7 +21,7 @@ import {
   UPSTREAMS,
 } from './model.ts';
 
-/** Numbers from 0 to below 1. */
+/** A seeded generator of numbers in [0, 1). */
 export function createRandom(seed: number): () => number {
   let state = Math.imul(seed % 2 ** 31, 0x2c1b3c6d) + Math.floor(seed / 2 ** 31);
   return () => {
@@ -39,11 +39,11 @@ const BILLED_VIAS = [...MODEL_VIAS, 'background', 'background', 'mistral', 'mess
 /** Longer than a sidecar keeps the reservation of a job that nobody polls, and then an idle key. */
 const LATE_MS = 18 * 60_000;
 
-/** How to draw each of some fields, and the chance that it is there. */
+/** For each optional field, its probability and its generator. */
 type Fields = Record<string, readonly [chance: number, draw: () => unknown]>;
 
 class Dice {
-  /** The scenario is about the bill: it has only model calls, and budgets in tokens or dollars. */
+  /** Whether this is a billing scenario, with only model calls and budgets in tokens or dollars. */
   readonly isAboutBill: boolean;
   readonly #random: () => number;
   readonly #favourites = new Map<string, unknown>();
@@ -61,7 +61,7 @@ class Dice {
     return choices[Math.floor(this.#random() * choices.length)] as T;
   }
 
-  /** Mostly the same choice throughout a scenario. */
+  /** Picks a value, usually the same one throughout a scenario. */
   usual<const T>(...choices: readonly T[]): T {
     const name = choices.join();
     if (!this.#favourites.has(name)) this.#favourites.set(name, this.one(...choices));
@@ -100,7 +100,7 @@ const AMOUNTS = {
 } as const;
 type Unit = keyof typeof AMOUNTS;
 
-/** The plainest limit that holds a second call. */
+/** The simplest limit that holds a second call. */
 function drawHoldingLimit(dice: Dice): Limit {
   const rates = [{ limit: 1, window: dice.one('6s', '10s'), burst: dice.one(1, 1, 3) }];
   return { name: 'limit-0', unit: 'Requests', rates, onLimit: { action: 'Hold', maxWait: '60s' } };
@@ -280,7 +280,7 @@ function drawCall(dice: Dice): Call {
   };
 }
 
-/** What a model call uses, and whether its client leaves before the head of the response or after it. */
+/** Generates a model call's usage, and whether its client disconnects before or after the response headers. */
 function drawUsage(dice: Dice, via: Call['via']): object {
   const leaves = { thinkMs: 1_000, restMs: 3_000, leavesAfterMs: dice.one(523, 2_345, 2_345) };
   return {
@@ -329,7 +329,7 @@ function drawEdit(dice: Dice): Action {
   return { do: 'edit', policy, set: { [name]: fields[name]?.[1]() } };
 }
 
-/** One event, or some that belong together. `soFar` is the JSON of what was drawn before. */
+/** Generates one event or a related group. `soFar` is the JSON of the scenario so far. */
 function drawEvents(dice: Dice, soFar: string): Action[] {
   const pick = dice.one(0, 0, 1, 2);
   if (/requireApproval|"Ask"/.test(soFar) && dice.chance(0.5)) {
@@ -356,7 +356,7 @@ function drawEvents(dice: Dice, soFar: string): Action[] {
   ];
 }
 
-/** Budgets that only count. A scenario about the bill also has one with keys for each way in which a budget ends. */
+/** Budgets that only count. A billing scenario also has one with keys for each way in which a budget ends. */
 function drawMeter(dice: Dice): Spec {
   const toLimit = (unit: string): Limit => ({
     name: unit.toLowerCase(),
@@ -472,7 +472,7 @@ export function drawScenario(seed: number): Scenario {
   };
 }
 
-/** A control plane takes seconds to play `LATE_MS`. An outage during the fetches makes a settlement late too. */
+/** A control plane takes seconds to simulate `LATE_MS`. An outage during the fetches makes a settlement late too. */
 function withoutLongPauses({ steps }: Scenario): Scenario['steps'] {
   return steps.flatMap((step): Scenario['steps'] => {
     if (step.afterMs !== LATE_MS) return [step];
@@ -511,7 +511,7 @@ function drawPolicies(dice: Dice): Policies {
 function drawWithoutKeys(dice: Dice): Scenario {
   const hasControl = dice.chance(0.12);
   const scenario: Scenario = { ...(hasControl && { hasControl }), policies: drawPolicies(dice), steps: [] };
-  // A caller that is alone. Its short deadline makes limits deny it instead of holding it.
+  // A single caller. Its short deadline makes limits deny it instead of holding it.
   if (!dice.isAboutBill && dice.chance(0.15))
     return {
       ...scenario,
@@ -521,13 +521,13 @@ function drawWithoutKeys(dice: Dice): Scenario {
   for (const pauseMs of drawPauses(dice, scenario)) addFetches(dice, scenario, pauseMs);
   // A batch is read only while some limit counts tokens or dollars.
   if (JSON.stringify(scenario).includes('messageBatch')) scenario.policies.meter ??= drawMeter(dice);
-  // The sidecar sees an abort only behind the unread body, so it may still allow and count such a call.
+  // The sidecar sees an abort only after reading the body, so it may still allow and count such a call.
   const isLarge = dice.chance(0.1) && !/"abort"|leavesAfterMs/.test(JSON.stringify(scenario));
   for (const step of isLarge ? scenario.steps : []) if (step.do === 'call') step.call.isLarge = true;
   return scenario;
 }
 
-/** What is left of a value without one of its items or optional fields, at any depth. Large parts go first. */
+/** Variants of a value with one item or optional field removed, at any depth. Large parts are removed first. */
 export function smaller<T>(value: T): T[] {
   if (typeof value !== 'object' || value === null) return [];
   const entries = Object.entries(value);

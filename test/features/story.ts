@@ -8,10 +8,10 @@ export type Violation = { kind: string; detail: string };
 export type Moment = Seen & { at: number };
 export type Of<Is extends Seen['is']> = Moment & { is: Is };
 
-/** One request. `facts` are its own. */
+/** One request and its facts. */
 export type Trip = Of<'sent'> & { facts: Moment[]; left: Moment | undefined; ended: Of<'ended'> | undefined };
 
-/** A call that reached the upstream, or a tool call of an answer that reached the agent. */
+/** A call that reached the upstream, or a tool call in a response that reached the agent. */
 export type Pass = { trip: Trip; moment: Moment; use: ToolUse | undefined; isInAnswer: boolean };
 
 export class Story {
@@ -37,14 +37,14 @@ export class Story {
     return this.moments.filter((moment): moment is Of<Is> => kinds.some((is) => is === moment.is));
   }
 
-  /** Each set of rules that may have been active at some moment from one position to the other. */
+  /** Every rule set that may have been active between two timeline positions. */
   rules(from: number, to = from): Rules[] {
     const active = this.all('active').findLast(({ at }) => at <= from)?.at ?? 0;
     const changes = this.all('change').filter(({ at }) => at <= to);
     return changes.slice(changes.findLastIndex(({ at }) => at <= active)).map(({ rules }) => rules);
   }
 
-  /** Whether one of these happened from one position to the other. */
+  /** Whether any of these events occurred between two timeline positions. */
   has(kinds: Seen['is'][], from: number, to: number): boolean {
     return this.all(...kinds).some(({ at }) => at >= from && at <= to);
   }

@@ -1,5 +1,5 @@
-// One server that plays the provider, the tool servers and the next hop of tunnels. It records what reaches it,
-// and what the provider bills.
+// One server that acts as the provider, the tool servers and the next hop of tunnels. It records what reaches it, and
+// what the provider bills.
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -61,7 +61,7 @@ export class Upstream {
     return this.#busy.size > 0;
   }
 
-  /** Breaks the connection of each request that it works on. */
+  /** Drops the connection of every in-flight request. */
   breakAll(): void {
     for (const socket of this.#busy) socket.destroy();
   }
@@ -78,7 +78,7 @@ export class Upstream {
     const end = (isOver: boolean): void => {
       if (!this.#busy.delete(socket.off('close', cut))) return;
       this.#record({ is: isOver && !fails ? 'done' : 'cut', id });
-      // A head that crosses a disconnect has not arrived.
+      // Headers that race with a disconnect count as not received.
       if (answer.request) this.#bill(id, answer.request, isOver, begunAtMs < Date.now());
     };
     const cut = (): void => end(false);
@@ -99,7 +99,7 @@ export class Upstream {
   #bill(id: number, request: ModelRequest, isOver: boolean, hasBegun: boolean): void {
     const call = this.calls[id] as Call;
     const { via, fails } = call;
-    // A failure costs nothing, if its client has stayed to see it. Over a socket it comes last.
+    // A failed call is free if its client stayed connected to see the error. On a WebSocket, the error comes last.
     if (fails && (isOver || (hasBegun && via !== 'socket'))) return;
     const sentOutput = Number(hasBegun && (via === 'stream' || via === 'mistral'));
     const stops = !isOver && (via === 'stream' || via === 'socket');
@@ -119,7 +119,7 @@ export class Upstream {
     return toUsage(request, stoppedAt ?? outputTokens, isCached);
   }
 
-  /** The model calls tools only in its first answer to a request. Later ones follow a withheld call. */
+  /** The model calls tools only in its first response to a request. Later ones follow a withheld call. */
   #toolCalls(id: number) {
     const uses = this.#asked.has(id) ? [] : (this.calls[id]?.uses ?? []);
     this.#asked.add(id);

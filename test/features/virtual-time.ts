@@ -7,7 +7,7 @@ import { performance as realPerformance } from 'node:perf_hooks';
 import timers from 'node:timers/promises';
 import { vi } from 'vitest';
 
-/** Some work of Node, such as the writes of HTTP/2, shows only as an event of a later turn. */
+/** Some Node work, such as HTTP/2 writes, only surfaces in a later event loop turn. */
 const QUIET_TURNS = 2;
 const WORK = /Immediate|Req|ConnectWrap|WriteWrap|ShutdownWrap/;
 
@@ -40,7 +40,7 @@ async function quiet(): Promise<void> {
 
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Moves the clock until `work` has ended, but for at most `mostMs`. Resolves to undefined if it has not. */
+/** Advances the clock until `work` settles. Resolves to undefined if that takes longer than `mostMs`. */
 export async function drive<T>(work: Promise<T>, mostMs = 60_000): Promise<T | undefined> {
   let hasEnded = false;
   const limited = Promise.race([work, sleep(mostMs).then(() => undefined)]);
@@ -52,7 +52,10 @@ export async function drive<T>(work: Promise<T>, mostMs = 60_000): Promise<T | u
   return limited;
 }
 
-/** Puts the clocks and timers that are imported from Node's modules on the fake ones too. Returns the undo. */
+/**
+ * Makes the clocks and timers imported from Node's modules use the fake timers too. Returns a function that restores
+ * them.
+ */
 export function followFakeTimers(): () => void {
   const [{ now }, { uptime }] = [realPerformance, process];
   realPerformance.now = () => performance.now();

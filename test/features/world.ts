@@ -1,5 +1,5 @@
-// Plays a scenario on a whole sidecar, through its ports and files alone. Each step starts in a quiet world, so whatever
-// is recorded after a step has happened after it.
+// Runs a scenario against a complete sidecar, using only its ports and files. Each step starts when the system is idle,
+// so anything recorded after a step really happened after it.
 
 import { once } from 'node:events';
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -79,7 +79,7 @@ export async function play(scenario: Scenario): Promise<Run> {
   }
 }
 
-/** The way from the sidecar to the control plane, which can be cut. */
+/** The connection from the sidecar to the control plane, which can be cut. */
 class Link {
   isCut = false;
   target = 0;
@@ -123,7 +123,7 @@ class World {
   readonly #link = new Link();
   readonly #callers: Promise<void>[] = [];
   readonly #open = new Set<AbortController>();
-  /** An answered request no longer shows its arguments. */
+  /** A decided approval request no longer shows its arguments. */
   readonly #subjects = new Map<string, Subject | undefined>();
   readonly #estimates: Record<string, Usage> = {};
   #governed!: Governed;
@@ -178,7 +178,7 @@ class World {
       },
       parts: {
         confirmation: { kind: 'none' },
-        // The least budget for bodies: 16 MiB.
+        // The minimum memory budget for bodies: 16 MiB.
         memoryLimitBytes: 1,
         // The file is polled, which is slow.
         stopFolder: !control && steps.some((step) => step.do === 'stop') ? this.#folder : undefined,
@@ -195,7 +195,9 @@ class World {
     this.#record({ is: 'active' });
   }
 
-  /** Virtual time does not wait for the check of a signature, so the sidecar sees each token while the clock stands. */
+  /**
+   * Virtual time does not wait for signature verification, so send each token to the sidecar while the clock is paused.
+   */
   async verifyTokens(): Promise<void> {
     for (const step of this.#scenario.steps)
       if (step.do === 'call' && step.call.claim !== undefined)
@@ -254,7 +256,7 @@ class World {
   async finish(): Promise<Run> {
     await drive(Promise.all(this.#callers), DRAIN_MS);
     const books = this.#closed === undefined ? await drive(this.#readBooks(), DRAIN_MS) : undefined;
-    // What the final shutdown ends was open for too long.
+    // Anything still open at the final shutdown has been open too long.
     if (this.#closed !== undefined) await drive(this.#closed);
     const timeline = [...this.#timeline];
     this.#closed ??= this.#governed.close();
@@ -294,7 +296,7 @@ class World {
       const { signal } = controller;
       this.#open.add(controller);
       record({ is: 'sent', id, caller, call: own });
-      // No two clients leave at once: a call that is allowed just as its client leaves may or may not be sent.
+      // Stagger disconnects, because a call that is allowed just as its client disconnects may or may not be sent.
       const leaving = call.leavesAfterMs && setTimeout(() => controller.abort(), call.leavesAfterMs + id);
       const ending = await send({ id, caller, call: own, retries, turns, port, grpcTarget, signal, record });
       clearTimeout(leaving);
@@ -362,7 +364,7 @@ class World {
     if (this.#replica !== undefined) await this.#ask(`POST /v1/stop?act=${encodeURIComponent(line)}`);
     else {
       appendFileSync(join(this.#folder, 'stops.jsonl'), `${line}\n`);
-      // This route reads the file at once.
+      // This route reads the file immediately.
       await this.#ask('GET /v1/stops');
       this.#record({ is: 'active' });
     }
@@ -389,7 +391,7 @@ class World {
     this.#awaitSpread();
   }
 
-  /** An approval goes to a request that has none. A no goes first to the request that got the latest yes. */
+  /** Approves a request that has no approval yet. A denial prefers the most recently approved request. */
   async #answer(is: 'approve' | 'deny', pick: number | undefined): Promise<void> {
     const listed: Listed[] = JSON.parse((await this.#ask('GET /v1/approvals')).body);
     for (const each of listed) if (!this.#subjects.has(each.id)) this.#subjects.set(each.id, subjectOf(each));

@@ -25,7 +25,7 @@ if (files.length === 0) exitWith(`ONLY="${ONLY ?? ''}" matches none of these fil
 console.log(`SEED=${firstSeed} MINUTES=${minutes}, files: ${files.length}`);
 process.exitCode = files.map(fuzz).includes(false) ? 1 : 0;
 
-/** False as soon as a round fails. */
+/** Returns false as soon as a round fails. */
 function fuzz(file: string): boolean {
   const endMs = performance.now() + minutes * 60_000;
   let cases = FIRST_CASES;
@@ -41,7 +41,7 @@ function fuzz(file: string): boolean {
 }
 
 function runRound(file: string, seed: number, cases: number): boolean {
-  // A thread ends with its process; a forked worker in an endless loop would stay.
+  // Use threads, which exit with their process. A forked worker in an infinite loop would keep running.
   const words = ['run', '--pool', 'threads', file];
   const { status, stdout, stderr, error } = spawnSync('vitest', words, {
     env: { ...process.env, SEED: String(seed), FUZZ_CASES: String(cases) },

@@ -1,4 +1,4 @@
-// Budgets for the groups of a real Keycloak, at a team server that follows its keys.
+// Budgets for the groups of a real Keycloak, on a team server that tracks its signing keys.
 
 import { decodeJwt, decodeProtectedHeader } from 'jose';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
@@ -46,7 +46,7 @@ it('members who sign in share the budget of their group, and joining another gro
   expect(team.provider.meter.total().calls).toBe(4);
 });
 
-it('a key rotation under load fails no call and loses no usage, and a removed key ends its tokens', async () => {
+it('a key rotation under load fails no call and loses no usage, and a removed key invalidates its tokens', async () => {
   const amount = 1_000_000;
   const sidecar = await startGoverned({
     policies: teamsOf(amount),
@@ -60,7 +60,7 @@ it('a key rotation under load fails no call and loses no usage, and a removed ke
   const calls: { readonly isNew: boolean; readonly status: number }[] = [];
   const countOf = (isNew: boolean): number => calls.filter((each) => each.isNew === isNew).length;
 
-  // Each caller refreshes its token every 20 calls, and keeps using the first one beside it.
+  // Each caller refreshes its token every 20 calls, and keeps using the first one as well.
   const callers = Array.from({ length: 8 }, async () => {
     for (
       let tokens = await keycloak.signIn('dee');

@@ -31,7 +31,7 @@ export class Keycloak {
     this.close = close;
   }
 
-  /** Starts it with an empty database, and creates these users by name. */
+  /** Starts Keycloak with an empty database, and creates these users by name. */
   static async start(users: Readonly<Record<string, User>>): Promise<Keycloak> {
     const home = process.env.KEYCLOAK_HOME;
     if (home === undefined) throw new Error('KEYCLOAK_HOME is not set: run make identity-test');

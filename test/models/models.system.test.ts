@@ -11,7 +11,7 @@ const messages = new Map(
   contract.messages.map(({ name, fields }) => [name, fields.map((field) => field.name)]),
 );
 
-/** Every type of the models, with its fields: they are messages, and nothing else. */
+/** Every type in the models, with its fields. All of them are messages. */
 const types = readdirSync(FOLDER)
   .filter((name) => name.endsWith('.pml'))
   .flatMap((model) => {
@@ -22,10 +22,10 @@ const types = readdirSync(FOLDER)
     });
   });
 
-describe('the models of the protocol', () => {
+describe("the formal protocol models", () => {
   it('declare messages', () => expect(types.length).toBeGreaterThan(2));
 
-  it.each(types)('call the fields of $name as the contract does ($model)', ({ name, fields }) => {
+  it.each(types)("use the contract's field names for $name ($model)", ({ name, fields }) => {
     expect(fields.length).toBeGreaterThan(0);
     expect(messages.get(name)).toEqual(expect.arrayContaining(fields));
   });
@@ -33,13 +33,13 @@ describe('the models of the protocol', () => {
   it.each([
     ['ask', { SESSIONS: 1 }],
     ['share', { EPOCHS: 1 }],
-  ])('hold in a small world (%s)', async (model, bounds) => {
+  ])("satisfy their invariants in a small state space (%s)", async (model, bounds) => {
     const { states, counterexample } = await searchModel(`${FOLDER}${model}.pml`, bounds);
     expect(counterexample).toBeUndefined();
     expect(states).toBeGreaterThan(100_000);
   });
 
-  it('hold for a key that no owner has seen, but not where all that is set aside is saved as unused', async () => {
+  it("satisfy their invariants for an unseen key, unless all reserved units are saved as unused", async () => {
     const search = (FAULT: string) => searchModel(`${FOLDER}aside.pml`, { FAULT });
     expect((await search('0')).counterexample).toBeUndefined();
     expect((await search('SAVED_WHOLE')).counterexample?.at(-1)).toBe('broken: assert((meter>0))');

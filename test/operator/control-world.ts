@@ -19,16 +19,16 @@ export type WorldReplica = RunningReplica & {
   readonly name: string;
   /** Changes the policies of its directory. */
   edit(policies: string): void;
-  /** What `GET /v1/control` answers. */
+  /** The response of `GET /v1/control`. */
   view(): Promise<ControlView>;
-  /** What `GET /v1/shares` answers. */
+  /** The response of `GET /v1/shares`. */
   shares(): Promise<SharesView>;
 };
 
 export type StartOptions = {
-  /** Where it keeps its state, instead of the store of the world. */
+  /** Overrides the world's store for this replica. */
   readonly store?: Store;
-  /** Who may connect, instead of what `settings` say. */
+  /** Overrides the sidecar access rules in `settings`. */
   readonly access?: SidecarAccess;
   readonly podLabels?: LabelSource;
   readonly log?: Log;
@@ -49,7 +49,7 @@ const SETTINGS: Omit<ReplicaSettings, 'name'> & AccessSettings = {
 };
 
 export class ControlWorld {
-  /** What is in the store, for tests that look at it or change it behind the back of everybody. */
+  /** The store's contents, for tests that inspect or modify them directly. */
   readonly keys = new MemoryKeys();
   readonly #replicas: WorldReplica[] = [];
 

@@ -14,7 +14,7 @@ import { AskingSidecar } from './sidecars/asking-sidecar.ts';
 import { createMemoryStore } from './store/memory-store.ts';
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
-/** So slow that its usage persists across owners. */
+/** A rate slow enough for its usage to be persisted across owners. */
 const POLICY = policyOf(['{name: calls, unit: Requests, rates: [{limit: 10, window: 1h}]}']);
 const RULE = 'RateLimitPolicy/default/test/calls/Requests//3600000';
 
@@ -50,18 +50,18 @@ const refusals = async (calls: number, rule = RULE): Promise<number> => {
 };
 
 describe('a shard whose owner', () => {
-  it('shuts down gracefully is owned by another one, who knows to the unit what was used', async () => {
+  it("shuts down gracefully moves to another replica with its exact usage", async () => {
     const { owner, other } = await startBoth();
     const askedMs = performance.now();
     expect(await refusals(4)).toBe(0);
     await owner.close();
-    // Only then can none of these grants be used any more.
+    // Only then have all of these grants expired.
     expect(performance.now() - askedMs).toBeGreaterThan(GRANT_MS);
     expect(await refusals(8)).toBe(2);
     expect(sidecar.owner).toBe(other.name);
   });
 
-  it('shuts down gracefully is replaced by one that goes on with limits of a minute, too', async () => {
+  it("shuts down gracefully keeps the usage of per-minute limits too", async () => {
     const { owner } = await startBoth(
       policyOf(['{name: calls, unit: Requests, rates: [{limit: 10, window: 1m}]}']),
     );
@@ -69,12 +69,12 @@ describe('a shard whose owner', () => {
     expect(await refusals(4, rule)).toBe(0);
     await owner.close();
     const refused = await refusals(9, rule);
-    // One comes back in 6 s.
+    // One unit refills every 6 s.
     expect(refused).toBeGreaterThanOrEqual(1);
     expect(refused).toBeLessThanOrEqual(3);
   });
 
-  it('was the only replica has a new one, who waits for what calls still hold', async () => {
+  it("was the only replica gets a new owner that waits for outstanding reservations", async () => {
     const policy = policyOf(['{name: slots, unit: Concurrency, max: 1}']);
     const rule = 'RateLimitPolicy/default/test/slots/Concurrency//0';
     const first = await world.start(policy);
@@ -91,7 +91,7 @@ describe('a shard whose owner', () => {
     expect(await asked).toMatchObject({ kind: 'refused' });
   });
 
-  it('was the only replica has a new one, who waits for no sidecar that is said to be dead, also while it begins', async () => {
+  it("was the only replica gets a new owner that skips sidecars declared dead, even during startup", async () => {
     const policy = policyOf(['{name: slots, unit: Concurrency, max: 1}'], '  failureMode: Closed\n');
     const rule = 'RateLimitPolicy/default/test/slots/Concurrency//0';
     const first = await world.start(policy);
@@ -111,7 +111,7 @@ describe('a shard whose owner', () => {
         read: async (prefix) => {
           const reading = await store.read(prefix);
           if (!FORGOTTEN_PREFIX.startsWith(prefix)) return reading;
-          // Whom the new owner has to expect was read before, and comes after.
+          // The new owner's list of expected sidecars is read before this point, but delivered after it.
           reads += 1;
           await heard;
           return reading;
@@ -136,7 +136,7 @@ describe('a shard whose owner', () => {
     expect(performance.now() - saidMs).toBeLessThan(9_000);
   });
 
-  it('has a new one, who waits for no sidecar that never asked it for anything', async () => {
+  it("is replaced does not wait for sidecars that never sent it a request", async () => {
     const selector = '  selector: {matchLabels: {team: busy}}\n';
     const { owner, other } = await startBoth(
       policyOf(['{name: slots, unit: Concurrency, max: 1}'], selector),
@@ -147,22 +147,22 @@ describe('a shard whose owner', () => {
     const closedMs = performance.now();
     const rule = 'RateLimitPolicy/default/test/slots/Concurrency//0';
     expect(await sidecar.ask([rule])).toMatchObject({ kind: 'granted' });
-    // By then it would have waited in vain.
+    // By then its wait would have timed out.
     expect(performance.now() - closedMs).toBeLessThan(9_000);
   });
 
-  it('is forgotten by the store has a new one, who grants no more than is left', async () => {
+  it("loses its store lease gets a new owner that grants only the remainder", async () => {
     const { owner } = await startBoth();
     expect(await refusals(4)).toBe(0);
     const [member] = world.keys.read(memberKey(owner.name)).entries;
     world.keys.endLease(JSON.parse(member?.value ?? '').lease);
-    // What was saved ahead is lost: a chunk at most.
+    // The usage persisted in advance, at most one step, is forfeited.
     expect(await refusals(8)).toBeGreaterThanOrEqual(2);
   });
 });
 
 describe('an owner', () => {
-  it('answers no sidecar while it cannot know whether it still owns the shard', async () => {
+  it("does not reply to sidecars while its ownership of the shard is uncertain", async () => {
     const store = createMemoryStore(createClock(), world.keys);
     let isSure = true;
     const doubting: Store = {
@@ -189,7 +189,7 @@ describe('an owner', () => {
     const asked = sidecar.ask([RULE]).then(() => {
       isAnswered = true;
     });
-    // The answer to the first of these reports would have come by now.
+    // The reply to the first of these reports would have arrived by now.
     const before = sidecar.reports;
     await until(
       () => sidecar.reports,

@@ -28,7 +28,7 @@ it.each([
     'it is not listed in etcd: if that lasts, is another one called a?',
   ],
   ['all is well', {}, 'the others see it'],
-] as const)('when %s, /readyz of a replica says so', (_case, given, detail) => {
+] as const)("/readyz reports when %s", (_case, given, detail) => {
   const checks = toReadiness({ ...STATE, ...given });
   expect(checks.find(({ name }) => name === 'replica')?.detail).toBe(detail);
   const isAway = 'store' in given;
@@ -44,7 +44,7 @@ it.each([
 it.each([
   [{}, 1, ['serving'], undefined],
   [{ store: { kind: 'silent', sinceMs: 2_000 }, isMember: false }, 0, [undefined], 10_000],
-] as const)('a replica keeps its shards only as long as its lease is good: %j', (given, kept, states, silentMs) => {
+] as const)('a replica keeps its shards only as long as its lease is valid: %j', (given, kept, states, silentMs) => {
   const holders = new Map([[7, { replica: 'a', lease: '1', epoch: 1 }]]);
   const cluster = { revision: 1, members: new Map(), holders };
   const state: ReplicaState = { ...STATE, cluster, shards: new Map([[7, 'serving']]), ...given };

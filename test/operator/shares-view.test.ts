@@ -22,7 +22,7 @@ afterEach(async () => {
   await world.close();
 });
 
-it('people see how a shared limit stands, and who has how many calls under it', async () => {
+it("shows a shared limit's status and the call count of each sidecar", async () => {
   const limits = [
     '{name: calls, unit: Requests, rates: [{limit: 10, window: 1h}]}',
     '{name: idle, unit: Concurrency, max: 3}',
@@ -47,7 +47,7 @@ it('people see how a shared limit stands, and who has how many calls under it', 
     ],
     omittedShares: 0,
   });
-  // Use counts once it is known.
+  // Usage counts once it is reported.
   sidecar.end(first.id, amounts({ Requests: 1 }));
   const { limits: used } = await until(
     () => replica.shares(),
@@ -57,7 +57,7 @@ it('people see how a shared limit stands, and who has how many calls under it', 
 });
 
 it('shares of a limit that is gone are not shown', () => {
-  // Nothing else of it is read.
+  // No other fields are read.
   const leased = { rule: { id: 'gone' } } as LeasedShare;
   const source = { revision: 1, rules: [], standingsByKey: () => [], holders: [], nameOf: String };
   expect(toSharesView({ ...source, leasedShares: [leased] }).leases).toEqual([]);

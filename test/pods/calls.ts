@@ -1,4 +1,4 @@
-// One call of each protocol by its official client, which only the pod's environment sets up. No client retries.
+// Makes one call per protocol with its official client, configured only by the pod's environment. No client retries.
 
 import { BedrockRuntimeClient, ConverseCommand } from '@aws-sdk/client-bedrock-runtime';
 import { Ollama } from 'ollama';

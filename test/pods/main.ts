@@ -1,4 +1,4 @@
-// All pods of e2e/manifests/protocols.yaml in one image. It lies beside the mocks, which e2e/ cannot import.
+// All pods of e2e/manifests/protocols.yaml in one image. It lives next to the mocks, which e2e/ cannot import.
 //   mocks             the servers that the agents call
 //   researcher URL    an A2A agent with this URL in its card
 //   call KIND COUNT   up to COUNT calls; prints `served`, or the first error

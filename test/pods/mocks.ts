@@ -8,7 +8,7 @@ import { MockSockets } from '../sidecar/front-ends/websocket/mock-sockets.ts';
 import { startBedrock } from '../sidecar/protocol/bedrock/mock/bedrock.ts';
 import { startHosts } from '../sidecar/providers/hosts.ts';
 
-/** The mocks listen on loopback. Bytes pass unchanged, so a signature is checked as it has arrived. */
+/** The mocks listen on loopback. Bytes pass unchanged, so a signature is checked against the original request. */
 function expose({ url }: { readonly url: string }, port: number): void {
   createServer((socket) => {
     pipeline(socket, connect(Number(new URL(url).port), '127.0.0.1'), socket, () => undefined);

@@ -1,5 +1,5 @@
-// Both ends of an A2A message on the official SDK, written as docs/guides/your-own-code.md#call-other-agents-over-a2a says. For each message the researcher calls
-// its model until it is denied, and replies with the denial.
+// Both ends of an A2A message on the official SDK, written as docs/guides/your-own-code.md#call-other-agents-over-a2a
+// describes. For each message the researcher calls its model until it is denied, and replies with the denial.
 
 import { randomUUID } from 'node:crypto';
 import { createServer } from 'node:http';
@@ -30,7 +30,7 @@ const EXECUTOR: AgentExecutor = {
   cancelTask: async () => undefined,
 };
 
-/** Without express, which the SDK loads as a peer that this project does not list. */
+/** Avoids express, a peer dependency of the SDK that this project does not declare. */
 export function serveResearcher(url: string): void {
   const card = AgentCard.fromJSON({
     name: 'researcher',

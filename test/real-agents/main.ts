@@ -1,5 +1,6 @@
-// `make clients`: real packages under `flyball run`. Writes what was seen into the four results.json, for docs/reference/errors.md. CLIENT runs
-// those whose names begin so, TABLE (limits, tools, capture, offers, notes, differences) one table; the rest stays as it was seen. Exit code 1 when a trial fails.
+// `make clients`: runs real packages under `flyball run` and writes the four results.json files for
+// docs/reference/errors.md. CLIENT selects packages by name prefix, and TABLE selects one table (limits, tools,
+// capture, offers, notes, differences). Other results are kept. Exits with 1 if a trial fails.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
@@ -22,7 +23,7 @@ import { recordOffers } from './tools/offers.ts';
 import { tryTools } from './tools/trial.ts';
 import { tryClient } from './trial.ts';
 
-/** Two run at once, no more: one that begins slowly would find its limit refilled. */
+/** At most two run concurrently, because a client that starts slowly would find its limit refilled. */
 const LIMIT_PAIRS: readonly ClientSituation[][] = [
   ['held', 'short'],
   ['fits', 'long'],
@@ -33,7 +34,7 @@ const TOOL_PAIRS: readonly ToolSituation[][] = [
   ['beside', 'thinking'],
   ['held', 'usedUp'],
 ];
-/** One at a time, because there is one of each address. */
+/** These run sequentially, because they use the same addresses. */
 const CAPTURE_STEPS: readonly CaptureSituation[][] = [
   ['allowed'],
   ['restricted'],
@@ -139,7 +140,7 @@ function fillTable<Client extends ClientPackage, Situation extends string>(
   });
 }
 
-/** Saves each row at once, so that runs for different clients can share the file. */
+/** Saves each row immediately, so that runs for different clients can share the file. */
 async function fillRows<Client extends ClientPackage>(
   file: string,
   clients: readonly Client[],

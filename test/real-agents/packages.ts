@@ -1,4 +1,4 @@
-// The packages that `make clients` runs, those with most users first, and how each is started.
+// The packages that `make clients` runs, most popular first, and how each is started.
 
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -15,25 +15,25 @@ export type ClientPackage = {
   readonly command: readonly string[];
 };
 
-/** How a client deletes files, and how a policy names that. */
+/** How a client deletes files, and how a policy matches those calls. */
 type Deleting = {
   readonly tools: FileTools;
-  /** The field of a policy that forbids it. */
+  /** The policy field that forbids deletion. */
   readonly restriction: string;
-  /** The `match` of a limit that counts it. */
+  /** The `match` of a limit that counts deletions. */
   readonly limited: string;
 };
 
 /** A client with tools. `resume` continues its last session. */
 export type ToolPackage = ClientPackage & Deleting & { readonly resume?: readonly string[] };
 
-/** A client that gets keys, and no address. `removals` are the ways in which its model can delete a file. */
+/** A client that is given keys but no base URL. `removals` are the ways in which its model can delete a file. */
 export type CapturedPackage = ClientPackage &
   ClientSetup & {
     readonly removals: readonly ((path: string) => ToolCall)[];
-    /** What it prints when it finishes, if not the model's words. */
+    /** The client's final output, if it differs from the model's text. */
     readonly answer?: string;
-    /** It never retries, and Flyball cannot tell how long it would wait. So a short limit stops it. */
+    /** Set if the client never retries and Flyball cannot determine its timeout, so even a short limit stops it. */
     readonly givesUp?: true;
   };
 
@@ -215,7 +215,7 @@ const hermes = (api: string, provider: string, model: string): CapturedPackage =
   ],
   removals: [(path) => call('terminal', rm(path))],
 });
-/** Without `--act` it goes on until its model calls a tool that ends the task. */
+/** Without `--act` Cline continues until its model calls a tool that ends the task. */
 const cline = (api: string, provider: string, model: string): CapturedPackage => ({
   ...program(`Cline (${api})`, 'cline', [
     'cline',
@@ -237,7 +237,7 @@ const codex = (signIn: string): CapturedPackage => ({
 const versionIn = (file: string, pattern: RegExp): string =>
   pattern.exec(readFileSync(new URL(file, HERE), 'utf8'))?.[1] ?? '';
 
-/** Each is told its model, and nothing about Flyball. */
+/** Each is configured with a model, and is unaware of Flyball. */
 export const CAPTURED_PACKAGES: readonly CapturedPackage[] = [
   {
     ...program('Claude Code', '@anthropic-ai/claude-code', CLAUDE_TOOLS),

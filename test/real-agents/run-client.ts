@@ -12,7 +12,7 @@ import { FLYBALL, runWords } from '../cli/flyball.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { AGENT_KEYS, REGION } from '../sidecar/protocol/bedrock/mock/signature.ts';
 
-/** A client that runs for so long is stopped. */
+/** The timeout after which a client is killed. */
 export const PATIENCE_MS = 180_000;
 
 const AT_AWS = {
@@ -28,7 +28,7 @@ export type Surroundings = Pick<ClientSetup, 'env'> & {
   readonly provider: Provider;
   readonly path: string;
   readonly bedrockUrl?: string | undefined;
-  /** The CA of the mocks that stand at the providers' own addresses. With it, the client gets no base URL of a mock. */
+  /** The CA of the mocks at the providers' real addresses. With it, the client gets no base URL of a mock. */
   readonly caFile?: string;
 };
 
@@ -36,14 +36,14 @@ export type CommandRun = {
   readonly exitCode: number;
   readonly out: string;
   readonly err: string;
-  /** All that it printed. */
+  /** The complete output. */
   readonly text: string;
 };
 
-/** `err` lacks the summary. */
+/** `err` excludes the summary. */
 export type ClientRun = CommandRun & { readonly usage: readonly UsageRow[] };
 
-/** Variables and files that a program needs beside the usual ones. A file's path is relative to its home. */
+/** Variables and files that a program needs in addition to the usual ones. A file's path is relative to its home. */
 export type ClientSetup = {
   readonly env?: NodeJS.ProcessEnv;
   readonly files?: Readonly<Record<string, string>>;
@@ -65,7 +65,7 @@ export function createHome(policy: string, provider: Provider): Folder {
   });
 }
 
-/** Nothing else of ours: no key, no account, no proxy. */
+/** Inherits nothing else from our environment: no keys, accounts or proxies. */
 function environmentOf(
   home: Folder,
   { provider, path, bedrockUrl, caFile, env }: Surroundings,
@@ -89,7 +89,7 @@ function environmentOf(
   };
 }
 
-/** The mocks' CA stands for a public one, so every runtime trusts it. */
+/** The mocks' CA stands in for a public one, so every runtime trusts it. */
 function trusting(caFile: string): NodeJS.ProcessEnv {
   const names = ['NODE_EXTRA_CA_CERTS', 'SSL_CERT_FILE', 'AWS_CA_BUNDLE', 'REQUESTS_CA_BUNDLE', 'DENO_CERT'];
   const store = `${caFile}.jks`;

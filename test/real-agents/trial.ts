@@ -7,7 +7,7 @@ import { type ClientRun, createHome, PATIENCE_MS, runClient, type Surroundings }
 
 export const PRIME = fileURLToPath(new URL('agents/prime.mjs', import.meta.url));
 
-/** How the mock's answers begin. */
+/** The prefix of every mock response. */
 export const ANSWER = 'flow gate speed';
 
 /** Some clients name their session with a small model, too. */
@@ -16,12 +16,12 @@ export const MODELS =
 /** Flyball's own lines name the limit too, but not in the words of a denial. A client may wrap lines. */
 const DENIAL = /(?:for|by)\s+test\/calls\s+\(/;
 
-/** What OpenClaw tells its user in place of a text that it only logs. */
+/** The messages that OpenClaw shows instead of the real error, which it only logs. */
 const MISLEADING = /API rate limit reached|Authentication failed/;
 
 const DENY = 'onLimit: {action: Deny}';
 
-/** One limit each, that one call before the agent has used up. */
+/** One limit per situation, exhausted by a single call before the agent starts. */
 export const LIMITS: Readonly<Record<ClientSituation, string>> = {
   fits: `{name: calls, unit: Requests, ${MODELS}, rates: [{limit: 1000, window: 1m}]}`,
   held: `{name: calls, unit: Requests, ${MODELS}, rates: [{limit: 1, window: 50s}], onLimit: {maxWait: 60s}}`,
@@ -31,7 +31,7 @@ export const LIMITS: Readonly<Record<ClientSituation, string>> = {
   forbidden: `{name: calls, unit: Requests, ${MODELS}, rates: [{limit: 0, window: 1h}]}`,
 };
 
-/** What was seen, in words; undefined where the client did not meet the situation. */
+/** Describes the observed behaviour, or returns undefined if the client did not encounter the situation. */
 export async function tryClient(
   command: readonly string[],
   situation: ClientSituation,

@@ -7,14 +7,14 @@ import { SMALL_MODEL as model } from '../../examples/real-model/models.ts';
 
 export type Mode = 'plain' | 'streamed';
 
-/** What an agent gets. */
+/** The response as an agent sees it. */
 export type Answer = { readonly text: string; readonly toolNames: readonly string[] };
 
-/** `root` is the URL of the server, or what stands for it, without `/v1`. */
+/** `root` is the URL of the server or its proxy, without `/v1`. */
 export type Api = {
   /** Asks for `TEXT_TOKENS` tokens of text. */
   write(root: string, mode: Mode): Promise<unknown>;
-  /** Asks for something that the model does with `TOOL`; with `logprobs`, if the API has them. */
+  /** Prompts the model to call `TOOL`. Can request `logprobs` if the API supports them. */
   useTool(root: string, mode: Mode, logprobs?: boolean): Promise<Answer>;
 };
 

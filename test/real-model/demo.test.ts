@@ -1,4 +1,5 @@
-// `make demo-real`, as a user runs it. OLLAMA_HOST always names a server of the test, so no test meets the user's own.
+// `make demo-real`, as a user runs it. OLLAMA_HOST always names a server of the test, so no test reaches the user's own
+// Ollama.
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -17,7 +18,10 @@ const MAIN = join(import.meta.dirname, '../../examples/real-model/main.ts');
 
 type Model = { name: string; size: number; capabilities: string[]; remote_host?: string };
 
-/** Lists and shows these models as Ollama does, and answers 404 to all else. Without models it is no Ollama. */
+/**
+ * A stub that lists and shows these models like Ollama, and returns 404 otherwise. Without `models`, it acts as a
+ * non-Ollama server.
+ */
 async function startStub(models?: readonly Model[]): Promise<string> {
   const server = createServer((request, response) => {
     if (models !== undefined && request.url === '/api/tags')
@@ -36,7 +40,7 @@ async function startStub(models?: readonly Model[]): Promise<string> {
 
 function startDemo(env: NodeJS.ProcessEnv): Running {
   checkInstalled();
-  // Without a PATH, it takes the installed Ollama and not one of this machine.
+  // Without a PATH, the demo uses the Ollama installed for the tests instead of the system's.
   return startFlyball([MAIN], { file: process.execPath, env: { PATH: '', ...env } });
 }
 
@@ -47,7 +51,7 @@ function ownUrlIn(out: string): string {
 }
 
 describe('the demo', () => {
-  it('starts an Ollama, shows the tool and the budget held with equal counts, and ends that Ollama', async () => {
+  it("starts Ollama, shows the tool rule and budget enforced with matching counts, then stops Ollama", async () => {
     const { code, out, err } = await startDemo({ OLLAMA_HOST: await startStub() }).finished;
     expect({ code, err }, out).toEqual({ code: 0, err: '' });
     const [, free, governed] = out.split(/^\d\. /m);
@@ -60,7 +64,7 @@ describe('the demo', () => {
     expect(await isOllamaAt(ownUrlIn(out))).toBe(false);
   });
 
-  it('ends its Ollama when it is interrupted', async () => {
+  it('stops its Ollama when it is interrupted', async () => {
     const demo = startDemo({ OLLAMA_HOST: await startStub() });
     const url = ownUrlIn(await demo.printed('1. Freely'));
     expect(await isOllamaAt(url)).toBe(true);
@@ -77,7 +81,7 @@ describe('the demo', () => {
   });
 });
 
-describe("of the user's Ollama", () => {
+describe("with the user's Ollama", () => {
   const unfit: readonly Model[] = [
     { name: 'cloud', size: 1, capabilities: ['completion', 'tools'], remote_host: 'https://cloud.example' },
     { name: 'embedder', size: 2, capabilities: ['embedding'] },
@@ -85,7 +89,7 @@ describe("of the user's Ollama", () => {
     { name: SMALL_MODEL, size: 4, capabilities: ['completion', 'tools'] },
   ];
 
-  it('the demo takes the smallest own model that runs there and calls tools without thinking', async () => {
+  it("the demo picks the smallest local model that calls tools without thinking", async () => {
     const large = { name: 'large', size: 9, capabilities: ['completion', 'tools'] };
     const models = [large, ...unfit, { ...large, name: 'small', size: 8 }];
     expect(await findUserModel(await startStub(models))).toBe('small');
@@ -112,7 +116,7 @@ describe('the verdict', () => {
   };
   const [free, governed] = [runOf(180, false), runOf(120, true)];
 
-  it('passes runs with equal counts, in which only the policy keeps the file and the budget', () => {
+  it("passes if counts match and only the governed run keeps the file and stays in budget", () => {
     expect(isPassed(judge(free, governed))).toBe(true);
   });
 

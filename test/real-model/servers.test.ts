@@ -1,4 +1,5 @@
-// Flyball before a real Ollama and a real llama-server. Each server starts once, so all of their tests are in this file.
+// Flyball in front of a real Ollama and a real llama-server. Each server starts once, so all of their tests are in this
+// file.
 
 import { Ollama } from 'ollama';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -15,7 +16,7 @@ type PolicyName = keyof typeof SPECS;
 
 /** An agent that no other test uses, at one server. */
 type Agent = {
-  /** Stands for the URL of the server. */
+  /** The URL to use in place of the server's. */
   readonly root: string;
   /** What Flyball has counted for its model calls. */
   counted(): Promise<Tokens>;
@@ -63,7 +64,7 @@ afterAll(async () => {
   for (const cleanup of cleanups.reverse()) await cleanup();
 });
 
-/** Also forgets what the server has answered so far. */
+/** Also clears the server's recorded responses. */
 function newAgent(policy: PolicyName, upstream: Upstream): Agent {
   meters[upstream].take();
   agents += 1;
@@ -83,13 +84,13 @@ function newAgent(policy: PolicyName, upstream: Upstream): Agent {
   };
 }
 
-/** What the server reports in its answers to `act`. */
+/** The usage that the server reports in its responses during `act`. */
 async function reportedBy(upstream: Upstream, act: () => Promise<unknown>): Promise<Tokens> {
   await act();
   return toTokens(countReported(meters[upstream].take()));
 }
 
-/** What `/metrics` of llama-server counts during `act`. It does not depend on any answer. */
+/** What `/metrics` of llama-server counts during `act`. It does not depend on any response. */
 async function meteredByLlama(act: () => Promise<unknown>): Promise<Tokens> {
   await llama.clearCache();
   const before = await llama.readMetrics();
@@ -126,7 +127,7 @@ describe.each(MODES)("Flyball's counts of a %s call", (mode) => {
     'completions',
     'responses',
     'messages',
-  ] as const)('equal the metrics of llama-server, also when the input is then cached: %s', async (api) => {
+  ] as const)('equal the metrics of llama-server, even when the input is cached: %s', async (api) => {
     const [first, second] = [newAgent('limit', 'llamacpp'), newAgent('limit', 'llamacpp')];
     const metered = await meteredByLlama(() => APIS[api].write(first.root, mode));
     expect(metered.outputTokens).toBe(TEXT_TOKENS);
@@ -162,7 +163,7 @@ describe.each([
 ] as const)('a tool call that the model writes at %s in %s', (upstream, api) => {
   it.each(
     MODES,
-  )('reaches a %s client only without the rule, not even in pieces, and asking again is counted', async (mode) => {
+  )("is fully withheld from a %s client only under the rule, and the follow-up request is counted", async (mode) => {
     const free = await APIS[api].useTool(newAgent('limit', upstream).root, mode);
     expect(free.toolNames).toEqual([TOOL]);
 
@@ -220,7 +221,7 @@ describe.each(UPSTREAMS)('at %s', (upstream) => {
       `openai=${upstream}+${meters[upstream].url}/v1`,
     ];
     const { out, err } = await flyball(['run', ...flags, '--', ...agent]);
-    // The answer reached its cap, so that is the true count.
+    // The response reached its cap, so that is the true count.
     expect(out).toContain('"finish_reason":"length"');
     const [, mark, shown] =
       new RegExp(`${model}\\s+(?:\\S+\\s+){4}(?:~?\\d+ %\\s+)?(~?)(\\d+)`).exec(err) ?? [];
@@ -253,7 +254,7 @@ describe.each([
     expect(await agent.counted()).toEqual(metered);
   });
 
-  it('are never counted as fewer tokens than in its metrics, in a plain answer', async () => {
+  it("are never undercounted relative to its metrics in a non-streamed response", async () => {
     const { agent, metered } = await send(false);
     const counted = await agent.counted();
     expect(counted.outputTokens).toBeGreaterThanOrEqual(metered.outputTokens);

@@ -1,4 +1,4 @@
-// Real model servers with the small model, each with what it counts itself.
+// Real model servers running the small model, each with its own token counts.
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ export const LLAMA_CPP: CondaPackage = { name: 'llama.cpp', version: '9222' };
 /** The weights for llama-server. They are installed last. */
 export const GGUF = join(CACHE, 'smollm2-135m-f32.gguf');
 
-/** As many as the choices or prompts of one request. */
+/** One slot for each choice or prompt in a request. */
 const SLOTS = 3;
 
 /** llama-server closes a connection after five idle seconds, which can be the moment of the next request. */
@@ -27,7 +27,7 @@ export type LlamaServer = Server & {
   clearCache(): Promise<void>;
 };
 
-/** Throws one line with the command that installs them, unless both servers and the model are there. */
+/** Throws an error with the install command unless both servers and the model are installed. */
 export function checkInstalled(): void {
   if (isInstalled(OLLAMA) && isInstalled(LLAMA_CPP) && existsSync(GGUF)) return;
   throw new Error(

@@ -1,4 +1,4 @@
-// Flyball has one version. package.json has it, and these files repeat it.
+// package.json defines Flyball's version, and these files must match it.
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
@@ -36,7 +36,7 @@ it.each([
   'example.com/Team',
   'example.com/a:1',
   'a.b c',
-])('a release is not built for "%s", and the message says what to give', (registry) => {
+])("rejects a release for \"%s\" and explains what to specify", (registry) => {
   expect(findProblems(registry, 'example.com')).toEqual([
     expect.stringContaining(`REGISTRY is "${registry}": give HOST`),
     expect.stringContaining('DOWNLOAD_URL is "example.com": give'),

@@ -16,18 +16,18 @@ function runUnchanged(command: string) {
   return spawnSync(process.execPath, [SCRIPT, 'sh', '-c', command], { cwd, encoding: 'utf8' });
 }
 
-it('edits from before, the same content written again, ignored files and a growing log pass', () => {
+it("ignores earlier edits, identical rewrites, ignored files and a growing log", () => {
   expect(runUnchanged('echo edit >page; touch dist; echo line >>new')).toMatchObject({
     status: 0,
     stderr: '',
   });
 });
 
-it('each changed, added and removed file is named', () => {
+it("reports each changed, added and removed file", () => {
   const { status, stderr } = runUnchanged('echo more >>page; touch "added ü"; rm new');
   expect([status, stderr.match(/(?<=^ {2}).+/gm)?.toSorted()]).toEqual([1, ['added ü', 'new', 'page']]);
 });
 
-it('a failure of the command is passed on', () => {
+it("propagates the command's failure", () => {
   expect(runUnchanged('exit 3').status).toBe(3);
 });

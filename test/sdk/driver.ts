@@ -14,7 +14,7 @@ export type Driver = {
 
 type Waiter<T> = { resolve(value: T): void; reject(error: Error): void };
 
-/** The drivers of these SDKs, from the first test of a file to its last. */
+/** Starts these SDKs' drivers before a file's first test, and stops them after its last. */
 export function useDrivers(sdks: readonly Sdk[]): (sdk: Sdk) => Driver {
   const drivers = new Map<SdkName, Driver>();
   beforeAll(async () => {

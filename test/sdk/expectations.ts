@@ -1,15 +1,15 @@
-// What each SDK does in each situation, with its default settings: two retries, at the pace in play.ts where the answer does
-// not say how long; none in those of Google. Plain and streamed calls are expected alike.
+// The expected behaviour of each SDK in each situation, with default settings: two retries (none in Google's SDKs),
+// using the backoff in play.ts unless the response announces a wait. Applies to both plain and streamed calls.
 
 import type { Cell, Course } from './play.ts';
 import type { Dialect, Family, Sdk, SdkName } from './sdks.ts';
 import type { SituationName } from './situations.ts';
 
-/** Without Google's: of those only the first answer counts. */
+/** Excludes Google's SDKs, which never retry. */
 type Repeating<Kind> = Exclude<Kind, 'google' | 'gemini'>;
 
 type Expectation = {
-  /** One for all, or by what makes the difference. */
+  /** One expected sequence for all SDKs, or one for each group that differs. */
   readonly course:
     | Course
     | { readonly byDialect: Readonly<Record<Repeating<Dialect>, Course>> }
@@ -23,7 +23,7 @@ const UNAVAILABLE = {
   byDialect: { openai: [503, 'as announced', 200], anthropic: [529, 'as announced', 200] },
 } as const;
 
-/** Vercel's SDK repeats every 429: it does not know `x-should-retry`, and takes no wait of 60 s or more. */
+/** Vercel's SDK retries every 429. It ignores `x-should-retry`, and waits of 60 s or more. */
 const MUST_STOP = {
   deferred: {
     byFamily: { official: [429], vercel: [429, 'own pace, too early', 429, 'own pace, too early', 429] },
@@ -43,19 +43,19 @@ const EXPECTATIONS: Readonly<Record<SituationName, Expectation>> = {
   'unknown route': { course: [400], reached: 0 },
   'identity repeated': { course: [401], reached: 0 },
   'upstream dead': { course: [502, 'own pace', 502, 'own pace', 502], reached: 0 },
-  // The SDKs repeat whatever is 500 or more, as they would without us: `executed` is null, so we do not forbid it.
+  // The SDKs retry any 5xx, as they would without Flyball. `executed` is null, so we do not forbid the retry.
   'upstream silent': { course: [504, 'own pace', 504, 'own pace', 504], reached: 3 },
   restart: { course: UNAVAILABLE, reached: 1 },
   'no policies': { course: UNAVAILABLE, reached: 1 },
   held: { course: [200], reached: 1 },
 };
 
-/** The classes that callers of the providers' own SDKs catch, by status; by SDK where they have different ones. */
+/** The error classes of the official SDKs, keyed by status, and by SDK where they differ. */
 const ERROR_CLASSES: Readonly<Record<number, string | Readonly<Partial<Record<SdkName, string>>>>> = {
   400: 'BadRequestError',
   401: 'AuthenticationError',
   403: 'PermissionDeniedError',
-  // OpenAI's SDKs have no class for 413 and raise the one above all statuses.
+  // OpenAI's SDKs have no class for 413 and raise the base status error.
   413: {
     'openai-node': 'APIError',
     'openai-node-6': 'APIError',
@@ -66,7 +66,7 @@ const ERROR_CLASSES: Readonly<Record<number, string | Readonly<Partial<Record<Sd
   },
   429: 'RateLimitError',
   502: 'InternalServerError',
-  // Anthropic's SDKs have a class of its own for 504, below InternalServerError.
+  // Anthropic's SDKs have a subclass of InternalServerError for 504.
   504: {
     'openai-node': 'InternalServerError',
     'openai-node-6': 'InternalServerError',
@@ -77,7 +77,7 @@ const ERROR_CLASSES: Readonly<Record<number, string | Readonly<Partial<Record<Sd
   },
 };
 
-/** The cell that an SDK must fill. */
+/** The expected matrix cell for an SDK. */
 export function expectedCell(sdk: Sdk, situation: SituationName): Cell {
   const { course: courses, reached } = EXPECTATIONS[situation];
   if (sdk.family === 'google') return onceOnly(sdk.name, courses);
@@ -85,7 +85,7 @@ export function expectedCell(sdk: Sdk, situation: SituationName): Cell {
   return { course, ends: course.at(-1) === 200 ? 'served' : errorOf(sdk, course), reached };
 }
 
-/** A call is sent once, and reaches the provider where that answers it, or does not answer in time. */
+/** The cell for a call that is not retried. It reaches the provider if the provider responds or times out. */
 function onceOnly(sdk: SdkName, courses: Expectation['course']): Cell {
   const [status = 0] = courseOf({ dialect: 'openai', family: 'official' }, courses);
   const error = Number(status) >= 500 ? 'ServerError' : 'ClientError';
@@ -104,9 +104,9 @@ function courseOf(
   return 'byFamily' in course ? course.byFamily[family === 'vercel' ? family : 'official'] : course;
 }
 
-/** The class of the error after the last answer. */
+/** The error class after the last response. */
 function errorOf(sdk: Sdk, course: Course): string {
-  // Vercel's SDK has one class for all statuses, and another one around it once it has repeated the call.
+  // Vercel's SDK has one class for all statuses, and wraps it in another after a retry.
   if (sdk.family === 'vercel') return course.length === 1 ? 'APICallError' : 'RetryError';
   const last = Number(course.at(-1));
   const error = ERROR_CLASSES[last];

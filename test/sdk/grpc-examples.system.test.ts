@@ -1,4 +1,4 @@
-// The examples of the README for programs that are not HTTP, run as it says.
+// Runs the README's examples for non-HTTP programs as documented.
 
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

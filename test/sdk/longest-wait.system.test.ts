@@ -10,7 +10,7 @@ import { readRepeatingSdks } from './sdks.ts';
 import { startWireTap } from './wire-tap.ts';
 import { govern, governUsedUp } from './world.ts';
 
-/** Waits are spread by up to 5 s more. */
+/** Jitter adds up to 5 s to the wait. */
 const USED_UP_FOR_54_S = policyOf([
   '{name: calls, per: [], unit: Requests, rates: [{limit: 1, window: 54s}], onLimit: {action: Deny}}',
 ]);
@@ -21,7 +21,7 @@ const OWN_PACE_MS = 2_500;
 const sdks = readRepeatingSdks();
 const driverOf = useDrivers(sdks);
 
-// For the first call an SDK loads much. On a busy machine that takes seconds, which would be missing from the wait.
+// Warm up the SDKs. On a busy machine their first call takes seconds, which would shorten the announced wait.
 beforeAll(async () => {
   const world = await govern({
     policies: policyOf(['{name: calls, per: [], unit: Requests, rates: [{limit: 1000, window: 1m}]}']),

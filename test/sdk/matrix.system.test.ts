@@ -16,14 +16,14 @@ import type { WireAnswer } from './wire-tap.ts';
 const MODES = ['plain', 'stream'] as const;
 const SITUATION_NAMES = Object.keys(SITUATIONS) as SituationName[]; // the keys of a constant
 
-/** A busy machine can only make a wait longer, so a cell that was late is played again. */
+/** A busy machine can only make a wait longer, so a cell that was late is rerun. */
 const MAX_PLAYS = 3;
 
 const sdks = readSdks();
 const driverOf = useDrivers(sdks);
 const cells = new Map<string, Cell>();
 
-// SDKs that wait must not be late because of others that work.
+// Limit concurrency, so that busy SDKs do not delay the retries of others.
 vi.setConfig({ maxConcurrency: 6 });
 
 async function playInTime(sdk: Sdk, situation: SituationName, mode: SdkCall['mode']): Promise<Played> {
@@ -33,7 +33,7 @@ async function playInTime(sdk: Sdk, situation: SituationName, mode: SdkCall['mod
   }
 }
 
-/** The text of an error: after the status, or after what Vercel's SDK says once it has repeated the call. */
+/** The error text follows the status, or the prefix that Vercel's SDK adds after retrying. */
 const SHOWN: Readonly<Record<Family, RegExp>> = {
   official: /^(?:Error code: )?\d{3} (?:- )?[A-Zm][^{}]*$/,
   // The whole body, names of policies included.
@@ -41,7 +41,7 @@ const SHOWN: Readonly<Record<Family, RegExp>> = {
   vercel: /^(?:Failed after 3 attempts\. Last error: AI_APICallError: )?[A-Zm][^{}]*$/,
 };
 
-/** What the SDK shows of the last answer must be what the answer says. */
+/** The SDK's error must match the last response. */
 function expectShown(sdk: Sdk, { outcome, exchanges }: Played): void {
   const answer = exchanges.at(-1)?.answer;
   if (outcome.outcome === 'ok') {
@@ -80,7 +80,7 @@ describe.concurrent.each(sdks)('$name', (sdk) => {
 });
 
 describe('results.json', () => {
-  it('is what was just seen', () => {
+  it("matches the results of this run", () => {
     const resultsOf = (situation: SituationName, sdk: Sdk): { plain: SdkResult; stream: SdkResult } => ({
       plain: resultOf(cells.get(`${situation}/${sdk.name}/plain`)),
       stream: resultOf(cells.get(`${situation}/${sdk.name}/stream`)),

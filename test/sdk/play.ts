@@ -16,7 +16,7 @@ export type Wait = 'as announced' | 'own pace' | 'own pace, too early' | 'too ea
 /** Statuses in the order in which they came, and the waits between them. */
 export type Course = readonly (number | Wait)[];
 
-/** What is the same each time an SDK is in this situation. */
+/** The deterministic result of an SDK in one situation. */
 export type Cell = {
   readonly course: Course;
   /** `served`, or the class of the error that the caller of the SDK sees. */
@@ -35,7 +35,10 @@ type Bounds = { readonly least: number; readonly most: number };
 
 /** A timer may fire this much early: it counts whole milliseconds. */
 const EARLY_MS = 1;
-/** What an SDK and a busy machine may add to a wait. With more, the shortest that is announced, 1.1 s, could be a pace of 2 s. */
+/**
+ * The tolerance for SDK and machine delays. Any larger, and the shortest announced wait (1.1 s) could be confused with
+ * a 2 s backoff.
+ */
 const LATE_MS = 750;
 
 /** The first and second backoff of an SDK if the response announces no wait. `least` is the lower end of the jitter. */
@@ -102,7 +105,7 @@ export async function play(
   }
 }
 
-/** Of a third wait, which no SDK has by default. */
+/** Bounds for a third retry, which no SDK makes by default. */
 const NEVER_MS: Bounds = { least: Number.POSITIVE_INFINITY, most: Number.POSITIVE_INFINITY };
 
 function courseOf(family: Family, exchanges: readonly Exchange[]): Course {
@@ -122,7 +125,7 @@ function waitOf({ headers }: NonNullable<Exchange['answer']>, waitedMs: number, 
   return waitedMs >= ownPaceMs.least - EARLY_MS ? 'own pace, too early' : 'too early';
 }
 
-/** The wait that an answer announces, in milliseconds; undefined = none. */
+/** The wait that a response announces, in milliseconds, or undefined if there is none. */
 export function announcedMsOf(headers: ReadonlyMap<string, string>): number | undefined {
   const ms = headers.get('retry-after-ms');
   if (ms !== undefined) return Number(ms);

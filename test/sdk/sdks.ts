@@ -1,5 +1,6 @@
-// The SDKs of the matrix: exactly these versions, with their default settings. Three lines of openai-node are among them,
-// which read waits differently: until 6.25 only those below 60 s count, from 6.26 to 7.4 all, from 7.5 those up to 60 s.
+// The SDKs of the matrix: exactly these versions, with their default settings. They include three release lines of
+// openai-node, which handle waits differently: until 6.25 only those below 60 s count, from 6.26 to 7.4 all, from 7.5
+// those up to 60 s.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -30,18 +31,18 @@ export type Sdk = {
   readonly name: SdkName;
   readonly family: Family;
   readonly dialect: Dialect;
-  /** What readers know it by. */
+  /** The display name. */
   readonly title: string;
-  /** The pinned version, as the driver says it. */
+  /** The pinned version, as the driver reports it. */
   readonly version: string;
   /** The driver as a command line. */
   readonly command: readonly [program: string, ...parameters: string[]];
 };
 
 type Row = Pick<Sdk, 'name' | 'family' | 'dialect'> & {
-  /** What is installed, and what readers know it by. */
+  /** Each installed package and its display name. */
   readonly packages: readonly (readonly [name: string, title: string])[];
-  /** What else the title says. */
+  /** Extra text for the title. */
   readonly note?: string;
   /** A file in drivers/, and its parameters. */
   readonly driver: readonly [file: string, ...parameters: string[]];
@@ -145,7 +146,7 @@ const ROOT = new URL('../../', import.meta.url);
 const PYTHON = fileURLToPath(new URL('.venv/bin/python', ROOT));
 
 /**
- * All of them, versions from package.json and requirements.txt.
+ * Returns all SDKs, with versions from package.json and requirements.txt.
  *
  * @throws Error when the Python SDKs are not installed: a matrix with half of its columns would prove nothing
  */
@@ -184,7 +185,7 @@ function readNodeVersions(): ReadonlyMap<string, string> {
   const manifest: { readonly devDependencies: Readonly<Record<string, string>> } = JSON.parse(
     readText('package.json'),
   );
-  // An alias stands there as `npm:openai@6.49.0`.
+  // An alias is written as `npm:openai@6.49.0`.
   return new Map(
     Object.entries(manifest.devDependencies).map(([name, version]) => [
       name,

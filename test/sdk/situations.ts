@@ -12,7 +12,7 @@ import { callOnce, govern, governUsedUp, type World, worldOf } from './world.ts'
 export type Situation = {
   /** `none`: the call is not denied. */
   readonly class: DenyClass | 'none';
-  /** One phrase for the page. */
+  /** A short description for the docs. */
   readonly cause: string;
   readonly call?: Partial<Pick<SdkCall, 'model' | 'maxTokens' | 'prompt' | 'extraBody' | 'repeatedHeader'>>;
   /** Path of the base URL at the sidecar, where it is not the usual one. */
@@ -26,10 +26,10 @@ export const BASE_PATHS: Readonly<Record<Dialect, string>> = {
   gemini: '/gemini',
 };
 
-/** One call per 5 s, for everybody together: an SDK that is slow to make its first call must still find it used up. */
+/** One call per 5 s across all callers, so that even a slow SDK finds the limit exhausted. */
 const ONE_CALL = '{name: calls, per: [], unit: Requests, rates: [{limit: 1, window: 5s}], onLimit: ';
 
-/** Limits that nothing here comes near. */
+/** Limits that these tests never reach. */
 const AMPLE = policyOf(['{name: calls, per: [], unit: Requests, rates: [{limit: 1000, window: 1m}]}']);
 
 export const SITUATIONS = {

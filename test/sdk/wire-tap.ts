@@ -1,16 +1,15 @@
-// What really goes over the wire between an SDK and the sidecar: a TCP relay that reads the heads of requests and answers
-// as they pass. It counts by itself, so that neither the SDK nor the sidecar is asked what it did. One connection of the
-// caller is one connection to the sidecar, as it would be without it.
+// A TCP relay that records request and response headers between an SDK and the sidecar, independently of both. Each
+// client connection maps to one sidecar connection.
 
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
-/** One request and its answer. */
+/** One request and its response. */
 export type Exchange = {
-  /** Monotonic milliseconds at which the head of the request came. */
+  /** When the request headers arrived, in monotonic milliseconds. */
   readonly sentAtMs: number;
   /** Names in lower case. */
   readonly headers: ReadonlyMap<string, string>;
-  /** Undefined until the head of the final answer comes. */
+  /** The final response, or undefined until its headers arrive. */
   answer: WireAnswer | undefined;
 };
 
@@ -24,16 +23,16 @@ export type WireTap = {
   readonly port: number;
   /** All exchanges so far, by the time of their requests. */
   readonly exchanges: readonly Exchange[];
-  /** Resolves when this many answers have begun. */
+  /** Resolves when this many responses have begun. */
   answered(count: number): Promise<void>;
-  /** Resolves when this many requests have come. */
+  /** Resolves when this many requests have arrived. */
   requested(count: number): Promise<void>;
-  /** Connections from now on go to another port. */
+  /** Forwards new connections to another port. */
   retarget(port: number): void;
   close(): Promise<void>;
 };
 
-/** JSON and server-sent events never hold a bare CR LF, so neither of these can stand in a body that we see. */
+/** JSON and server-sent events never contain a bare CR LF, so neither pattern can match inside a body. */
 const REQUEST_HEAD = /(?:GET|POST) \S+ HTTP\/1\.1\r\n(?:[^\r\n]+\r\n)*\r\n/;
 const ANSWER_HEAD = /HTTP\/1\.1 (\d{3})[^\r\n]*\r\n(?:[^\r\n]+\r\n)*\r\n/;
 
@@ -98,7 +97,7 @@ export async function startWireTap(targetPort: number): Promise<WireTap> {
   };
 }
 
-/** Passes bytes on, one way, and calls `seen` for each head among them. */
+/** Forwards bytes in one direction, and calls `seen` for each header block. */
 function relay(
   from: Socket,
   to: Socket,
@@ -112,7 +111,7 @@ function relay(
       seen(match[0], match[1]);
       unread = unread.slice(match.index + match[0].length);
     }
-    // A head may be cut anywhere; anything longer than the longest head is a body.
+    // Headers may be split anywhere. Anything beyond the maximum header size is body data.
     unread = unread.slice(-16_384);
     if (!to.write(chunk)) from.pause();
   });

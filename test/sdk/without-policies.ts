@@ -96,7 +96,7 @@ export async function startProxy(dialect: string, url: URL, toolProtocols: reado
   return { port, governor, close };
 }
 
-/** The real proxy with a governor that gets its first policies after the first answer. */
+/** The real proxy with a governor that gets its first policies after the first response. */
 export async function startWithoutPolicies(dialect: Dialect): Promise<World> {
   const provider = await createProvider();
   const url = new URL(dialect === 'openai' ? provider.openaiBaseUrl : provider.anthropicBaseUrl);

@@ -3,7 +3,7 @@
 import { type Governed, type GovernedOptions, startGoverned } from '../sidecar/governed.ts';
 import type { WireTap } from './wire-tap.ts';
 
-/** The API key of the SDK under test; the provider's meter knows its calls by it. */
+/** The API key of the SDK under test; the provider's meter identifies its calls by it. */
 export const SDK_KEY = 'sdk';
 const OTHER_KEY = 'other';
 
@@ -13,12 +13,12 @@ export type World = {
   readonly port: number;
   /** Calls of the SDK that reached the provider. */
   reached(): number;
-  /** What happens while the SDK is at it; resolves when it has happened. */
+  /** An action to run while the SDK's call is in progress. */
   meanwhile?(tap: WireTap): Promise<void>;
   close(): Promise<void>;
 };
 
-/** A governed provider as a world. */
+/** Wraps a sidecar and its provider as a `World`. */
 export function worldOf({ provider, sidecar, close }: Governed): World {
   return {
     port: sidecar.port,

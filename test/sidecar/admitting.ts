@@ -1,4 +1,4 @@
-// A governor behind the admission steps, without a front end. It leaves out the steps on runaways.
+// A governor behind the admission steps, without a front end. It omits the runaway steps.
 
 import { onTestFinished } from 'vitest';
 import type { ApprovalService } from '../../lib/admin/approval-keeper.ts';
@@ -33,7 +33,7 @@ export const REPEATABLE = {
 export type AdmittingOptions = {
   readonly observer?: CallObserver;
   readonly parked?: ParkedCalls;
-  /** They judge before the others. */
+  /** Extra steps that run before the others. */
   readonly steps?: readonly AdmissionStep[];
 };
 

@@ -1,4 +1,5 @@
-// Streams that share a budget in dollars to its end, with a sidecar in a process of its own. The books of the provider are the judge.
+// Concurrent streams exhaust a dollar budget through a sidecar process. Results are checked against the provider's
+// meter.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
@@ -10,11 +11,11 @@ import { type SidecarProcess, startSidecarProcess } from './sidecar-process.ts';
 const STREAMS = 8;
 const BUDGET_MICROS = 50_000;
 
-/** Of gpt-5-mini, in micro-dollars. */
+/** gpt-5-mini's price per token, in micro-dollars. */
 const INPUT_MICROS = 0.25;
 const OUTPUT_MICROS = 2;
 
-/** Answers have 1 to 599 tokens, 300 on average. */
+/** Responses have 1 to 599 tokens, 300 on average. */
 const MEAN_MICROS = 300 * OUTPUT_MICROS;
 
 const QUESTION = { role: 'user', content: 'Tell me about governors of steam engines.' };
@@ -24,7 +25,7 @@ type Seen = { readonly atMs: number; readonly micros: number };
 
 type Usage = { readonly usage: { readonly prompt_tokens: number; readonly completion_tokens: number } };
 
-/** Calls one after the other until the budget is used up; returns when that was said. */
+/** Calls sequentially until the budget is exhausted. Returns the time of the denial. */
 async function drain(sidecar: SidecarProcess, random: () => number, calls: Seen[]): Promise<number> {
   for (;;) {
     const atMs = performance.now();
@@ -32,7 +33,7 @@ async function drain(sidecar: SidecarProcess, random: () => number, calls: Seen[
       method: 'POST',
       headers: {
         'content-type': 'application/json',
-        // As the SDKs of OpenAI say it, in seconds.
+        // The timeout in seconds, as OpenAI's SDKs send it.
         'x-stainless-timeout': '600',
         'x-provider-output-tokens': String(1 + Math.floor(599 * random())),
         'x-provider-think-ms': String(Math.floor(30 * random())),
@@ -57,7 +58,7 @@ async function drain(sidecar: SidecarProcess, random: () => number, calls: Seen[
 
 describe('a budget that eight streams share', () => {
   it.each([
-    // Lengths are learned in steps: half of these answers are taken to have up to 430 tokens.
+    // Lengths are learned in discrete steps, so the median of these responses is estimated at up to 430 tokens.
     { reserve: 'Learned', mostOver: 3.5, mostLeft: 1.5 },
     { reserve: 'Strict', mostOver: 0, mostLeft: 3 },
   ])('with reserve: $reserve ends at most $mostOver mean calls over and $mostLeft under', async ({
@@ -81,7 +82,7 @@ describe('a budget that eight streams share', () => {
     await provider.close();
     expect((spent - BUDGET_MICROS) / MEAN_MICROS).toBeLessThanOrEqual(mostOver);
     expect((BUDGET_MICROS - spent) / MEAN_MICROS).toBeLessThanOrEqual(mostLeft);
-    // No call was denied while a typical call still fitted beside all that had begun.
+    // No call was denied while the budget still covered a typical call on top of those already started.
     const begun = calls.filter(({ atMs }) => atMs < Math.min(...denied));
     const left = BUDGET_MICROS - begun.reduce((sum, { micros }) => sum + micros, 0);
     expect(left / MEAN_MICROS).toBeLessThan(mostLeft);

@@ -1,4 +1,4 @@
-// What a sidecar of the tests is started with where a test says nothing else.
+// Default settings for test sidecars.
 
 import { readSettings } from '../../lib/runtime/settings.ts';
 import type { Workload } from '../../sidecar/identity/identity.ts';

@@ -14,21 +14,21 @@ import { createTextSource } from '../text-source.ts';
 import { defaultSettings, WORKLOAD } from './defaults.ts';
 
 export type GovernedOptions = {
-  /** Policies as YAML documents, see `policyOf`; or where they come from; undefined for a sidecar with `settings.control`. */
+  /** YAML policy documents (see `policyOf`) or a policy source. Undefined for a sidecar with `settings.control`. */
   readonly policies: string | PolicySource | undefined;
   readonly policiesChanged?: (load: PolicyLoad, revision: number) => void;
   readonly onEvent?: SidecarParts['onEvent'];
-  /** In place of the usual ones. */
+  /** Overrides the default components. */
   readonly parts?: Partial<SidecarParts>;
   /** Logs nothing by default. */
   readonly log?: Log;
   readonly provider?: ProviderOptions;
-  /** In place of the usual ones. */
+  /** Overrides the default providers. */
   readonly providers?: readonly ModelProvider[];
   readonly settings?: Partial<SidecarSettings>;
-  /** Who calls, where it is not the agent of `defaults.ts`. */
+  /** Overrides the caller identity from `defaults.ts`. */
   readonly workload?: Partial<Workload>;
-  /** Upstreams beside the providers, relative to the provider: `{ mail: '/tools' }`. */
+  /** Extra upstreams, as paths on the mock provider: `{ mail: '/tools' }`. */
   readonly upstreams?: Readonly<Record<string, string>>;
 };
 
@@ -42,9 +42,9 @@ export type Governed = {
   readonly geminiBaseUrl: string;
   /** Every warning so far, oldest first. */
   readonly warnings: readonly Warning[];
-  /** The runaway messages for people, oldest first. */
+  /** The user-facing runaway messages, oldest first. */
   readonly runaways: readonly string[];
-  /** Takes over other policies, as a changed directory would; only where they were given as text. */
+  /** Replaces the policies, like a directory reload. Works only if they were passed as text. */
   change(policies: string): void;
   /** The metrics as text. */
   metrics(): Promise<string>;
@@ -59,7 +59,7 @@ export function policyOf(limits: readonly string[], rest = ''): string {
   return `apiVersion: flyball.dev/v1alpha1\nkind: RateLimitPolicy\nmetadata: {name: test}\nspec:\n  limits:\n${limits.map((limit) => `  - ${limit}\n`).join('')}${rest}`;
 }
 
-/** Starts both. */
+/** Starts the mock provider and the sidecar. */
 export async function startGoverned(options: GovernedOptions): Promise<Governed> {
   const provider = await createProvider(options.provider ?? {});
   const given = options.policies;

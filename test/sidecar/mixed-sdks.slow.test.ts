@@ -1,5 +1,5 @@
-// Several SDKs at once under limits in tokens, dollars and calls at once, while calls are given up, break and say nothing of their
-// usage: everybody finishes, and the books of the provider agree with ours.
+// Several SDKs run concurrently under token, dollar and concurrency limits, while calls are aborted, fail or omit their
+// usage. Every agent finishes, and our totals match the provider's.
 
 import { createAnthropic } from '@ai-sdk/anthropic';
 import { createOpenAI } from '@ai-sdk/openai';
@@ -16,17 +16,17 @@ const TURNS = 12;
 const AT_ONCE = 3;
 const OUTPUT_TOKENS = 12;
 
-/** What becomes of a call: `x-provider-*` headers, and after how many pieces the caller gives up. */
+/** How a call ends: its `x-provider-*` headers, and the number of chunks after which the caller aborts. */
 type Fate = { readonly headers: Readonly<Record<string, string>>; readonly givenUpAfter?: number };
 
-/** The provider reports what they used. */
+/** Calls whose usage the provider reports. */
 const TOLD: readonly Fate[] = [
   { headers: {} },
   { headers: { 'x-provider-cache-read-tokens': '100' } },
   { headers: { 'x-provider-compaction-tokens': '400' } },
 ];
 
-/** What these used must be estimated. */
+/** Calls whose usage must be estimated. */
 const UNTOLD: readonly Fate[] = [
   { headers: { 'x-provider-usage': 'none' } },
   { headers: { 'x-provider-fault': 'error:6' } },
@@ -34,7 +34,7 @@ const UNTOLD: readonly Fate[] = [
   { headers: {}, givenUpAfter: 4 },
 ];
 
-/** One streamed call, piece by piece. */
+/** Makes one streaming call and yields its chunks. */
 type Ask = (
   account: string,
   prompt: string,
@@ -61,7 +61,7 @@ async function* pieces<T>(stream: PromiseLike<AsyncIterable<T>>): AsyncGenerator
   yield* await stream;
 }
 
-/** `ai` gives errors as parts of its stream. */
+/** `ai` reports errors as parts of its stream. */
 async function* partsOf(parameters: Parameters<typeof streamText>[0]): AsyncGenerator<unknown> {
   for await (const part of streamText({ ...parameters, onError: () => undefined }).stream) {
     if (part.type === 'error') throw part.error;
@@ -112,7 +112,7 @@ const SDKS: Readonly<Record<string, Ask>> = {
     }),
 };
 
-/** Park and Miller's generator: the same seed, the same fates. */
+/** A seeded Park-Miller random number generator. */
 function createDice(seed: number): (sides: number) => number {
   let state = seed;
   return (sides) => {
@@ -121,7 +121,7 @@ function createDice(seed: number): (sides: number) => number {
   };
 }
 
-/** A call to its end, whatever that is. Resolves to whether the whole answer came. */
+/** Runs a call until it ends. Resolves to whether the response was complete. */
 async function play(ask: Ask, account: string, prompt: string, fate: Fate): Promise<boolean> {
   const gone = new AbortController();
   let came = 0;
@@ -132,13 +132,13 @@ async function play(ask: Ask, account: string, prompt: string, fate: Fate): Prom
     }
     return !gone.signal.aborted && came > 0;
   } catch (error) {
-    // What must never be the reason: a limit.
+    // The failure must never be caused by a limit.
     expect(String(error)).not.toMatch(/limit|budget/i);
     return false;
   }
 }
 
-/** The turns of one agent. Whatever goes wrong is done once more, as agents do. */
+/** Runs one agent's turns, retrying each failed call once. */
 async function work(name: string, ask: Ask, seed: number): Promise<number> {
   const roll = createDice(seed);
   let finished = 0;
@@ -154,7 +154,7 @@ async function work(name: string, ask: Ask, seed: number): Promise<number> {
   return finished;
 }
 
-it(`everybody finishes, and both books agree (seed ${SEED})`, async () => {
+it(`all clients finish, and the sidecar's and provider's totals match (seed ${SEED})`, async () => {
   const names = Object.keys(SDKS);
   const finished = await Promise.all(
     Object.entries(SDKS).map(([name, ask], at) => work(name, ask, SEED + at)),
@@ -179,7 +179,7 @@ it(`everybody finishes, and both books agree (seed ${SEED})`, async () => {
       input,
       theirs.outputTokens,
     ]);
-    // We round each call up, the provider its sum.
+    // We round up each call, but the provider rounds only the total.
     expect(Math.abs(ours.spendMicros - theirs.costMicros)).toBeLessThanOrEqual(theirs.calls);
   }
   const untold = names.map((name) => `${name}-untold`);

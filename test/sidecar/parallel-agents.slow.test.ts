@@ -1,4 +1,4 @@
-// Agents that work at the same time under a limit that their work fits into, on official SDKs with their defaults.
+// Concurrent agents whose total work fits within the limit, using official SDKs with default settings.
 
 import Anthropic from '@anthropic-ai/sdk';
 import OpenAI from 'openai';
@@ -13,12 +13,12 @@ afterEach(() => governed.close());
 const LONG_CONTEXT = 'The agent reads one more file of the project. '.repeat(540);
 
 describe('four agents with large caps', () => {
-  it('are held for no longer than their limit demands: they work side by side, and none is denied', async () => {
+  it("run concurrently without denials and are held no longer than the limit requires", async () => {
     // Their 16 calls of 6,500 tokens need twice the burst. Four that wait at an empty bucket are served in 1.3 s, within `maxWait`.
     governed = await startGoverned({
       policies: policyOf(['{name: tokens, per: [], unit: TotalTokens, rates: [{limit: 50000, window: 2s}]}']),
       provider: {
-        // The first calls think until all have come, on a busy machine too.
+        // Delay the first calls until all have arrived, even on a busy machine.
         behaviour: ({ arrival }) => ({ outputTokens: 300, thinkMs: arrival.number <= 4 ? 3_000 : 200 }),
       },
     });
@@ -35,13 +35,13 @@ describe('four agents with large caps', () => {
     };
     await Promise.all(['a', 'b', 'c', 'd'].map(work));
     expect(governed.sidecar.usage()).toMatchObject([{ admitted: 16, refused: 0 }]);
-    // One that held its cap would have the limit for itself.
+    // A call that reserved its full cap would occupy the entire limit.
     expect(governed.provider.meter.report().peakOpenCalls).toBeGreaterThan(2);
   });
 });
 
 describe('eight streams without a cap under a budget', () => {
-  it('are all allowed, one after the other if need be, while next to nothing is spent', async () => {
+  it("are all allowed, sequentially if necessary, while almost nothing is spent", async () => {
     governed = await startGoverned({
       policies: policyOf([
         `{name: spend, per: [agent], unit: USD, budget: {limit: "5.00", period: Day, timeZone: ${middayZone()}}}`,
@@ -66,7 +66,7 @@ describe('eight streams without a cap under a budget', () => {
 });
 
 describe('an agent under a small limit', () => {
-  it('is let through while a call like its last ones fits, whatever the first ones hold', async () => {
+  it("is allowed while a call like its recent ones fits, regardless of earlier reservations", async () => {
     governed = await startGoverned({
       policies: policyOf([
         '{name: tokens, per: [agent], unit: TotalTokens, rates: [{limit: 2k, window: 1h}]}',

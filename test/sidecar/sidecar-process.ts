@@ -1,4 +1,4 @@
-// A sidecar in a process of its own, so that its CPU time and its memory are its own.
+// Runs a sidecar in a separate process, so that its CPU time and memory can be measured.
 
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -6,13 +6,13 @@ import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { createFolder } from '../folder.ts';
 import type { Crash } from './state/crash-points.ts';
 
-/** What the process has used so far. */
+/** The process's resource usage so far. */
 export type ProcessUse = {
   /** User and system time in microseconds. */
   readonly cpuMicros: number;
   /** The JavaScript heap after a collection, in bytes. */
   readonly heapBytes: number;
-  /** Resident memory after a collection, and the most it ever was, in bytes. */
+  /** Resident memory after garbage collection, and its peak, in bytes. */
   readonly residentBytes: number;
   readonly peakResidentBytes: number;
 };
@@ -22,12 +22,12 @@ export type SidecarProcess = {
   readonly port: number;
   readonly url: string;
   readonly openaiBaseUrl: string;
-  /** The metrics as text, and what `/readyz` says. */
+  /** The metrics as text, and the response of `/readyz`. */
   metrics(): Promise<string>;
   readiness(): Promise<string>;
-  /** Collects garbage and looks. */
+  /** Runs garbage collection, then measures resource usage. */
   measure(): Promise<ProcessUse>;
-  /** Drains and ends it; SIGTERM does the same. Resolves to its exit code. */
+  /** Shuts the process down gracefully, like SIGTERM. Resolves to its exit code. */
   close(): Promise<number | null>;
   /** Sends SIGTERM. */
   terminate(): void;
@@ -36,12 +36,12 @@ export type SidecarProcess = {
   readonly exited: Promise<number | null>;
 };
 
-/** What the process is started with; it comes as JSON in its first argument. */
+/** The process's configuration, passed as JSON in its first argument. */
 export type ProcessPlan = {
   readonly policyFile: string;
   readonly upstreams: Readonly<Record<string, string>>;
   readonly settings: Partial<SidecarSettings>;
-  /** Where it kills itself; undefined = nowhere. */
+  /** The point at which the process kills itself, if any. */
   readonly crash: Crash | undefined;
 };
 
@@ -51,18 +51,18 @@ export type FromProcess =
   | { readonly kind: 'use'; readonly use: ProcessUse };
 type ToProcess = { readonly kind: 'measure' };
 
-/** As bin/flyball starts Node, and with a hand on the collector. */
+/** The Node flags of bin/flyball, plus manual garbage collection. */
 const NODE_FLAGS = ['--max-semi-space-size=8', '--no-concurrent-recompilation', '--expose-gc'];
 
-/** What it is put through. */
+/** Faults to inject into the process. */
 export type Trouble = {
-  /** Where it kills itself. */
+  /** The point at which the process kills itself. */
   readonly crash?: Crash;
-  /** A directory that is a disk of its own, as small as this; only the process sees it. */
+  /** Mounts a small file system at this path, visible only to the process. */
   readonly disk?: { readonly path: string; readonly bytes: number };
 };
 
-/** Starts Node in a mount namespace of its own, which ends with it. */
+/** Starts Node in a private mount namespace, which disappears when it exits. */
 function onSmallDisk({ path, bytes }: NonNullable<Trouble['disk']>): {
   execPath: string;
   execArgv: string[];
@@ -75,7 +75,7 @@ function onSmallDisk({ path, bytes }: NonNullable<Trouble['disk']>): {
   };
 }
 
-/** Starts it with these policies; `upstreams` replace the built-in ones by name. */
+/** Starts a sidecar process with these policies; `upstreams` replace the built-in ones by name. */
 export async function startSidecarProcess(
   policies: string,
   upstreams: Readonly<Record<string, string>>,

@@ -1,12 +1,12 @@
-// Waits for a state that no event announces.
+// Polls for a condition that has no event.
 
 import { setTimeout as pause } from 'node:timers/promises';
 
 const POLL_MS = 5;
-/** Less than a test has: it fails with what was read last. */
+/** Shorter than the test timeout, so that the failure shows the last value read. */
 const DEADLINE_MS = 50_000;
 
-/** Resolves to the first reading that is accepted; rejects with the last one when that takes too long. */
+/** Polls until `accept` passes and resolves to that value. On timeout, rejects with the last value. */
 export async function until<T>(read: () => T | Promise<T>, accept: (reading: T) => boolean): Promise<T> {
   const endMs = performance.now() + DEADLINE_MS;
   for (;;) {

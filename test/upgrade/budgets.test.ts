@@ -1,5 +1,6 @@
-// The budgets that version 0.3 stored have no books. That version wrote `released/1e33acdf/`, which is never regenerated.
-// Three keys have each counted 12 calls and a share of 10. Two shares were written off, and the sidecar `away` has the third.
+// The budgets that version 0.3 stored have no accounting records. That version wrote `released/1e33acdf/`, which is
+// never regenerated. Three keys have each counted 12 calls and a share of 10. Two shares were written off, and the
+// sidecar `away` has the third.
 
 import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished, vi } from 'vitest';

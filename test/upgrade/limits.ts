@@ -1,4 +1,5 @@
-// The limits that hold during an upgrade, each for a tool of its name, and what the provider's meter says of them.
+// The limits enforced during an upgrade, each for the tool of the same name, and their checks against the provider's
+// meter.
 
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { type Allowed, excessOf } from '../../examples/provider/excess.ts';
@@ -13,16 +14,16 @@ export const RATES: readonly ToolLimit[] = [
   { tool: 'hot', perSecond: 50, burst: 50 },
 ];
 
-/** It lasts for all steps of the upgrade. */
+/** Large enough for all steps of the upgrade. */
 export const BUDGET: ToolLimit = { tool: 'budget', perSecond: 0, burst: 2_000 };
 
 /** A concurrency limit with room for leased slots. Its calls have a provider of their own, whose meter counts open calls. */
 export const SLOTS = { tool: 'slow', max: 8, callMs: 300 };
 
-/** Of all of them. */
+/** The shard of all these limits. */
 export const SHARD = shardOf({ namespace: 'default', policy: 'shared' });
 
-/** `Closed`, so that not one call may be over. */
+/** Uses `Closed`, so that no call may exceed a limit. */
 export const POLICY = `apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
 metadata: {name: shared}

@@ -1,6 +1,6 @@
-// `make upgrade-test`: the released version is replaced by this one, process by process, while agents want more than their rates allow.
-// Exit code 1 where a limit was exceeded, calls did not go on after a step, or the audit record lost an entry.
-// Its argument is a built checkout of the released version, named after its commit.
+// `make upgrade-test`: the released version is replaced by this one, process by process, while agents want more than
+// their rates allow. Exits with 1 if a limit was exceeded, calls did not resume after a step, or the audit record lost
+// an entry. Its argument is a built checkout of the released version, named after its commit.
 
 import assert from 'node:assert/strict';
 import { basename, join } from 'node:path';
@@ -27,13 +27,16 @@ const [RETURNING = '', OWNER = '', OTHER = ''] = ['control-1', 'control-2', 'con
   preferredOwner(SHARD, [a, b]) === a ? -1 : 1,
 );
 
-/** Agents together want so many times what a rate allows. */
+/** The agents' total demand, as a multiple of the rate. */
 const OVERLOAD = 2;
 
-/** Of the budget: what an owner saves ahead of its use. */
+/** The budget usage that an owner persists in advance. */
 const AHEAD = BUDGET.burst / 64;
 
-/** Of the budget: the most that is out in shares. Sidecars drop these when an owner takes over that knows none. */
+/**
+ * The maximum amount of the budget leased as shares. Sidecars drop these when an owner without share support takes
+ * over.
+ */
 const IN_SHARES = BUDGET.burst / 4;
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
@@ -106,14 +109,17 @@ assert.deepEqual((await readAuditEntries(CURRENT)).slice(0, -1), entriesBefore);
 process.stdout.write(await cluster.audit(CURRENT, 'verify'));
 process.exit(0);
 
-/** One at each sidecar; `perSecond`: of all together. */
+/** Starts one caller per sidecar. `perSecond` is their combined rate. */
 function startCallers(tool: string, perSecond: number, upstream = 'web'): readonly SteadyCaller[] {
   return SIDECARS.map(
     (name) => new SteadyCaller(() => cluster.urlOf(name, upstream, tool), perSecond / SIDECARS.length),
   );
 }
 
-/** Makes the change, and resolves once every sidecar allows calls under every limit again, and all but the budget are full. */
+/**
+ * Makes the change, and resolves once every sidecar allows calls under every limit again, and all but the budget are
+ * saturated.
+ */
 async function step(what: string, change: () => Promise<void>): Promise<void> {
   console.log(what);
   await change();

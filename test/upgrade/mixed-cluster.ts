@@ -9,7 +9,7 @@ import type { ControlView } from '../../operator/control-view.ts';
 import type { SharesView } from '../../operator/shares-view.ts';
 import { createFolder, type Folder } from '../folder.ts';
 
-/** What a replica says of itself. */
+/** The views that a replica reports. */
 export type ReplicaViews = { readonly control: ControlView; readonly shares: SharesView };
 
 /** Where sidecars send calls, by the name of each upstream. */
@@ -90,12 +90,12 @@ export class MixedCluster {
     renameSync(this.#folder.pathOf('next'), file);
   }
 
-  /** What `flyball audit` prints for these words. Rejects if it fails. */
+  /** Runs `flyball audit` with these arguments and returns its output. Rejects on failure. */
   async audit(program: string, ...words: readonly string[]): Promise<string> {
     return (await promisify(execFile)(program, ['audit', ...words, '--etcd', this.#etcdUrl])).stdout;
   }
 
-  /** Rejects where the replica does not run. */
+  /** Rejects if the replica is not running. */
   async viewsOf(replica: string): Promise<ReplicaViews> {
     const read = async (path: string): Promise<unknown> => {
       // Do not reuse connections: the server may close an idle one just as the next request is sent.

@@ -1,27 +1,27 @@
-// An agent that calls one tool at a steady pace, whatever the answers are.
+// An agent that calls one tool at a steady pace, regardless of the responses.
 
 /** More would only measure a slow machine. */
 const MAX_OPEN = 20;
 
-/** Calls from its making until this process ends. */
+/** Makes calls from construction until this process exits. */
 export class SteadyCaller {
   readonly #url: () => string | undefined;
-  /** By HTTP status; 0 for a broken connection. */
+  /** Response counts by HTTP status, with 0 for a broken connection. */
   readonly #answers = new Map<number, number>();
   #open = 0;
 
-  /** `url`: undefined while there is nowhere to call. */
+  /** `url` returns undefined while no sidecar is available. */
   constructor(url: () => string | undefined, perSecond: number) {
     this.#url = url;
     setInterval(() => void this.#call(), 1_000 / perSecond);
   }
 
-  /** Answers of this status since `reset`. */
+  /** The number of responses with this status since `reset`. */
   count(status: number): number {
     return this.#answers.get(status) ?? 0;
   }
 
-  /** Counts from 0 again. */
+  /** Resets the counts. */
   reset(): void {
     this.#answers.clear();
   }

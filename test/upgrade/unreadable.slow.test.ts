@@ -1,4 +1,4 @@
-// One policy that a process cannot read keeps no other from loading: at a sidecar, at an owner, and in a replica's files.
+// An unreadable policy does not prevent others from loading: in a sidecar, in an owner, or from a replica's files.
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -36,7 +36,7 @@ function startWorld(): ControlWorld {
   return world;
 }
 
-it('a sidecar loads the others and keeps the last good version, also after a restart', async () => {
+it("a sidecar loads readable policies and keeps an unreadable one's last good version across restarts", async () => {
   const control = await startScripted(denying('a'));
   const options = { ...TOOLS, settings: { state: temporaryFolder() } };
   const first = await startControlled([control.address], options);
@@ -77,7 +77,7 @@ it('an owner denies calls under a limit of a policy that it cannot read', async 
   expect((await call(sidecar)).headers.get('flyball-reason')).toBe('OWNER_MISSING');
 });
 
-it('an owner enforces the others, and a publisher keeps the one that it cannot read', async () => {
+it("an owner enforces readable policies, and a publisher preserves the unreadable one", async () => {
   const world = startWorld();
   const registry = new Registry(createMemoryStore(createClock(), world.keys), createClock());
   const documents = [documentOf('a', LATER), denying('c')].map(toPublishedDocument);
@@ -121,7 +121,7 @@ it('a replica publishes the other files, and removes no policy while one is brok
   await untilDenied('bc');
 });
 
-it('a second policy of the same name does not take the place of the published one', async () => {
+it("a duplicate policy name does not replace the published policy", async () => {
   const folder = temporaryFolder();
   writeFileSync(join(folder, 'a.yaml'), denying('a'));
   const replica = await startWorld().start(createPolicyDirectory(folder));

@@ -26,13 +26,13 @@ const GUESSED = sumOf({
 });
 const BY_LABELS = { ...EVER, by: ['labels'] } as const;
 
-/** What the version with format 2 did to a file of format 1. */
+/** The released migration from format 1 to format 2. */
 const TO_FORMAT_2 =
   'ALTER TABLE hour_sum ADD COLUMN guessedMicros REAL NOT NULL DEFAULT 0; PRAGMA user_version = 2';
 
 it.each([
   1, 2,
-])('usage.db of format %i is read unchanged, and migrated by the first write, also under an open reader', async (format) => {
+])('usage.db of format %i is read unchanged, and migrated by the first write, even with an open reader', async (format) => {
   const file = join(temporaryFolder(), 'usage.db');
   copyFileSync(released('usage.db'), file);
   if (format === 2) {
@@ -72,7 +72,7 @@ it.each([
   expect((await history.query(TOTAL)).map(toCachedShare)).toEqual(['~80 %']);
 });
 
-it('the history in etcd is whole, and takes guessed spend and labels', async () => {
+it("the history in etcd is intact and accepts guessed spend and labels", async () => {
   const store = createMemoryStore(createClock());
   const lines = readFileSync(released('usage-etcd.jsonl'), 'utf8').trimEnd().split('\n');
   const entries = lines.map((line) => JSON.parse(line) as [key: string, value: string]);

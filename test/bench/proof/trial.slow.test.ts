@@ -28,7 +28,7 @@ function allowing(calls: number): string {
   return `exec '${process.execPath}' '${PEER}' ${calls} "$@"`;
 }
 
-test('a gateway that enforces nothing shows over-spend, also when it is killed and streams are left', async () => {
+test("detects overspending by a non-enforcing gateway, even with crashes and abandoned streams", async () => {
   const terms = {
     ...TERMS,
     scenarios: [CALM, { ...CALM, name: 'rough', abortShare: 0.5, fault: 'kill' as const }],
@@ -61,7 +61,7 @@ test.each([
     /store ended before it was ready: no licence/,
   ],
   ['denies every call', allowing(0), /far below its budget failed: 429 used up/],
-])('a peer that %s is named as not run, with the reason', async (_, script, reason) => {
+])('a peer that %s is reported as not run, with the reason', async (_, script, reason) => {
   const tables = renderTables([await tryScript(script)], TERMS);
 
   expect(tables).toContain('- mine: **not run**: ');

@@ -22,7 +22,7 @@ afterEach(() => folder.remove());
 const type = (line: string, input = '') =>
   flyball(line.split(' '), { env: { XDG_STATE_HOME: folder.path }, input });
 
-it('a running process gives more only for its code, and the extra is there when it has ended', async () => {
+it("a top-up requires the running process's confirmation code and persists after it exits", async () => {
   const provider = await createProvider({});
   onTestFinished(() => provider.close());
   const state = `--state ${folder.pathOf('state')}`;
@@ -58,7 +58,7 @@ it('a running process gives more only for its code, and the extra is there when 
   expect(history.out).toMatch(/add +test\/all --agent a +5 Requests +gift.*\n.*undo gift .* 4 Requests/);
 });
 
-it('the command of a run cannot give itself more under another name for the state folder', async () => {
+it("a governed command cannot top up its own budget through an alias of the state folder", async () => {
   const provider = await createProvider({});
   onTestFinished(() => provider.close());
   symlinkSync(folder.pathOf('flyball'), folder.pathOf('link'));
@@ -74,7 +74,7 @@ it('the command of a run cannot give itself more under another name for the stat
   expect(out).toBe('200 125 429\n');
 });
 
-it('a control plane finds the key that is named, and keeps who gave what', async () => {
+it("a control plane tops up the specified key and records who added how much", async () => {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const replica = await world.start(POLICY.replace('RateLimitPolicy', 'ClusterRateLimitPolicy'));

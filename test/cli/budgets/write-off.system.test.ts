@@ -52,7 +52,7 @@ async function createWorld() {
     expect(await call()).toBe(200);
     return sidecar;
   };
-  /** The micro-dollars that a sidecar holds, once it has been silent for this long. */
+  /** The micro-dollars leased to a sidecar, once it has been silent for this long. */
   const shareOf = async (pod: string, leastSilentMs = 0): Promise<number> => {
     const read = async () => {
       const { leases } = (await (await fetch(`http://${health}/v1/shares`)).json()) as SharesView;
@@ -66,7 +66,7 @@ async function createWorld() {
   return { slack, startControl, startCalling, shareOf, type };
 }
 
-it('a lost sidecar costs a few calls, which the log, a notice and the history show with a command that gives them back', async () => {
+it("a lost sidecar's write-off appears in the log, a notice and the history, with a refund command", async () => {
   const { slack, startControl, startCalling, shareOf, type } = await createWorld();
   const control = await startControl();
   const [lost, lostLater, leaving] = await Promise.all([
@@ -95,7 +95,7 @@ it('a lost sidecar costs a few calls, which the log, a notice and the history sh
   expect(await giveBack()).toContain(`has ${toUsd(share)} more`);
   expect(await giveBack()).toContain('was done before');
 
-  // The next owner never hears of the other sidecar.
+  // The other sidecar never contacts the next owner.
   await end(control, 'SIGTERM');
   await startControl(' --budget-shares large');
   await startCalling('new');

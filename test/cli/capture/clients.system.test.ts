@@ -1,4 +1,4 @@
-// Real clients under `flyball run`, in a namespace where the providers' real names lead to mocks that count.
+// Real clients under `flyball run`, in a namespace where the providers' real names resolve to mocks that count calls.
 
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
@@ -39,7 +39,7 @@ async function run(command: readonly string[], env: object, flags: readonly stri
   return { ...ended, ...summary, counted: usage.reduce((sum, { admitted }) => sum + admitted, 0) };
 }
 
-it("no call of Python's SDKs goes past, under a company's CA and the user's own sitecustomize", async () => {
+it("captures all Python SDK calls with a corporate CA and a user-defined sitecustomize", async () => {
   const site = folderOf({ 'sitecustomize.py': 'OWNER = "the user"\n' });
   const clients = ['openai_async', 'foundry', 'bedrock', 'ollama', 'own_roots'];
   const { out, served, counted, usage } = await run(
@@ -56,7 +56,7 @@ it("no call of Python's SDKs goes past, under a company's CA and the user's own 
   expect(usage.filter(({ outputTokens }) => outputTokens === 0)).toEqual([]);
 });
 
-it("behind a company's proxy a model call is captured, and all else passes through unopened", async () => {
+it("captures model calls behind a corporate proxy and tunnels everything else", async () => {
   const { out, served, counted, seen } = await run([...PYTHON, 'post', 'other_host'], {
     HTTPS_PROXY: '$PROXY',
     REQUESTS_CA_BUNDLE: '$CA',
@@ -68,7 +68,7 @@ it("behind a company's proxy a model call is captured, and all else passes throu
   ]);
 });
 
-it('a plain request to a proxy is captured, also after one for another host', async () => {
+it('a plain request to a proxy is captured, even after one for another host', async () => {
   const none = policyOf(['{name: none, unit: Requests, rates: [{limit: 0, window: 1h}]}']);
   const flags = ['--upstream', 'gw=openai+http://tools.test/v1'];
   const { out } = await run([...PYTHON, 'plain_through_proxy'], { HTTP_PROXY: '$PROXY' }, flags, none);
@@ -99,7 +99,7 @@ it('a launcher that puts a sitecustomize of its own first does not hide the hook
   expect([JSON.parse(out), counted]).toEqual([[ANSWER, 'the launcher'], 1]);
 });
 
-it('a call to Bedrock keeps a signature that the sidecar cannot make, and an edited one names the fix', async () => {
+it("preserves a Bedrock signature that it cannot recreate, and suggests a fix for edited calls", async () => {
   const env = { ...AT_AWS, NODE_EXTRA_CA_CERTS: '$CA' };
   const asRole = { ...env, KEYS_IN_CODE: JSON.stringify(ROLE_KEYS) };
   const lowering = policyOf([
@@ -158,7 +158,7 @@ it('the official MCP client signs in at a hosted server, and its tool calls are 
   expect(seen).toContain('POST tools.test/token');
 });
 
-it('a program that escapes the hooks is named while it runs', async () => {
+it('a program that escapes the hooks is reported while it runs', async () => {
   const connect =
     'import socket, sys; s = socket.create_connection(("api.openai.com", 443)); sys.stdin.read()';
   const untilNamed = 'until grep -q "past every limit" "$SAID"; do sleep 0.1; done';

@@ -47,7 +47,7 @@ async function runAgent(
   };
 }
 
-it('every way of Node to call a model host is counted as the host counts it, and goes to the host that it named', async () => {
+it("calls from every Node HTTP client are counted accurately and reach their original host", async () => {
   const urls = [
     'https://api.anthropic.com/v1/messages',
     'https://generativelanguage.googleapis.com/v1beta/models/gemini-2.5-flash:generateContent',
@@ -74,7 +74,7 @@ it('every way of Node to call a model host is counted as the host counts it, and
   );
 });
 
-it('a captured call is denied in the words of its API, and no trick with its host or path gets past', async () => {
+it("a captured call is denied in its API's error format, even with a disguised host or path", async () => {
   const { results, seen } = await runAgent(
     [
       `fetch ${CHAT}`,
@@ -93,7 +93,7 @@ it('a captured call is denied in the words of its API, and no trick with its hos
   expect(seen.filter((line) => !line.startsWith('CONNECT'))).toEqual([]);
 });
 
-it('a named upstream is governed at its own URL, and all that calls no model or tool passes uncounted', async () => {
+it("governs a named upstream at its own URL and passes unrelated traffic uncounted", async () => {
   const others = [
     'get https://tools.test/.well-known/oauth-protected-resource',
     'fetch https://api.anthropic.com/api/event_logging/batch',
@@ -112,7 +112,7 @@ it('a named upstream is governed at its own URL, and all that calls no model or 
   expect(calls).toEqual({ crm: 1 });
 });
 
-it('under --forward-proxy a model host is opened, and another host stays a counted tunnel', async () => {
+it('under --forward-proxy a model host is intercepted, and another host stays a counted tunnel', async () => {
   const { results, calls } = await runAgent([`proxied ${CHAT}`, 'proxied https://other.test/a'], {
     flags: ['--forward-proxy'],
   });
@@ -140,7 +140,7 @@ const print = (names: string, env: NodeJS.ProcessEnv, ...flags: string[]) =>
     env,
   });
 
-it("the user's own variables stay, the hooks go with the run, and --capture off adds nothing", async () => {
+it("preserves the user's variables, removes the hooks on exit, and adds nothing with --capture off", async () => {
   const env = {
     NODE_OPTIONS: '--no-warnings',
     PYTHONPATH: '/app',
@@ -159,7 +159,7 @@ it("the user's own variables stay, the hooks go with the run, and --capture off 
   expect([hooked.err.includes('are captured'), off.err.includes('captured')]).toEqual([true, false]);
 });
 
-it('in a shared temporary folder, the hooks are below one that only the user can write to', async () => {
+it("stores the hooks in a private subfolder of a shared temporary folder", async () => {
   const [shared, taken] = [folderOf({}), folderOf({})];
   const foreign = taken.pathOf(`flyball-hooks-${process.getuid?.()}`);
   mkdirSync(foreign);
@@ -222,7 +222,7 @@ it('the hooks are restored after a sweep of the temporary directory', async () =
   expect(calls).toEqual({ openai: 1 });
 });
 
-it('traces and sign-ins at a model host pass uncounted, also under a limit in dollars', async () => {
+it('traces and sign-ins at a model host pass uncounted, even under a limit in dollars', async () => {
   const urls = [
     'api.openai.com/v1/traces/ingest',
     'openrouter.ai/api/v1/auth/keys',
@@ -261,7 +261,7 @@ it("a call with a ChatGPT sign-in is marked as a subscription's, and its token i
   ).not.toContain('SECRET');
 });
 
-it('Claude Code on a cloud without a base URL is told of --capture all, and a signed client in Node of nothing', async () => {
+it("suggests --capture all for cloud Claude Code without a base URL, but not for a signed Node client", async () => {
   const [claude, signed] = await Promise.all([
     print('', {
       CLAUDE_CODE_USE_FOUNDRY: '1',
@@ -274,7 +274,7 @@ it('Claude Code on a cloud without a base URL is told of --capture all, and a si
   expect(signed.err).not.toContain('warning');
 });
 
-it('behind a SOCKS proxy a captured call goes through that, and --capture all leaves other hosts to it', async () => {
+it("routes captured calls through a SOCKS proxy, and other hosts too with --capture all", async () => {
   const greetings: (number | undefined)[] = [];
   const socks = createServer((socket) =>
     socket.once('data', (bytes: Buffer) => socket.destroy(void greetings.push(bytes[0]))),

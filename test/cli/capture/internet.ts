@@ -1,5 +1,5 @@
-// The providers under their real names, with a CA of their own. They are reached through a company's proxy, or in a
-// network namespace at port 443. Nothing leaves this machine.
+// Mock providers under their real host names, with a private CA. They are reached through a corporate proxy, or on port
+// 443 in a network namespace. No traffic leaves this machine.
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -42,12 +42,12 @@ export const HOSTS = [
   ...['gateway.test', 'tools.test', 'other.test', 'impostor.openai.azure.com'],
 ];
 
-/** Of loopback in a namespace. OpenClaw calls no address that is private or reserved. */
+/** Assigned to loopback in a namespace, because OpenClaw rejects private and reserved addresses. */
 export const PUBLIC_ADDRESS = '11.0.0.1';
 
 const PROXY_LOGIN = `Basic ${btoa('corp:p%ss')}`;
 
-/** Where hosts have the APIs that the mock has below /v1. */
+/** Path prefixes that map to the mock's /v1. */
 const AS_V1 = /^\/(?:(?:openai|anthropic|api|compatible-mode)\/v1|backend-api\/codex)(?=\/)/;
 
 const DECODERS: Readonly<Record<string, (body: Buffer) => Buffer>> = {
@@ -68,7 +68,7 @@ export type InternetOptions = Pick<ProviderOptions, 'script' | 'checksPrefix' | 
   readonly isInNamespace?: boolean;
   /** In a namespace, every other name resolves too, and its host answers 404. */
   readonly hasEveryHost?: boolean;
-  /** Answers for `tools.test`, in place of the echo. */
+  /** The handler for `tools.test`. Replaces the default echo. */
   readonly tools?: (request: IncomingMessage, response: ServerResponse) => void;
 };
 

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 const HEADER_BYTES = 12;
 const TYPE_A = 1;
 
-/** Answers every question for an IPv4 address with this one (RFC 1035, 4.1). Resolves to a function that stops it. */
+/** Answers every query for an IPv4 address with this one (RFC 1035, 4.1). Resolves to a function that stops it. */
 export async function resolveEveryName(address: string): Promise<() => void> {
   const server = createSocket('udp4', (query, peer) => {
     const typeAt = query.indexOf(0, HEADER_BYTES) + 1;

@@ -1,4 +1,5 @@
-// A network namespace with loopback alone, in which the names of internet.ts resolve. Run this file to start a command in one.
+// A network namespace with only loopback, in which the names of internet.ts resolve. Run this file to start a command
+// in one.
 
 import { spawnSync } from 'node:child_process';
 import { createFolder } from '../../folder.ts';

@@ -58,7 +58,7 @@ const known = Object.entries<string>(env).map(([name, value]) => [
   name,
   value.replace('$CA', internet.caFile).replace('$PROXY', internet.proxyUrl),
 ]);
-// The command can read in this file what Flyball has said so far.
+// The command can read Flyball's output so far from this file.
 const folder = createFolder({ said: '' });
 const running = startFlyball(words, { env: { ...Object.fromEntries(known), SAID: folder.pathOf('said') } });
 running.process.stderr?.on('data', (text) => appendFileSync(folder.pathOf('said'), text));

@@ -18,7 +18,7 @@ function tooLong(text: string): string[] {
 }
 
 describe('help', () => {
-  it('without a command lists them by purpose, with the exit codes, in 80 columns', async () => {
+  it('without a command lists all commands by purpose, with the exit codes, in 80 columns', async () => {
     expect(OVERVIEW.code).toBe(0);
     expect(OVERVIEW.out).toMatch(
       /^Govern agents:\n {2}run .*^Write policies:\n.*^ {2}check .*^Exit codes:\n/ms,
@@ -34,7 +34,7 @@ describe('help', () => {
     expect(out, 'a Markdown link').not.toContain('](');
   });
 
-  it.each(CALLS)('of %s fits a screen, and says where the rest is', async (called, words) => {
+  it.each(CALLS)("for %s fits on one screen and points to the full help", async (called, words) => {
     const { code, out } = await flyball([...words, '--help']);
     expect([code, tooLong(out)]).toEqual([0, []]);
     expect(out.trimEnd().split('\n').length).toBeLessThanOrEqual(50);

@@ -69,7 +69,7 @@ describe.each(SHELLS)('the completion for %s', (shell, flags, setup, load) => {
   });
 });
 
-it('another shell is a wrong command line', async () => {
+it("an unsupported shell is a usage error", async () => {
   expect(await flyball(['completion', 'csh'])).toEqual({
     code: 2,
     out: '',

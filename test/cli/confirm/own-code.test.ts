@@ -1,4 +1,4 @@
-// A confirmation code that the user chose, of which the process knows only the hash.
+// A user-chosen confirmation code. The process has only its hash.
 
 import { hash } from 'node:crypto';
 import { createServer } from 'node:http';

@@ -63,7 +63,7 @@ async function shares(replica: Replica): Promise<Record<string, number>> {
 }
 
 describe('replicas of the control plane', () => {
-  it('go on when the owner of a limit is killed and when one comes, and never grant more than the limit', {
+  it("never exceed a limit and keep serving when its owner is killed or a replica joins", {
     timeout: 240_000,
   }, async () => {
     const [a, b] = await Promise.all([start('a'), start('b')]);
@@ -94,7 +94,7 @@ describe('replicas of the control plane', () => {
     );
     await ask(150);
     sidecar.close();
-    // The owner that was killed had saved a chunk ahead, of which there are 64.
+    // The killed owner had persisted one step (1/64 of the budget) in advance.
     expect(granted).toBeLessThanOrEqual(LIMIT);
     expect(granted).toBeGreaterThanOrEqual(LIMIT - Math.ceil(LIMIT / 64) - 1);
     expect((await flyball(['audit', 'list', '--etcd', etcd.url.origin])).out).toContain('ann');
@@ -110,7 +110,7 @@ describe('replicas of the control plane', () => {
     expect((await replica.finished).code).toBe(0);
   });
 
-  it('end on a signal when etcd is gone', async () => {
+  it("exit on a signal when etcd is down", async () => {
     const own = await startEtcd();
     onTestFinished(() => own.stop());
     const replica = await start('only', words('only', own));
@@ -123,7 +123,7 @@ describe('replicas of the control plane', () => {
     expect((await replica.finished).code).toBe(0);
   });
 
-  it('keep to their prefix, as audit and backup do', async () => {
+  it("stay within their key prefix, as audit and backup do", async () => {
     const below = (prefix: string): string[] => ['--etcd', etcd.url.origin, '--etcd-prefix', prefix];
     const audit = async (prefix: string) => (await flyball(['audit', 'list', ...below(prefix)])).out;
     const replica = await start('apart', [...words('apart'), '--etcd-prefix', '/apart/']);
@@ -142,7 +142,7 @@ describe('replicas of the control plane', () => {
   });
 });
 
-describe('the page of flyball control', () => {
+describe("the web UI of flyball control", () => {
   const addressIn = (said: string): string => /the page is at (\S+)/.exec(said)?.[1] ?? '';
 
   const stop = async (page: string, code: string): Promise<number> => {
@@ -151,7 +151,7 @@ describe('the page of flyball control', () => {
     return (await fetch(`${page}v1/page/stops`, { method: 'POST', headers, body })).status;
   };
 
-  it('is served by replicas side by side, to this machine alone, and acts with the code of the terminal', async () => {
+  it("is served by each replica on loopback only, and requires the confirmation code for actions", async () => {
     const [seen, unseen] = [startOnTerminal(words('seen'), {}), startFlyball(words('unseen'))];
     running.push(unseen);
     try {
@@ -179,7 +179,7 @@ it.each([
   '--listen',
   '--health',
   '--page-port',
-])('flyball control ends when the port of %s is taken', async (flag) => {
+])("flyball control exits when the %s port is in use", async (flag) => {
   const taken = createServer().listen(0, '127.0.0.1');
   await once(taken, 'listening');
   const { port } = taken.address() as AddressInfo;
@@ -187,7 +187,7 @@ it.each([
   const address = flag === '--page-port' ? `${port}` : `127.0.0.1:${port}`;
   const { code, err } = await flyball(given.with(given.indexOf(flag) + 1, address));
   taken.close();
-  // The page listens last: by then the replica may have logged whom it has met.
+  // The web UI starts listening last, so the replica may already have logged its peers.
   expect([code, err.replace(/^\{.*\n/gm, '')]).toEqual([
     125,
     `flyball control: port ${port} is taken; choose others with --listen, --health and --page-port\n`,

@@ -4,7 +4,7 @@ import { CHECKS } from '../../../cli/doctor/checks.ts';
 
 const severityOf = (check: string) => CHECKS.find(({ name }) => name === check)?.severity;
 
-/** Of findings written as `CHECK: WHERE`: their checks in order, each with its cause. */
+/** Sorts findings written as `CHECK: WHERE`, and returns each check with its cause. */
 function sorted(...findings: readonly string[]): string[] {
   const found = findings.map((text) => {
     const [check = '', where = ''] = text.split(': ');
@@ -14,7 +14,7 @@ function sorted(...findings: readonly string[]): string[] {
 }
 
 describe('findings of the doctor', () => {
-  it('begin with the deepest cause, then warnings, and end with what follows', () => {
+  it("are ordered by root cause, then warnings, then consequences", () => {
     expect(
       sorted(
         'operator-not-ready: deployment flyball/flyball',
@@ -47,7 +47,7 @@ describe('findings of the doctor', () => {
       'field-dropped: ratelimitpolicy a/p',
       'field-dropped: clusterratelimitpolicy p',
     ],
-  ])('follow from %s there, and nowhere else', (cause, there, elsewhere) => {
+  ])("are attributed to %s only where it applies", (cause, there, elsewhere) => {
     expect(sorted(cause, there).join()).toContain(' < ');
     expect(sorted(cause, elsewhere).join()).not.toContain(' < ');
   });
@@ -62,7 +62,7 @@ describe('findings of the doctor', () => {
     ).toEqual(['installed-twice', 'sidecar-not-ready', 'operator-not-ready < installed-twice']);
   });
 
-  it('are hidden only by errors, and never in a circle, so a line explains exit code 1', () => {
+  it("are suppressed only by errors and never cyclically, so exit code 1 is always explained", () => {
     for (const [at, { cause, effects }] of CONSEQUENCES.entries()) {
       expect(severityOf(cause), cause).toBe('mistake');
       expect(

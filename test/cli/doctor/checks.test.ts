@@ -60,7 +60,7 @@ const WITH_PLANNED = [
   },
 ];
 
-/** A replica that has not seen the sidecar agents/lost for so long. */
+/** A replica that has not seen the sidecar agents/lost for `missingMs`. */
 function missing(missingMs: number): ClusterSnapshot['replicas'][number] {
   return replicaOf({ store: 'well', missing: [{ namespace: 'agents', name: 'lost', missingMs }] });
 }
@@ -418,17 +418,17 @@ function lines(cluster: ClusterSnapshot): string[] {
 }
 
 describe('the doctor', () => {
-  it('finds nothing in a cluster that is well', () => {
+  it("reports nothing for a healthy cluster", () => {
     expect(lines(HEALTHY)).toEqual([]);
   });
 
-  it.each(MISTAKES)('names %s, and nothing else', (check, change, says) => {
+  it.each(MISTAKES)("reports only %s", (check, change, says) => {
     const found = diagnose({ ...HEALTHY, ...change });
     expect([...new Set(found.map((each) => each.check))]).toEqual([check]);
     expect(lines({ ...HEALTHY, ...change })[0]).toMatch(says);
   });
 
-  it('says that Flyball is not installed, and how it is', () => {
+  it("reports that Flyball is not installed and how to install it", () => {
     const empty = Object.fromEntries(
       Object.keys(HEALTHY).map((key) => [key, []]),
     ) as unknown as ClusterSnapshot;
@@ -436,7 +436,7 @@ describe('the doctor', () => {
     expect(found).toEqual([expect.stringMatching(/^not-installed cluster: .*helm install flyball/)]);
   });
 
-  it('leaves the CustomResourceDefinitions to helm before it is installed, which takes over none that others made', () => {
+  it("leaves CRD creation to helm before installation, because helm does not adopt existing CRDs", () => {
     const found = diagnose({ ...HEALTHY, deployments: [], definitions: [] });
     const fixes = found.flatMap(({ check, fix }) => (check === 'crd-missing' ? [fix] : []));
     expect(fixes).toEqual([INSTALL, INSTALL]);
@@ -447,7 +447,7 @@ describe('the doctor', () => {
     ['sidecar-not-ready', 'flyball', { pods: [OPERATOR, ETCD, agentPod({ sidecar: { ready: false } })] }],
     ['pods-not-restarted', 'flyball', { pods: [OPERATOR, ETCD, barePod()] }],
     ['etcd-unwell', 'flyball', { replicas: [replicaOf({ store: 'silent' })] }],
-  ])('says at %s that a NetworkPolicy in %s may be the cause, where there is one', (check, namespace, change) => {
+  ])("suggests for %s that an existing NetworkPolicy in %s may be the cause", (check, namespace, change) => {
     const networkPolicies = [{ metadata: { name: 'deny', namespace } }];
     expect(lines({ ...HEALTHY, networkPolicies })).toEqual([]);
     expect(lines({ ...HEALTHY, ...change }).join()).not.toContain('NetworkPolicy');
@@ -495,7 +495,7 @@ describe('the doctor', () => {
     expect(diagnose({ ...HEALTHY, pods: [...HEALTHY.pods, job] }).map(({ check }) => check)).toEqual(checks);
   });
 
-  it('names what hides the control plane from a sandbox, and leaves out what follows from it', () => {
+  it("reports what blocks a sandbox from the control plane and omits follow-on findings", () => {
     const pod = agentPod({ labels: SANDBOX_LABELS, sidecar: { ready: false } });
     const sandbox = {
       ...pod,
@@ -515,7 +515,7 @@ describe('the doctor', () => {
     expect(lines({ ...HEALTHY, pods, networkPolicies: [SANDBOX] })).toEqual([]);
   });
 
-  it('says nothing of sidecars that a replica may have which does not answer', () => {
+  it("does not report sidecars that may be connected to an unresponsive replica", () => {
     const [replica] = HEALTHY.replicas;
     const control = {
       ...replica?.control,
@@ -566,7 +566,7 @@ describe('the doctor', () => {
     expect(lines({ ...empty, deployments: [hubOf(0)] })).toEqual([expect.stringMatching(/^hub-not-ready/)]);
   });
 
-  it('believes no Deployment that only has the labels of an operator', () => {
+  it("ignores a Deployment that merely has the operator's labels", () => {
     const deployments = [operatorOf('agents'), ...HEALTHY.deployments];
     expect(lines({ ...HEALTHY, deployments })).toEqual([]);
   });
@@ -574,13 +574,13 @@ describe('the doctor', () => {
   it.each([
     [{ 'flyball.dev/injection': 'enabled' }, 'flyball.dev/injection- flyball.dev/inject=enabled'],
     [{ 'flyball.dev/inject': 'true' }, '--overwrite flyball.dev/inject=enabled'],
-  ])('names a label that is almost right: %j', (labels, fix) => {
+  ])("reports a misspelled label: %j", (labels, fix) => {
     const found = lines({ ...HEALTHY, ...namespaceWith(labels) });
     expect(found).toContainEqual(expect.stringMatching(/^label-misspelt namespace agents/));
     expect(found.join()).toContain(`kubectl label namespace agents ${fix}`);
   });
 
-  it('leaves labels alone that mean something else', () => {
+  it("ignores unrelated labels", () => {
     const labels = {
       'flyball.dev/enforce': 'true',
       'istio-injection': 'enabled',
@@ -589,7 +589,7 @@ describe('the doctor', () => {
     expect(lines({ ...HEALTHY, ...namespaceWith(labels) })).toEqual([]);
   });
 
-  it('names a namespace without the label when a policy selects pods there', () => {
+  it("reports an unlabelled namespace in which a policy selects pods", () => {
     expect(lines({ ...HEALTHY, ...namespaceWith({}), pods: [OPERATOR, ETCD, barePod()] })).toEqual([
       expect.stringMatching(
         /^namespace-not-labelled namespace agents: .*kubectl label namespace agents flyball\.dev\/inject=enabled && kubectl rollout restart deployment\/review -n agents$/,
@@ -597,7 +597,7 @@ describe('the doctor', () => {
     ]);
   });
 
-  it('names no sidecar as missing that some replica has seen within a minute', () => {
+  it("does not report a sidecar as missing if any replica saw it in the last minute", () => {
     expect(lines({ ...HEALTHY, replicas: [missing(600_000), missing(59_999)] })).toEqual([]);
     expect(lines({ ...HEALTHY, replicas: [missing(600_000), ...HEALTHY.replicas] })).toEqual([]);
   });

@@ -13,7 +13,7 @@ import { HEALTHY, replicaOf } from './healthy-cluster.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
-/** Checks whose fix is run otherwise than by `fix('CHECK')` or `runFix('CHECK')`, each with the test that does it. */
+/** Checks whose fix is not run through `fix('CHECK')` or `runFix('CHECK')`, each with the test that runs it. */
 const RUN_BY: Readonly<Record<string, string>> = {
   'namespace-ending': 'test/chart/before-install.system.test.ts',
   'calls-past-sidecar': 'e2e/default-chart/bypasses.ts',
@@ -69,7 +69,7 @@ describe('the fixes of the doctor', () => {
       execFileSync('sh', ['-ec', line], { env, input, encoding: 'utf8', stdio: 'pipe' });
     const put = (): string => shell('etcdctl put key', 'x'.repeat(300_000));
     expect(() => Array.from({ length: 50 }, put)).toThrow('database space exceeded');
-    // Replicas do this: the room stays taken all the same.
+    // Replicas compact too, but that does not free the space.
     const { header } = JSON.parse(shell('etcdctl get none -w json')) as { header: { revision: number } };
     shell(`etcdctl compact --physical ${header.revision}`);
     expect(put).toThrow('database space exceeded');

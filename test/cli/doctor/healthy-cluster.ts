@@ -68,7 +68,7 @@ export function ownPod(component: 'operator' | 'etcd', ready = true): PodResourc
   };
 }
 
-/** What a test changes in an agent. */
+/** Overrides for an agent's pod. */
 export type AgentChange = {
   readonly namespace?: string;
   readonly labels?: Readonly<Record<string, string>>;
@@ -112,13 +112,13 @@ export function barePod({
   };
 }
 
-/** A policy as the API server has it. */
+/** A policy as the API server stores it. */
 export function policyOf(name: string, spec: Resource, rest: Resource = {}): Resource {
   const metadata = { name, namespace: 'agents', generation: 1 };
   return { apiVersion: API_VERSION, kind: 'RateLimitPolicy', metadata, spec, ...rest };
 }
 
-/** A limit in calls. */
+/** A limit on the number of calls. */
 export function limitOf(name: string, limit: number, more: Resource = {}): Resource {
   return { name, unit: 'Requests', rates: [{ limit, window: '1m' }], ...more };
 }
@@ -160,7 +160,7 @@ export const HEALTHY: ClusterSnapshot = {
   replicas: [replicaOf({ store: 'well' })],
 };
 
-/** A replica that answers. */
+/** A reachable replica. */
 export function replicaOf({
   store,
   storeProblem,
@@ -180,7 +180,7 @@ export function replicaOf({
   readonly traffic?: PodTraffic;
   readonly followsLabels?: boolean;
 }): ClusterSnapshot['replicas'][number] {
-  // Of its view only this is read.
+  // Only these fields of the view are read.
   return {
     pod: 'flyball/flyball-operator',
     control: {

@@ -1,4 +1,4 @@
-// What the doctor does not ask people to restart.
+// Workloads that the doctor does not suggest restarting.
 
 import { expect, it } from 'vitest';
 import { diagnose } from '../../../cli/doctor/checks.ts';
@@ -11,6 +11,6 @@ const OWN = HEALTHY.pods.filter(({ metadata }) => metadata.namespace === 'flybal
 it.each([
   ['labelled', HEALTHY.namespaces],
   ['not labelled', []],
-])('a database and a pod that opted out are no findings where a policy selects them and the namespace is %s', (_, namespaces) => {
+])("ignores a selected database and an opted-out pod when the namespace is %s", (_, namespaces) => {
   expect(diagnose({ ...HEALTHY, namespaces, pods: [...OWN, DATABASE, OPTED_OUT] })).toEqual([]);
 });

@@ -14,7 +14,7 @@ function review(spec: Partial<WorkloadResource['spec']> = {}, annotations = {}):
 
 const deploying = (workload: WorkloadResource) => ({ deployments: [...HEALTHY.deployments, workload] });
 
-/** The fixes for a quota that allows so much of limits.cpu. */
+/** The fixes suggested for a given limits.cpu quota. */
 function fixes(
   allowed: string,
   change: Partial<ClusterSnapshot> = {},
@@ -78,7 +78,7 @@ describe('a quota', () => {
     ['is for pods of another priority', '1', {}, { scopeSelector: { matchExpressions: [high] } }],
     ['is in a namespace without sidecars', '1', { namespaces: [{ metadata: { name: 'agents' } }] }],
     ['is for pods that opted out', '1', deploying(review({}, { 'flyball.dev/inject': 'false' }))],
-  ])('is not named where it %s', (_, ...given) => {
+  ])("is not reported if it %s", (_, ...given) => {
     expect(fixes(...given)).toEqual([]);
   });
 });

@@ -31,7 +31,7 @@ afterAll(async () => {
 });
 
 describe('flyball explain', () => {
-  it('resolves an allowed call to limit, revision, numbers and what it used', async () => {
+  it("shows the limit, revision, amounts and usage of an allowed call", async () => {
     const end = await flyball(['explain', ids.admitted, '--url', governed.url]);
     const { inputTokens, outputTokens } = governed.provider.meter.total();
     expect(end.code).toBe(0);
@@ -77,7 +77,7 @@ describe('flyball explain', () => {
     });
   });
 
-  it('names the period of a budget, not the seconds of none', async () => {
+  it("shows a budget's period instead of a window in seconds", async () => {
     const spent = await startGoverned({
       policies: policyOf([
         `{name: month, unit: Requests, budget: {limit: 1, period: Month, timeZone: ${middayZone()}}}`,
@@ -118,7 +118,7 @@ describe('flyball explain', () => {
     expect([gone.code, gone.err.includes('no sidecar answers')]).toEqual([125, true]);
   });
 
-  it('says so when a decision is unknown', async () => {
+  it("reports an unknown decision", async () => {
     const end = await flyball([
       'explain',
       ids.refused.replace(/.$/, '0').replace(/^../, '00'),

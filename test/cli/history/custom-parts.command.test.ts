@@ -1,4 +1,4 @@
-// What the commands and the metrics of a running sidecar make of the tags that callers send.
+// How caller-supplied tags appear in commands and in a running sidecar's metrics.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
@@ -39,7 +39,7 @@ afterAll(async () => {
   folder.remove();
 });
 
-it('a value is text in CSV, in FOCUS and in the table', async () => {
+it("custom values are rendered as text in CSV, FOCUS and the table", async () => {
   const [csv, focus, table] = await Promise.all(
     ['--by label:example.com/Team,tag:job --csv', '--focus', '--by tag:job'].map(usage),
   );

@@ -53,12 +53,12 @@ it('a query for too many rows gets the hint to query less', async () => {
 it.each([
   controlHistory,
   sidecarHistory,
-])('a slow answer is not taken for a process that is away', async (at) => {
+])("a slow response is not reported as an unreachable process", async (at) => {
   const url = await serve(() => new Promise(() => undefined));
   await expect(at(url, 20).query(QUERY)).rejects.toThrow(/has not answered within 0.02 s: group by less/);
 });
 
-it('an earlier version, which has no custom parts, still gives FOCUS, and is named as the cause otherwise', async () => {
+it("an older version without custom key parts exports FOCUS, and other queries report its version", async () => {
   const names = {
     hourMs: 0,
     namespace: 'n',
@@ -68,7 +68,7 @@ it('an earlier version, which has no custom parts, still gives FOCUS, and is nam
     model: 'm',
     tool: 'unknown',
   };
-  // This is how it answers a query that it cannot parse.
+  // This is its response to a query that it cannot parse.
   const url = await serve(async ({ by }) =>
     by.includes('labels') ? ({ outcome: 'invalid' } as never) : [{ ...NO_AMOUNTS, ...names, calls: 1 }],
   );

@@ -1,4 +1,4 @@
-// What `flyball import` writes is valid, and limits calls as its source meant.
+// The output of `flyball import` is valid and enforces the limits of the source configuration.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
@@ -71,7 +71,7 @@ it("OpenClaw's sessions keep their own tokens and tools, and `default` is for al
   expect([await tool('extractor', 'delete_file'), await tool('other', 'delete_file')]).toEqual([403, 200]);
 });
 
-it("OpenClaw's rates of tools are for each agent, and its sessions for all", async () => {
+it("OpenClaw's tool rates apply per agent, and its session limit applies to all agents", async () => {
   const { chat, tool } = await governedBy(
     'rate_limits: {global: {max_parallel_sessions: 2}, sessions: {default: {max_tools_per_hour: 1}}}',
   );
@@ -103,7 +103,7 @@ it("LiteLLM's budget for end users is for each user, and not for calls without o
   expect(await three({})).toEqual([200, 200, 200]);
 });
 
-it('every place of LiteLLM gives its limit', async () => {
+it("imports limits from every section of a LiteLLM config", async () => {
   const [policy] = await policiesOf(LITELLM);
   const paris = (period: string) => ({ calendar: { period, timeZone: 'Europe/Paris' } });
   const byName = policy?.limits.map(({ name, unit, per, bound }) => [name, { unit, per, ...bound }]);
@@ -122,7 +122,7 @@ it('every place of LiteLLM gives its limit', async () => {
   });
 });
 
-it('a rate that is too small to be strict says that it is no hard cap', async () => {
+it("warns that a rate too small to be strict is not a hard cap", async () => {
   const tiny = await imported('model_list: [{model_name: a, litellm_params: {model: openai/gpt-5, tpm: 1}}]');
   expect(tiny.out).toContain('# This is no hard cap');
   expect((await imported(LITELLM)).out).not.toContain('no hard cap');
@@ -173,7 +173,7 @@ it.each([
   expect(await policiesOf(text)).toMatchObject([{ limits: [{ unit: 'Concurrency', bound: { max } }] }]);
 });
 
-it('what is left out of JSON5 is named with its line, and the other settings by their names', async () => {
+it("reports skipped JSON5 settings by line, and other settings by name", async () => {
   const { out, err } = await imported(GATEWAY);
   expect(err.match(/(?<=^config.yaml:)\d+: \S+/gm)).toEqual([
     '7: agents.defaults.subagents.maxSpawnDepth',
@@ -196,7 +196,7 @@ it('an alias with a space keeps its limit', async () => {
   ]);
 });
 
-it('a session loses the spaces around its name, and another change of its name is said', async () => {
+it("trims session names and reports any other renaming", async () => {
   const sessions = [' main ', 'my bot'].map((name) => ({ name, tools_per_day: 1 }));
   const { out } = await imported(JSON.stringify({ rate_limits: { sessions } }));
   expect(out).toContain('agents: [main]');
@@ -239,7 +239,7 @@ it("LiteLLM's prices become a price table that adds to the built-in one, in a ne
   expect(readFileSync(path, 'utf8')).toBe(text);
 });
 
-it('without a file for them, prices are named with the flag that writes one', async () => {
+it("suggests the flag that writes a price file when none is specified", async () => {
   const { code, err } = await imported(PRICED);
   expect(code).toBe(0);
   expect(err.match(/\w+(?= is not imported: .*--write-prices)/g)).toHaveLength(5);
@@ -256,13 +256,13 @@ it.each([
   ['{model_name: a, input_cost_per_token: os.environ/IN, output_cost_per_token: 0}', /from the environment/],
   ['{model_name: a, base_model: azure/nothing}', /no price for nothing/],
   ['{model_name: a, input_cost_per_token_above_200k_tokens: 1}', /_above_200k_tokens is not imported/],
-])('the price of %s is named, and no table is written', async (models, cause) => {
+])('the price of %s is reported, and no table is written', async (models, cause) => {
   const path = folderOf().pathOf('prices.json');
   expect((await imported(`model_list: [${models}]`, ['--write-prices', path])).err).toMatch(cause);
   expect(existsSync(path)).toBe(false);
 });
 
-it('each setting without a counterpart is named with its line, and no key is printed', async () => {
+it('each setting without a counterpart is reported with its line, and no key is printed', async () => {
   const { code, out, err } = await imported(LITELLM);
   expect(code).toBe(0);
   expect(err.match(/(?<=^config.yaml:)\d+/gm)).toEqual(['12', '18', '30', '38', '39', '40', '42']);
@@ -293,7 +293,7 @@ it.each([
   ['rate_limits: {global: {tokens_per_minute: -1}}', /no whole number/],
   ['rate_limits: &a {global: *a}', /no limit that can be imported/],
   ['model_list: [{model_name: a, litellm_params: {model: a, max_budget: 1}}]', /LiteLLM ignores/],
-])('%j gives its cause and no policy', async (text, cause) => {
+])("reports an error and writes no policy for %j", async (text, cause) => {
   const end = await imported(text);
   expect(end).toMatchObject({ code: 1, out: '', err: expect.stringMatching(cause) });
   expect(end.err).not.toContain('SECRET');
@@ -307,7 +307,7 @@ it('two sessions are never merged into one agent', async () => {
   expect(err).toMatch(/sessions\[1\] is not imported: .*another session is the agent "agent" too/);
 });
 
-it('names stay text, in values and in comments', async () => {
+it("escapes names in values and comments", async () => {
   const tools = ['no', '010', 'a:b#c', '*_all', 'x"y'];
   const sessions = [
     { name: 'on', restricted_tools: tools },
@@ -323,13 +323,13 @@ it('names stay text, in values and in comments', async () => {
   });
 });
 
-it('more limits than a policy holds become several policies', async () => {
+it("splits limits across several policies when they do not fit in one", async () => {
   const models = Array.from({ length: 40 }, (_, at) => ({ model_name: `m${at}`, rpm: 1 }));
   const policies = await policiesOf(JSON.stringify({ proxy_config: { model_list: models } }));
   expect(policies.map(({ limits }) => limits.length)).toEqual([32, 8]);
 });
 
-it.each(SAVED_FORMS)('a file in %s gives the same', async (_, save) => {
+it.each(SAVED_FORMS)("produces the same result for a file in %s", async (_, save) => {
   for (const text of ['# YAML\ntools:\n  deny: [a]\n', "// JSON5\n{\n  tools: {deny: ['a']},\n}\n"])
     expect(await imported(save(text))).toEqual({ ...(await imported(text)), code: 0 });
 });

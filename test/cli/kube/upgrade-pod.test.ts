@@ -13,7 +13,10 @@ const waiting = (reason: string): Status => ({
   state: { waiting: { reason } },
 });
 
-/** One pod whose sidecar has the image `old`. `statuses`: what kubelet says after each image was set; the last one stays. `events`: before, and after. */
+/**
+ * Upgrades a pod whose sidecar has the image `old`. `statuses` are kubelet's reports after each image change; the last
+ * one repeats. `events` are those before and after the upgrade.
+ */
 function upgrade(
   statuses: Readonly<Record<string, readonly Status[]>>,
   before = RUNNING,
@@ -39,7 +42,7 @@ function upgrade(
 }
 
 describe('the upgrade of one sidecar', () => {
-  it('is over when it has restarted and is ready', async () => {
+  it("completes when the sidecar has restarted and is ready", async () => {
     const { images, ended } = upgrade({ new: [RUNNING, waiting('PodInitializing'), RESTARTED] });
     await ended;
     expect(images).toEqual(['new']);
@@ -55,7 +58,7 @@ describe('the upgrade of one sidecar', () => {
     expect(images).toEqual(['new', 'old']);
   });
 
-  it('learns from a new event that an image cannot be pulled, where kubelet shows the sidecar as completed', async () => {
+  it("detects an image pull failure from a new event when kubelet shows the sidecar as completed", async () => {
     const completed: Status = {
       ...RUNNING,
       ready: false,
@@ -68,7 +71,7 @@ describe('the upgrade of one sidecar', () => {
     await upgrade({ new: [completed, RESTARTED] }, RUNNING, [earlier, earlier]).ended;
   });
 
-  it('mends one that could not pull its old image', async () => {
+  it('repairs a sidecar that could not pull its old image', async () => {
     const stuck = { ...waiting('ImagePullBackOff'), image: 'old' };
     const { images, ended } = upgrade({ new: [stuck, RUNNING] }, stuck);
     await ended;

@@ -1,4 +1,4 @@
-// Configurations in the forms that clients have them. Each has the stdio servers `files` and `bare`.
+// Configurations in each client's format. Each has the stdio servers `files` and `bare`.
 
 export const CONFIGS = {
   'claude.json': JSON.stringify(

@@ -16,7 +16,7 @@ const CAT = '{"servers":{"a":{"command":"cat"}}}';
 const read = (path: string): string => readFileSync(path, 'utf8');
 
 describe('flyball mcp wrap', () => {
-  it('wraps every stdio server once, and unwrap gives back every byte', async () => {
+  it('wraps every stdio server once, and unwrap restores the file exactly', async () => {
     const files = Object.keys(CONFIGS).map(folderOf(CONFIGS).pathOf);
     const { out, code } = await flyball(['mcp', 'wrap', ...files, ...files]);
     expect(code).toBe(0);
@@ -49,7 +49,7 @@ describe('flyball mcp wrap', () => {
     ]);
   });
 
-  it('changes no file where the policies would keep its servers from starting', async () => {
+  it("changes no files if the policies would prevent the servers from starting", async () => {
     const { pathOf } = folderOf({ 'p.yaml': MAIL_POLICY.replace('ToolCalls', 'Mails'), 'a.json': CAT });
     for (const [policies, problem] of [
       ['p.yaml', 'Mails'],
@@ -64,7 +64,7 @@ describe('flyball mcp wrap', () => {
   it.each([
     ['--join', 'http://127.0.0.1:1'],
     ['--policies', fileURLToPath(new URL('../../../examples/policies/mail.yaml', import.meta.url))],
-  ])('writes %s alone where a variable names the other', async (...flag) => {
+  ])("writes only %s when the other setting comes from a variable", async (...flag) => {
     const file = folderOf({ 'a.json': CAT }).pathOf('a.json');
     const env = { FLYBALL_JOIN: 'http://127.0.0.1:2', FLYBALL_POLICIES: '.' };
     const { err } = await flyball(['mcp', 'wrap', ...flag, file], { env });
@@ -99,12 +99,12 @@ describe('flyball mcp wrap', () => {
     expect(JSON.parse(read(pathOf('m.json'))).servers.a.args.slice(3, 7)).toEqual(flags);
   });
 
-  it('knows TOML by its extension in any letter case', async () => {
+  it('detects TOML by its extension in any letter case', async () => {
     const file = folderOf({ 'A.TOML': '\ufeff[mcp_servers.a]\ncommand = "cat"' }).pathOf('A.TOML');
     expect((await flyball(['mcp', 'wrap', file])).out).toContain('a: wrapped');
   });
 
-  it('names the line of a broken file, shows nothing of it, and leaves it', async () => {
+  it("reports the line of a syntax error without printing or changing the file", async () => {
     const text = '{"mcpServers":{"a":{"command":"a"}},\n"key": secret}';
     const file = folderOf({ 'a.json': text }).pathOf('a.json');
     const err = `flyball mcp: ${file} was not changed: line 2 is not JSON: expected a value\n`;
@@ -118,11 +118,11 @@ describe('flyball mcp with policies of its own, under a run', () => {
   const budget = (name: string, limit: number): string =>
     `{name: ${name}, unit: ToolCalls, budget: {limit: ${limit}, period: Total}}`;
 
-  /** Repeats each call, and answers it. A budget is not used up while open calls may still give their units back. */
+  /** Echoes each call and responds to it. A budget is not exhausted while in-flight calls may still refund units. */
   const ANSWERING = `node -e 'readline.createInterface(process.stdin).on("line", (line) =>
     console.log(line + "\\n" + JSON.stringify({ jsonrpc: "2.0", id: JSON.parse(line).id, result: {} })))'`;
 
-  /** By default the server repeats the lines that it gets. */
+  /** By default the server echoes its input. */
   function runWith(ofRun: string, own: string, lines: readonly string[], words = '--policies "$1" -- cat') {
     const { pathOf } = folderOf({ 'run.yaml': ofRun, 'own.yaml': own, lines: `${lines.join('\n')}\n` });
     const agent = ['sh', '-c', `"$0" mcp ${words} <"$2"`, FLYBALL, pathOf('own.yaml'), pathOf('lines')];
@@ -158,7 +158,7 @@ describe('flyball mcp with policies of its own, under a run', () => {
     expect(out.match(/tools\/call|\[EXHAUSTED/g)?.sort()).toEqual(['[EXHAUSTED', 'tools/call', 'tools/call']);
   });
 
-  it('starts no server whose budget has the name of another one', async () => {
+  it("does not start a server whose budget name conflicts with another budget", async () => {
     const end = await runWith(policyOf([budget('calls', 9)]), policyOf([budget('calls', 2)]), [
       toolCall('a'),
     ]);
@@ -175,7 +175,7 @@ describe('flyball mcp', () => {
     expect(end).toMatchObject({ code: 0, err: expect.stringMatching(/longRunning.*no tasks/) });
   });
 
-  it('asks its sidecar past the proxy of the environment', async () => {
+  it("bypasses the environment's proxy to reach its sidecar", async () => {
     const governed = await startGoverned({ policies: MAIL_POLICY });
     onTestFinished(() => governed.close());
     const proxy = governed.provider.url;
@@ -183,7 +183,7 @@ describe('flyball mcp', () => {
     expect(await flyball(['mcp', '--join', governed.url, '--', 'true'], { env })).toMatchObject({ code: 0 });
   });
 
-  it('ends as its server does, and starts none without a sidecar', async () => {
+  it("exits with its server's status and does not start the server without a sidecar", async () => {
     const governed = await startGoverned({ policies: MAIL_POLICY });
     const options = { env: { FLYBALL_URL: governed.url } };
     const words = ['mcp', '--', 'sh', '-c', 'echo started; exit 3'];
@@ -196,32 +196,32 @@ describe('flyball mcp', () => {
     ]);
   });
 
-  it('keeps the receivers of notices from the server', async () => {
+  it("does not expose notice receivers to the server", async () => {
     const { path } = folderOf({ 'p.yaml': MAIL_POLICY });
     const words = ['mcp', '--policies', path, '--', 'printenv', 'FLYBALL_NOTICE_SLACK'];
     const end = await flyball(words, { env: { FLYBALL_NOTICE_SLACK: 'http://127.0.0.1:9/secret' } });
     expect(end).toMatchObject({ code: 1, out: '' });
   });
 
-  it('leaves the base URLs of providers to the server, whatever they are', async () => {
+  it("passes provider base URLs to the server unchanged", async () => {
     const { path } = folderOf({ 'p.yaml': MAIL_POLICY });
     const words = ['mcp', '--policies', path, '--', 'printenv', 'OPENAI_BASE_URL'];
     const end = await flyball(words, { env: { OPENAI_BASE_URL: '<optional>' } });
     expect(end).toMatchObject({ code: 0, out: '<optional>\n' });
   });
 
-  it('takes a server with it that its client has to kill', async () => {
+  it("terminates the server when the client kills the wrapper", async () => {
     const governed = await startGoverned({ policies: MAIL_POLICY });
     onTestFinished(() => governed.close());
     const server = ['sh', '-c', 'echo started; exec sleep 100'];
     const running = startFlyball(['mcp', '--join', governed.url, '--', ...server]);
     await running.printed('started');
     running.process.kill('SIGKILL');
-    // It is finished when the server, too, has let go of standard error.
+    // `finished` resolves only after the server has also closed standard error.
     expect((await running.finished).code).toBeNull();
   });
 
-  it('ends with a joined server whose own child keeps the output open', async () => {
+  it("exits with a joined server even if the server's child keeps stdout open", async () => {
     const governed = await startGoverned({ policies: MAIL_POLICY });
     onTestFinished(() => governed.close());
     const server = ['sh', '-c', 'sleep 100 2>&- & echo $!; exit 3'];
@@ -235,7 +235,7 @@ describe('flyball mcp', () => {
     [['--join', 'http://127.0.0.1:1', '--', ''], 'missing argument COMMAND'],
     [['wrap', '--user', 'a', 'a.json'], 'wrap does not take --user'],
     [['wrap', '--state', 'a', 'a.json'], 'add "--state", "DIR" to the args of each'],
-  ])('says what is wrong with %j', async (words, problem) => {
+  ])("reports an error for %j", async (words, problem) => {
     expect(await flyball(['mcp', ...words])).toMatchObject({
       code: 2,
       err: expect.stringContaining(problem),

@@ -1,4 +1,4 @@
-// `flyball page`, after real runs and beside them.
+// `flyball page`, during and after real runs.
 
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -102,7 +102,7 @@ it('with --state, shows only that folder, and says when a serve has locked its b
   );
 });
 
-it('reports a damaged state file on the page, and rejects a folder that cannot have state', async () => {
+it('reports a damaged state file in the web UI, and rejects a folder that cannot have state', async () => {
   const { open, home, env } = await createUser();
   writeFileSync(join(home, 'use.db'), 'not a database, '.repeat(100));
   expect((await (await open('--state', home)).overview()).savedNote).toContain('use.db is damaged');

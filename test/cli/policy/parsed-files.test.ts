@@ -22,8 +22,8 @@ function follow() {
 
 const [A, B, C] = [fileOf('a', ['a1', 'a2']), fileOf('b', ['b']), fileOf('c', ['c'])];
 
-describe('files that are loaded again', () => {
-  it('are parsed only if they have changed, and give what they give together', async () => {
+describe("reloaded files", () => {
+  it("are parsed only if changed, with the same result as a full parse", async () => {
     const take = follow();
     await take(A, B, C);
     const edited = fileOf('b', ['b'], '6');
@@ -32,7 +32,7 @@ describe('files that are loaded again', () => {
     expect(await take(A, C)).toEqual({ load: parseGroup([A, C], 'stored').load, parsed: [] });
   });
 
-  it.each(['5', 'many'])('name the unchanged file that has the same policy, with max: %s', async (max) => {
+  it.each(['5', 'many'])("report a duplicate policy in an unchanged file, with max: %s", async (max) => {
     const take = follow();
     await take(A, B, C);
     const twin = fileOf('c', ['a2'], max);
@@ -45,7 +45,7 @@ describe('files that are loaded again', () => {
   });
 });
 
-it('the reply of the parsing process is read in steps, also for one large file', () => {
+it("reads the parser process's reply incrementally, even for one large file", () => {
   const names = Array.from({ length: 600 }, (_, i) => `p${i}`);
   const groups = [fileOf('a', names), fileOf('b', ['b'], 'many')].map((file) => parseGroup([file], 'stored'));
   const { steps, result } = countSteps(readParseReply(toParseReply(groups)));

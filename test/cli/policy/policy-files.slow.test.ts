@@ -1,4 +1,5 @@
-// Policy files as people save them. test/operator/kube/api-server/inject-yaml.system.test.ts compares the YAML with kubectl's.
+// Policy files in the forms that editors save. test/operator/kube/api-server/inject-yaml.system.test.ts compares the
+// YAML with kubectl's.
 
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
@@ -34,7 +35,7 @@ function summarise(load: PolicyLoad, { path }: Folder) {
   };
 }
 
-/** What `check` finds in a file, and what `run` makes of it. */
+/** The results of `check` and `run` for a policy file. */
 async function read(text: string | Buffer) {
   const folder = folderOf({ 'a.yaml': text });
   return {
@@ -43,7 +44,7 @@ async function read(text: string | Buffer) {
   };
 }
 
-describe('a policy file gives the same policies as a clean one', () => {
+describe("a policy file parses to the same policies", () => {
   const clean = { documents: [json('a'), json('b')], problems: [], warnings: [] };
 
   it.each(SAVED_FORMS)('in %s', async (_form, save) => {
@@ -76,7 +77,7 @@ describe('a policy file gives the same policies as a clean one', () => {
   });
 });
 
-describe('what an earlier version accepted keeps its meaning, and check gives the fix', () => {
+describe("legacy syntax keeps its meaning, and check suggests a fix", () => {
   const tools = (list: string): string => `${A}  restrictedTools: [${list}]\n`;
 
   it.each([
@@ -166,8 +167,8 @@ describe('one line names the cause', () => {
   }
 });
 
-describe('a directory', () => {
-  it('says what it leaves out, also if nothing else is there', async () => {
+describe("loading a directory", () => {
+  it("reports skipped files, even if there are no others", async () => {
     const folder = folderOf({ 'b.YAML': B, 'c.yaml.txt': B, 'README.md': '', 'd.yaml.bak': B });
     for (const name of ['team', '..data']) mkdirSync(folder.pathOf(name));
     symlinkSync('..data', folder.pathOf('linked'));
@@ -181,7 +182,7 @@ describe('a directory', () => {
     expect(summarise(load, folder)).toEqual({ documents: [json('a')], problems: [], warnings });
   });
 
-  it('has a line for each file that is no policy', async () => {
+  it("prints one line for each file that is not a policy", async () => {
     const folder = folderOf({
       'a.yaml': A,
       'big.json': ' '.repeat(2 ** 20 + 1),
@@ -194,7 +195,7 @@ describe('a directory', () => {
   });
 });
 
-it('run loads each --policies, and a file that two of them name once', async () => {
+it("run loads every --policies path and deduplicates files", async () => {
   const [one, two] = [
     folderOf({ 'a,1.yaml': A }),
     folderOf({ 'b.yaml': policy('limit: 010, window: 1m', 'b') }),

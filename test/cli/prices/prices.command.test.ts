@@ -23,7 +23,7 @@ describe('flyball prices', () => {
     expect(out).toMatch(/^claude-sonnet-4-5 +3\.00 +0\.30 +3\.75 +6\.00 +15\.00$/m);
   });
 
-  it('of a file that extends it prints both, and the own price where there are two', async () => {
+  it("merges in a file that extends the table, preferring the file's prices", async () => {
     const text = JSON.stringify({ extends: 'built-in', date: '2026-12-01', models: MINE });
     // An editor on Windows writes a byte order mark.
     const { out } = await flyball(['prices', '--prices', fileOf('more.json', `\uFEFF${text}`)]);
@@ -38,7 +38,7 @@ describe('flyball prices', () => {
     expect(JSON.parse(again.out)).toEqual(JSON.parse(out));
   });
 
-  it('as JSON names the model that an unknown one counts as, and escapes what would move the screen', async () => {
+  it("shows an unknown model's fallback in JSON and escapes control characters", async () => {
     const model = 'claude-sonnet-99-\u009b\u202e';
     const { out } = await flyball(['prices', model, '--json']);
     expect(out).toMatch(/^[\n -~]+$/);
@@ -49,7 +49,7 @@ describe('flyball prices', () => {
     });
   });
 
-  it('of a file that 0.2 read has every price that is written there', async () => {
+  it("keeps every price from a file that 0.2 accepted", async () => {
     const file = join(import.meta.dirname, 'released-prices.json');
     const { models } = JSON.parse((await flyball(['prices', '--json', '--prices', file])).out);
     const parse = (text: string) => JSON.parse(text, (_key, value) => Number(value) || value);
@@ -57,13 +57,13 @@ describe('flyball prices', () => {
     expect(parse(JSON.stringify(models))).toMatchObject({ ...written, 'house-alias': written[alias] });
   });
 
-  it('of any other file prints that alone', async () => {
+  it("prints only the file's prices if it does not extend the table", async () => {
     const file = fileOf('all.json', JSON.stringify({ date: '2026-12-01', models: MINE }));
     const { out } = await flyball(['prices', '--prices', file]);
     expect(out.trimEnd().split('\n')).toHaveLength(6);
   });
 
-  it('says of a model what else changes its price, and from which one an unknown one has its own', async () => {
+  it("shows a model's price modifiers and the source of an unknown model's price", async () => {
     const { code, out } = await flyball(['prices', 'gpt-99-sol']);
     expect(code).toBe(0);
     expect(out).toMatch(
@@ -83,7 +83,7 @@ describe('flyball prices', () => {
     expect([code, err]).toEqual([1, expect.stringMatching(cause)]);
   });
 
-  it('ends with 1 for a model without a price, and for a file that is no table, with what is wrong', async () => {
+  it("exits with 1 and an error for an unpriced model or an invalid price file", async () => {
     const unknown = await flyball(['prices', 'gpt-99-sol', '--unpriced-models', 'deny']);
     expect([unknown.code, unknown.err]).toEqual([1, expect.stringContaining('add it with --prices')]);
     const file = fileOf(

@@ -4,7 +4,9 @@ import { expect, it } from 'vitest';
 import { scriptOf } from '../../../e2e/manual.ts';
 import { LOG_IN, MOCK_URL, runOnLaptop } from './laptop.ts';
 
-/** The mock is the user's gateway. The code is kept as a person would keep it: outside the home. */
+/**
+ * The mock is the user's gateway. The confirmation code is stored outside the home folder, as a user would store it.
+ */
 const CONFIGURE = `start_mock; wait_for ${MOCK_URL}
 (export OPENAI_BASE_URL=${MOCK_URL}
 ${scriptOf('docs/guides/recipes.md#always-on', { '--daily-usd 5': '--daily-usd 0.04' })}) | sed -n 's/^Your confirmation code: //p' > /run/code
@@ -64,7 +66,7 @@ it('a user service governs terminals and an editor, accepts only the saved code,
   expect(stdout).toContain('nothing listens\nno variables\nleft: .\n');
 });
 
-it('the doctor finds nothing beside a healthy service, and reports an invalid policy and a service that is down', async () => {
+it("the doctor passes a healthy service, and reports an invalid policy or a service that is down", async () => {
   const doctor = `(. ~/.bashrc; flyball doctor | grep -v prices-old | cut -d: -f1); echo ---`;
   const { stdout } = await runOnLaptop([
     LOG_IN,

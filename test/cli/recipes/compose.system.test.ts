@@ -1,10 +1,10 @@
-// Runs the Compose recipe on a real Docker engine, which the test starts on its laptop.
+// Runs the Compose recipe on a real Docker engine, which the test starts on its simulated laptop.
 
 import { expect, it } from 'vitest';
 import { scriptOf } from '../../../e2e/manual.ts';
 import { CHECKOUT, runOnLaptop } from './laptop.ts';
 
-/** The laptop's network has no outside, so the engine needs no iptables. containerd writes to /opt. */
+/** The laptop's network is isolated, so the engine needs no iptables. containerd writes to /opt. */
 const START_DOCKER = `export PATH=${CHECKOUT}/.cache/docker/usr/bin:${CHECKOUT}/.cache/docker/usr/sbin:$PATH
 mkdir -p ~/.docker/cli-plugins && ln -s ${CHECKOUT}/.cache/docker/compose/bin/docker-compose ~/.docker/cli-plugins/
 echo '{"deprecated-key-path": "/run/docker-key.json"}' > /run/daemon.json

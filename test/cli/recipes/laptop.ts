@@ -1,4 +1,5 @@
-// A laptop on which Flyball is installed: namespaces with loopback alone, and with their own /tmp, /run and cgroup tree.
+// A simulated laptop with Flyball installed: Linux namespaces with only loopback and a private /tmp, /run and cgroup
+// tree.
 
 import { execFile } from 'node:child_process';
 import { join, relative } from 'node:path';
@@ -13,7 +14,7 @@ const NODE = join(CHECKOUT, relative(ROOT, process.execPath));
 
 export const MOCK_URL = 'http://127.0.0.1:9000/v1';
 
-/** Makes one call of about $0.025 for each argument, or one in all, and prints each status. */
+/** Makes one call of about $0.025 for each argument, or a single call if there are none, and prints each status. */
 const AGENT = `import json, os, sys, urllib.error, urllib.request
 body = json.dumps({"model": "gpt-5", "max_completion_tokens": 8, "messages": [{"role": "user", "content": "Hello " * 20000}]})
 headers = {"content-type": "application/json", "authorization": "Bearer " + os.environ.get("OPENAI_API_KEY", "any")}

@@ -8,7 +8,7 @@ import { FLYBALL, flyball } from '../flyball.ts';
 
 const GATEWAY = 'ANTHROPIC_BASE_URL=https://gateway.test\n';
 
-/** Calls the base URL in its environment or else the usual one, after it has loaded the file in its argument. */
+/** Loads the file given as its argument, then calls the base URL from its environment or the default one. */
 const AGENT = `#!${process.execPath}
 if (process.argv[2]) process.loadEnvFile(process.argv[2]);
 const base = process.env.ANTHROPIC_BASE_URL ?? 'https://api.anthropic.com';
@@ -71,7 +71,7 @@ it('the key of an agent that does not read .env never goes to the gateway there'
   });
 });
 
-it('an address in a file that cannot be captured is named, without its secret', async () => {
+it('an address in a file that cannot be captured is reported, without its secret', async () => {
   const files = { 'prod.env': 'export OPENAI_API_BASE="https://me:SECRET@gateway.test"\r\n' };
   const { variables, err } = await run('-- ./agent "" --env-file prod.env', files);
   expect(variables).not.toContain('OPENAI');
@@ -79,7 +79,7 @@ it('an address in a file that cannot be captured is named, without its secret', 
   expect(err).not.toContain('SECRET');
 });
 
-it('a known agent whose settings have a proxy keeps that, gets the base URLs, and is told why', async () => {
+it("a known agent with its own proxy setting keeps it and gets base URLs, with an explanation", async () => {
   const files = { '.claude/settings.json': '{"env": {"https_proxy": "http://proxy.test"}}' };
   expect(await run('-- ./claude', files)).toMatchObject({
     variables: ALL_SET,
@@ -87,7 +87,7 @@ it('a known agent whose settings have a proxy keeps that, gets the base URLs, an
   });
 });
 
-it('a host that is named keeps its name, although .env has it too', async () => {
+it("an explicitly named host keeps its name even if it also appears in .env", async () => {
   const { err } = await run('--upstream gw=https://gateway.test -- ./agent .env', { '.env': GATEWAY });
   expect(err).toMatch(/^agent +gw /m);
 });

@@ -1,4 +1,4 @@
-// `flyball run` where its files cannot be written: a plain sentence, and no hang.
+// When `flyball run` cannot write its files, it prints a clear error and does not hang.
 
 import { execFileSync } from 'node:child_process';
 import { expect, it, onTestFinished } from 'vitest';
@@ -24,14 +24,14 @@ it('runs without saving if the folder of the user is below /proc', async () => {
   expect(end).toMatchObject({ code: 0, err: expect.stringContaining('/proc/none/flyball') });
 });
 
-it('names a pipe in the place of a state file', async () => {
+it("reports a state file that is a named pipe", async () => {
   const { path, pathOf } = folderOf({ 'p.yaml': POLICY });
   execFileSync('mkfifo', [pathOf('learned.json')]);
   const end = await flyball(runWords(pathOf('p.yaml'), ['--state', path], ['true']));
   expect(end).toMatchObject({ code: 125, err: expect.stringMatching(/^[^\n]*learned.json is a pipe.*\n$/) });
 });
 
-it('says once what a full disk stops, in sentences, and still ends with its command', async () => {
+it("reports the effects of a full disk once and still exits with its command", async () => {
   const provider = await createProvider();
   onTestFinished(() => provider.close());
   const policy = folderOf({ 'p.yaml': POLICY }).pathOf('p.yaml');

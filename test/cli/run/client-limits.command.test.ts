@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { clientLimitsEnvironment } from '../../../cli/run/clients/claude-code.ts';
 import { flyball } from '../flyball.ts';
 
-it('the mode in which Claude Code shows limits moves its key, and keeps headers of the user', () => {
+it("showing limits in Claude Code moves its API key and preserves user headers", () => {
   const env = { ANTHROPIC_API_KEY: 'key', ANTHROPIC_CUSTOM_HEADERS: 'x-team: a' };
   expect(clientLimitsEnvironment(env)).toEqual({
     ANTHROPIC_API_KEY: 'key',
@@ -12,7 +12,7 @@ it('the mode in which Claude Code shows limits moves its key, and keeps headers 
   });
 });
 
-it('a token of the user stays where it is', () => {
+it("leaves the user's own token unchanged", () => {
   const env = { ANTHROPIC_API_KEY: 'key', ANTHROPIC_AUTH_TOKEN: 'token' };
   expect(clientLimitsEnvironment(env)).toMatchObject({
     ANTHROPIC_AUTH_TOKEN: 'token',

@@ -24,7 +24,7 @@ fetch(url + '/responses', {
 }).then((answer) => console.log(answer.status, answer.headers.has('flyball-decision'), words.join(' ')));
 `;
 
-/** Package runners: they note how they are started, and start Codex where they are given its package. */
+/** Fake package runners that record their invocation, and start Codex if given its package. */
 const RUNNER = `#!/bin/sh
 echo "$(basename "$0") $*" >> "$STARTED"
 while [ $# -gt 0 ]; do
@@ -72,14 +72,14 @@ function run(command: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<F
   });
 }
 
-describe('Codex, which reads its address from its own configuration alone', () => {
+describe("Codex, which reads its base URL only from its own configuration", () => {
   it.each([
     ['by name', () => ['codex', 'exec', 'say hi']],
     ['by a shell', () => ['sh', '-c', 'codex exec "say hi"']],
     ['by its path', () => [folder.pathOf('codex'), 'exec', 'say hi']],
     ['by npx', () => ['npx', '-y', '@openai/codex@latest', 'exec', 'say hi']],
     ['by npm', () => ['npm', 'exec', '@openai/codex', '--', 'exec', 'say hi']],
-  ])('is governed when it is started %s, and its calls go on to where they went before', async (_, words) => {
+  ])("is governed when started %s, and its calls reach the original upstream", async (_, words) => {
     const end = await run(words());
     expect([end.code, end.out]).toEqual([0, '200 true exec say hi\n']);
     expect(own.meter.total({ path: '/v1/responses' }).calls).toBe(1);
@@ -89,7 +89,7 @@ describe('Codex, which reads its address from its own configuration alone', () =
     expect((await run(['codex', 'exec'], { FLYBALL_BASE_URLS: undefined })).out).toBe('200 true exec\n');
   });
 
-  it('goes where its own arguments lead it, and the user is warned that nothing was governed', async () => {
+  it("uses the address in its own arguments, with a warning that nothing was governed", async () => {
     const end = await run(['codex', '-c', `openai_base_url=${own.openaiBaseUrl}`]);
     expect(end.out).toBe('200 false \n');
     expect(end.err).toContain('nothing was governed: Codex reads its address from its own configuration');
@@ -98,23 +98,23 @@ describe('Codex, which reads its address from its own configuration alone', () =
   it.each([
     ['by name', () => ['codex', 'exec']],
     ['by its path', () => [folder.pathOf('codex'), 'exec']],
-  ])('is left alone with a ChatGPT account, whose calls the API does not take: %s', async (_, words) => {
+  ])('is left alone with a ChatGPT account, whose calls the API does not accept: %s', async (_, words) => {
     const end = await run(words(), { LOGIN: 'Logged in using ChatGPT' });
     expect(end.out).toBe('200 false exec\n');
     expect(end.err).toContain('signed in with ChatGPT');
   });
 });
 
-describe('a program that starts packages', () => {
+describe("a package runner", () => {
   it.each([
     ['npm install -g @openai/codex'],
     ['npx tsx agent.ts --backend codex'],
-  ])('is started once, with the words of the user: %s', async (command) => {
+  ])("is started once with the user's arguments: %s", async (command) => {
     await run(command.split(' '));
     expect(readFileSync(folder.pathOf('started'), 'utf8')).toBe(`${command}\n`);
   });
 
-  it('is not asked whether Codex is signed in with ChatGPT: its files say it', async () => {
+  it("is not invoked to check for a ChatGPT sign-in, which is read from Codex's files", async () => {
     const home = createFolder({
       'config.toml': `openai_base_url = "${own.openaiBaseUrl}"`,
       'auth.json': CHATGPT,

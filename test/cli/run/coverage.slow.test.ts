@@ -1,4 +1,4 @@
-// What the summary of a run says was not governed. The agent reaches all hosts through a mock proxy.
+// How a run's summary reports ungoverned traffic. The agent reaches all hosts through a mock proxy.
 
 import { createServer } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
@@ -57,7 +57,7 @@ it('an ordinary host is listed, and does not fail the run', async () => {
   ]);
 });
 
-it('policies that matched no call are named, and a denied call is a governed call', async () => {
+it('policies that matched no call are reported, and a denied call is a governed call', async () => {
   const { err } = await run([GOVERNED], ['--summary', 'json'], {
     denies: policyOf([limit('{}', 0)]),
     fits: policyOf([limit('{models: ["gpt-4o*"]}')]),

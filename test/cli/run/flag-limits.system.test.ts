@@ -77,7 +77,7 @@ it('the name of a limit is not enough if two policies have it', async () => {
   expect((await type('budget history')).out).toBe('');
 });
 
-it('the limits of flags and of files apply together, also after an edit', async () => {
+it("limits from flags and files apply together, even after an edit", async () => {
   const calls = (limit: number) =>
     policyOf([`{name: few, per: [pod], unit: Requests, budget: {limit: ${limit}, period: Total}}`]);
   folder.write('p.yaml', calls(1));
@@ -103,7 +103,7 @@ it('--calls-per-minute and --deny-tools deny calls', async () => {
 });
 
 it('a top-up goes to the chosen one of two runs, and a killed run is not listed', async () => {
-  // After SIGUSR2 it calls again. Without its parent, it ends at the next look.
+  // Calls again after SIGUSR2. Exits at the next poll if its parent is gone.
   const script = `${ASK}
     const parent = process.ppid;
     setInterval(() => process.ppid === parent || process.exit(), 100);

@@ -1,4 +1,4 @@
-// The policy that the limit flags of `flyball run` stand for, and the flags' errors.
+// The policy that the limit flags of `flyball run` generate, and the flags' errors.
 
 import { expect, it } from 'vitest';
 import { parsePolicyFiles } from '../../../cli/policy/policy-yaml.ts';

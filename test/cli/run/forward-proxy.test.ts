@@ -16,14 +16,14 @@ function joinWith({ url, provider }: ProxyWorld) {
     GOOGLE_GEMINI_BASE_URL: provider.geminiBaseUrl,
   };
   const settings = { ...defaultSettings(), join: new URL(url), forwardProxy: true };
-  // Joining reads nothing else of them.
+  // Joining reads no other fields.
   return findGovernor(
     { settings, terminal: { env }, version: '0.0.0' } as unknown as GovernorOptions,
     'coder',
   );
 }
 
-it("gives the command a proxy URL under which its calls are its agent's and its run's", async () => {
+it("gives the command a proxy URL that attributes calls to its agent and run", async () => {
   const world = await startProxy(POLICY);
   const governor = await joinWith(world);
   if (governor.kind === 'none') throw new Error(governor.problems.join());
@@ -37,7 +37,7 @@ it("gives the command a proxy URL under which its calls are its agent's and its 
   });
 });
 
-it('does not join a sidecar that is no forward proxy', async () => {
+it('does not join a sidecar that is not a forward proxy', async () => {
   const world = await startProxy(POLICY, { settings: { forwardProxy: false } });
   expect(await joinWith(world)).toMatchObject({ problems: [expect.stringContaining('is no forward proxy')] });
 });

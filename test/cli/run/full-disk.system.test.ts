@@ -7,14 +7,14 @@ import { policyOf } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { FLYBALL, flyball } from '../flyball.ts';
 
-/** Prints the reason of a denial for each `call`. Any other word is a command of the shell. */
+/** Prints the reason of a denial for each `call`. Any other argument is run as a shell command. */
 const AGENT = `import { execSync } from 'node:child_process';
 for (const step of process.argv.slice(2)) {
   if (step !== 'call') execSync(step, { stdio: ['ignore', 'ignore', 'inherit'] });
   else console.log((await fetch(process.env.OPENAI_BASE_URL + '/models')).headers.get('flyball-reason'));
 }`;
 
-/** Runs a shell script that has a small disk and a /dev/shm of its own. Returns what its calls got. */
+/** Runs a shell script that has a small disk and a /dev/shm of its own. Returns the results of its calls. */
 async function onSmallDisk(script: string): Promise<{ reasons: string[]; err: string }> {
   const provider = await createProvider();
   onTestFinished(() => provider.close());
@@ -41,7 +41,7 @@ async function onSmallDisk(script: string): Promise<{ reasons: string[]; err: st
   return { reasons: out.trimEnd().split('\n'), err };
 }
 
-it('a used-up budget stays used up, and no other is spent until there is room', async () => {
+it("an exhausted budget stays exhausted, and other budgets are blocked until disk space is free", async () => {
   const { reasons, err } = await onSmallDisk(`run spent call; fill; run spent call
     run fresh call 'rm "$FILLER"' call call`);
   expect(reasons).toEqual(['null', 'BUDGET_EXHAUSTED', 'STATE_NOT_SAVED', 'null', 'BUDGET_EXHAUSTED']);
@@ -50,7 +50,7 @@ it('a used-up budget stays used up, and no other is spent until there is room', 
   );
 });
 
-it('a stop holds for later runs, and is saved with the next one that finds room', async () => {
+it("a stop applies to later runs and is persisted once disk space is free", async () => {
   const { reasons, err } = await onSmallDisk(`fill; run other call
     "$FLYBALL" stop --agent looper >&2; run looper call
     rm "$FILLER"; "$FLYBALL" stop --agent other >&2; ls /dev/shm; run looper call`);
@@ -68,7 +68,7 @@ it('a used-up quota counts as a full disk', async () => {
   expect(err).toMatch(/the disk of .* is full/);
 });
 
-it('new prices that find no room name the disk', async () => {
+it("reports a full disk when new prices cannot be saved", async () => {
   const file = folderOf({ 'data.json': JSON.stringify(publishedFile('anthropic', (models) => models)) });
   const { err } = await onSmallDisk(`fill; ! "$FLYBALL" prices update '${file.pathOf('data.json')}'`);
   expect(err).toMatch(/the disk of .*price-list.txt is full/);

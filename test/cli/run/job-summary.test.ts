@@ -29,7 +29,7 @@ it('writes the names that an agent chose as code, which cannot end a cell or add
   expect(lines.at(-2)).toMatch(/^ {4}bypass at ```[ -~]*<b>$/);
 });
 
-it('has the total of all rows in its heading, also if the table omits some', () => {
+it('has the total of all rows in its heading, even if the table omits some', () => {
   const usage = Array.from({ length: 1_000 }, (_, at) => ({ ...ROW, subject: `model-${at}` }));
   const text = renderJobSummary({ usage, remarks: '' });
   expect(text).toMatch(

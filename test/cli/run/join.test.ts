@@ -40,7 +40,7 @@ async function spend(agent: string): Promise<void> {
 }
 
 describe('joining', () => {
-  it('is rejected if calls of any provider would go elsewhere than before', async () => {
+  it("is rejected if it would change any provider's upstream", async () => {
     const elsewhere = 'https://gateway.example/v1';
     const results = await Promise.all([
       joinAs('coder', { env: { OPENAI_BASE_URL: elsewhere } }),
@@ -78,7 +78,7 @@ describe('joining', () => {
     });
   });
 
-  it('is rejected by an earlier build of this version, to which a base URL with a run leads nowhere', async () => {
+  it("is rejected by an older build of this version that lacks per-run base URLs", async () => {
     const earlier = createServer(({ url }, response) =>
       response
         .writeHead(url === '/@coder/v1/about' ? 200 : 404)
@@ -99,8 +99,8 @@ describe('joining', () => {
   });
 });
 
-describe('the use of who joined', () => {
-  it('is what came after, refusals by class included, and only of its own', async () => {
+describe("the usage of a joined run", () => {
+  it("includes only its own calls since joining, with denials by class", async () => {
     await spend('coder');
     const result = await joinAs('coder');
     await spend('other');
@@ -113,7 +113,7 @@ describe('the use of who joined', () => {
     expect(usage?.[0]?.outputTokens).toBe(whole.outputTokens / 2);
   });
 
-  it('has only the guessed spend that came since', async () => {
+  it("includes only spend at guessed prices since joining", async () => {
     const ask = () =>
       askChat({ openaiBaseUrl: `${governed.url}/@coder/openai/v1` }, chatBody({ model: 'gpt-99' }));
     await ask();
@@ -124,7 +124,7 @@ describe('the use of who joined', () => {
     expect(row?.guessedMicros).toBe(row?.spendMicros);
   });
 
-  it('is nothing where nothing came', async () => {
+  it("is empty if there were no calls", async () => {
     await spend('coder');
     const result = await joinAs('coder');
     expect(result.kind === 'joined' && (await result.joined.usage())).toEqual([]);
@@ -152,7 +152,7 @@ describe('the address to join', () => {
     'http://user:word@127.0.0.1',
     'ftp://127.0.0.1',
     '127.0.0.1:15580',
-  ])('is not %s', (text) => {
+  ])("cannot be %s", (text) => {
     expect(loopbackUrl().parse(text).kind).toBe('invalid');
   });
 });

@@ -1,4 +1,4 @@
-// The form in which the log of a sidecar reaches standard error outside a pod.
+// The format of a sidecar's log on standard error outside a pod.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';

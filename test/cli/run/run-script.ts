@@ -8,7 +8,7 @@ import { nodeCommand, type Running, runWords, startFlyball } from '../flyball.ts
 
 export const GENEROUS = policyOf(['{name: calls, unit: Requests, rates: [{limit: 1000, window: 1h}]}']);
 
-/** One chat call from the environment alone, as an agent would make it; prints the status. */
+/** Makes one chat call configured only by the environment, like an agent, and prints the status. */
 export const ASK = `
   const response = await fetch(process.env.OPENAI_BASE_URL + '/chat/completions', {
     method: 'POST', headers: {'content-type': 'application/json', authorization: 'Bearer ' + (process.env.KEY ?? 'key')},

@@ -1,4 +1,4 @@
-// The main job of `flyball run`, through the built command.
+// The core behaviour of `flyball run`, tested through the built command.
 
 import { describe, expect, it } from 'vitest';
 import { ASK, provider, run, useProvider } from './run-script.ts';

@@ -1,4 +1,4 @@
-// `flyball run` with particular programs, environments and mistakes. run.command.test.ts has its main job.
+// `flyball run` with particular programs, environments and mistakes. run.command.test.ts covers the core behaviour.
 
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
@@ -10,7 +10,7 @@ import { ASK, folder, policies, provider, run, useProvider } from './run-script.
 useProvider();
 
 describe('the command', () => {
-  it("is led to the sidecar by its variables where it uses Google's SDK", async () => {
+  it("is pointed at the sidecar by environment variables when it uses Google's SDK", async () => {
     const script = `
       const { GoogleGenAI } = await import('${import.meta.resolve('@google/genai')}');
       const { models } = new GoogleGenAI({ apiKey: 'key' });
@@ -31,7 +31,7 @@ describe('the command', () => {
     expect(before.out).toBe('Google itself\n');
   });
 
-  it('that is Gemini CLI without a sign-in runs as before under --base-urls override, and its user gets a hint on how to have it governed', async () => {
+  it("runs unchanged with a hint under --base-urls override if it is Gemini CLI without a sign-in", async () => {
     const script = '#!/bin/sh\nprintenv GOOGLE_GEMINI_BASE_URL || echo Google itself\n';
     const home = createFolder({ gemini: script });
     chmodSync(home.pathOf('gemini'), 0o755);
@@ -131,7 +131,7 @@ describe('the command', () => {
   it.each([
     ['/does/not/exist', 127, 'command not found'],
     ['/etc', 126, 'cannot be started'],
-  ])('that cannot be started (%s) gives the code of a shell, %d, and says so', async (file, code, text) => {
+  ])("that cannot be started (%s) produces an error and the shell's exit code %d", async (file, code, text) => {
     const end = await flyball(runWords(policies(), [], [file]));
     expect([end.code, end.err.includes(text)]).toEqual([code, true]);
   });
@@ -146,7 +146,7 @@ describe('a run without policies', () => {
   });
 });
 
-describe('two runs at once', () => {
+describe("two concurrent runs", () => {
   it('both govern: the second takes free ports when the usual ones are taken', async () => {
     const script = `process.on('SIGTERM', async () => {${ASK} process.exit(0)}); setInterval(() => {}, 1000); console.log('ready');`;
     const start = (): Running =>
@@ -164,7 +164,7 @@ describe('two runs at once', () => {
     expect(provider.meter.total().calls).toBe(2);
   });
 
-  it('each say once what is to be said of the policies, on whatever ports they end', async () => {
+  it("each print policy warnings once, whichever ports they use", async () => {
     folder.write(
       'per-user.yaml',
       policyOf(['{name: r, per: [user], unit: Requests, rates: [{limit: 9, window: 1h}]}']),
@@ -187,7 +187,7 @@ describe('two runs at once', () => {
     expect(ends.map(({ err }) => err.match(/warning: /g)?.length)).toEqual([1, 1]);
   });
 
-  it('asked for the same port, the second says so and does not start its command', async () => {
+  it("fail the second run before its command starts if both request the same port", async () => {
     const first = run(
       `console.log('ready ' + new URL(process.env.FLYBALL_URL).port); setInterval(() => {}, 1000);`,
     );
@@ -221,7 +221,7 @@ describe('a policy that selects nothing here', () => {
   it.each([
     ['limits', 'limits: [{name: r, unit: Requests, rates: [{limit: 1, window: 1h}]}]'],
     ['tools only', 'restrictedTools: [delete]'],
-  ])('is named at the start, with the labels it wants (%s)', async (_name, spec) => {
+  ])("is reported at startup with the labels that it requires (%s)", async (_name, spec) => {
     folder.write(
       'selective.yaml',
       `apiVersion: flyball.dev/v1alpha1\nkind: RateLimitPolicy\nmetadata: {name: selective}\nspec:\n  selector: {matchLabels: {app: review}}\n  ${spec}\n`,
@@ -255,7 +255,7 @@ describe('an error on the command line', () => {
     [['rnu'], 2, 'did you mean run?'],
     [['explain'], 1, 'no denial is remembered on this machine'],
     [['check'], 2, 'missing argument PATH'],
-  ])('%j gives code %d and says how it is done', async (words, code, text) => {
+  ])("%j exits with %d and prints a usage hint", async (words, code, text) => {
     const end = await flyball(words);
     expect([end.code, end.out]).toEqual([code, '']);
     expect(end.err).toContain(text);

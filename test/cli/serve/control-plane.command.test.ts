@@ -23,7 +23,7 @@ let env: NodeJS.ProcessEnv;
 beforeAll(async () => {
   world = new ControlWorld();
   replica = await world.start(FOUR);
-  // A sidecar waits 5 s for policies, and a call for an owner no longer.
+  // A sidecar waits 5 s for policies, and a call waits at most that long for an owner.
   await until(
     () => replica.view(),
     ({ policies, shards }) =>
@@ -38,7 +38,7 @@ afterAll(async () => {
 });
 
 describe('with --control', () => {
-  it('commands on their own share the limits of the control plane', async () => {
+  it("separate commands share the control plane's limits", async () => {
     const words = ['run', '--port', '0', '--health-port', '0', '--', ...THREE_CALLS];
     const first = await flyball(words, { env });
     const second = await flyball(words, { env });

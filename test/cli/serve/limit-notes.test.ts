@@ -21,7 +21,7 @@ function linesOf(...minutes: readonly string[][]): string[] {
   return lines;
 }
 
-it('each restricted tool is named once a minute', () => {
+it('each restricted tool is reported once a minute', () => {
   expect(linesOf(['a', 'b', 'a'], ['a'])).toEqual(
     ['a', 'b', 'a'].map(
       (tool) => `flyball: node was denied the tool ${tool} by mail (TOOL_RESTRICTED); flyball explain ID\n`,
@@ -29,7 +29,7 @@ it('each restricted tool is named once a minute', () => {
   );
 });
 
-it('each cheaper model of a budget is named once', () => {
+it('each cheaper model of a budget is reported once', () => {
   const lines: string[] = [];
   const notes = new LimitNotes((line) => lines.push(line), new SavedDecisions(undefined, () => undefined));
   const allowed = { ...DENIED, outcome: 'allow', reason: undefined, tool: '' } as const;
@@ -52,7 +52,7 @@ it('each cheaper model of a budget is named once', () => {
   ]);
 });
 
-it('ever new names of tools do not flood the terminal', () => {
+it("many distinct tool names do not flood the terminal", () => {
   const tools = Array.from({ length: 100 }, (_, n) => `delete_${n}`);
   expect(linesOf(tools, ['later'])).toHaveLength(11);
 });

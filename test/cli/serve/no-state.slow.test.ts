@@ -28,7 +28,7 @@ async function createUser(policy: string, variables: NodeJS.ProcessEnv = {}) {
     policies: policies.path,
     type: (...words: readonly string[]) => start(...words).finished,
     left: () => [cwd, home].flatMap((folder) => readdirSync(folder, { recursive: true, encoding: 'utf8' })),
-    /** Starts a sidecar that lasts, and resolves to its address. */
+    /** Starts a long-running sidecar, and resolves to its address. */
     govern: async (command: 'run' | 'serve', flags: readonly string[]) => {
       const waits = ['sh', '-c', 'echo "$FLYBALL_URL"; exec sleep 600'];
       const ports = ['--port', '0', '--health-port', '0'];
@@ -72,7 +72,7 @@ describe.each([
   });
 });
 
-it('a process without state obeys the stops that a person has made before and after its start', async () => {
+it("a stateless process obeys manual stops issued before and after it starts", async () => {
   const user = await createUser(watching('Quarantine'));
   await user.type('stop', '--agent', 'early');
   const sidecar = await user.govern('serve', NONE);

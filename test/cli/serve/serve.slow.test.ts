@@ -27,7 +27,7 @@ const CALL = `fetch(process.env.OPENAI_BASE_URL + '/chat/completions', {
   method: 'POST', headers: {'content-type': 'application/json'},
   body: JSON.stringify({model: 'gpt-5-mini', max_completion_tokens: 8, messages: [{role: 'user', content: 'hello'}]}) })`;
 
-/** As many chat calls one after the other; prints their statuses. */
+/** Makes `count` sequential chat calls and prints their statuses. */
 function calls(count: number): readonly string[] {
   return nodeCommand(
     `for (let i = 0; i < ${count}; i++) { const r = await ${CALL}; await r.text(); console.log(r.status); }`,
@@ -87,7 +87,7 @@ function rowsOf(table: string): string[][] {
 }
 
 describe('flyball serve', () => {
-  it('governs many agents: what is per agent is each one’s own, what is not is shared', async () => {
+  it("governs many agents, with separate per-agent limits and shared global limits", async () => {
     const { url, stop } = await serve();
     const first = await joinedRun(url, 'first', calls(4)).finished;
     const second = await joinedRun(url, 'second', calls(4)).finished;
@@ -114,7 +114,7 @@ describe('flyball serve', () => {
   it.each([
     'SIGTERM',
     'SIGINT',
-  ] as const)('ends with code 0 on %s once open calls have ended', async (signal) => {
+  ] as const)('exits with code 0 on %s once open calls have ended', async (signal) => {
     const { url, stop } = await serve();
     const script = `const open = ${CALL.replace('hello', 'slow')}; console.log('sent'); const r = await open; console.log(r.status, (await r.text()).length > 0);`;
     const run = joinedRun(url, 'slow', nodeCommand(script));
@@ -127,7 +127,7 @@ describe('flyball serve', () => {
     expect(rowsOf(served.err)).toEqual([['slow', 'openai', 'gpt-5-mini', '1', '0', '0']]);
   });
 
-  it('gives calls without a name in their path to one agent, unknown unless it is named', async () => {
+  it("attributes calls with no agent in the path to a default agent, \"unknown\" unless configured", async () => {
     const { url, stop } = await serve(['--summary', 'json']);
     await (await fetch(`${url}/openai/v1/models`)).text();
     const { err } = await stop();
@@ -135,7 +135,7 @@ describe('flyball serve', () => {
     expect(summary).toMatchObject({ exitCode: 0, usage: [{ agent: 'unknown', admitted: 1 }] });
   });
 
-  it('serves only the agents of --agents, where they are listed', async () => {
+  it("serves only the listed agents when --agents is set", async () => {
     const { url } = await serve(['--agents', 'coder,reviewer']);
     const good = await joinedRun(url, 'reviewer', calls(1)).finished;
     const bad = await joinedRun(url, 'stranger', calls(1)).finished;
@@ -143,7 +143,7 @@ describe('flyball serve', () => {
     expect(bad.err).toContain('does not serve the agent stranger: add it to its --agents');
   });
 
-  it('takes over changed policies, and says so', async () => {
+  it("reloads changed policies and logs it", async () => {
     const changing = createFolder({ 'p.yaml': LIMITS });
     const started = await startServe(['--policies', changing.path], env);
     running.push(started);
@@ -157,7 +157,7 @@ describe('flyball serve', () => {
   it.each([
     ['--port', 'others with --port and --health-port', []],
     ['--grpc-port', 'another with --grpc-port', ['--port', '0']],
-  ])('says that the port of %s is taken, and how another is chosen', async (flag, fix, others) => {
+  ])("reports that the %s port is in use and how to choose another", async (flag, fix, others) => {
     const { url } = await serve();
     const { port } = new URL(url);
     const words = ['serve', '--policies', folder.pathOf('policy.yaml'), '--health-port', '0', flag, port];
@@ -177,7 +177,7 @@ describe('flyball serve', () => {
     ],
     [['serve', '--policies', 'x', '--', 'python'], 2, 'To govern one command: flyball run -- python'],
     [['serve', '--policies', '/does/not/exist'], 125, 'cannot be read'],
-  ])('%j gives code %d and says how it is done', async (words, code, text) => {
+  ])("%j exits with %d and prints a usage hint", async (words, code, text) => {
     const end = await flyball(words);
     expect([end.code, end.out, end.err.includes(text)]).toEqual([code, '', true]);
   });
@@ -241,7 +241,7 @@ describe('flyball run --join', () => {
     expect(tokens).toMatch(/^~[1-9]\d*$/);
   });
 
-  it('passes the exit code on when the sidecar is gone, and says that it is', async () => {
+  it("propagates the exit code and warns when the sidecar is gone", async () => {
     const { url, stop } = await serve();
     const script = `process.on('SIGTERM', () => process.exit(4)); setInterval(() => {}, 1000); console.log('ready');`;
     const run = joinedRun(url, 'coder', nodeCommand(script));
@@ -263,7 +263,7 @@ describe('flyball run --join', () => {
     'http://127.0.0.1.example.com',
     'http://127.0.0.1:15580/@coder',
     'http://user:word@127.0.0.1:15580',
-  ])('does not take %s: prompts and keys stay on this machine', async (url) => {
+  ])('rejects %s: prompts and keys stay on this machine', async (url) => {
     const { code, out, err } = await joinedRun(url, 'coder', ['echo', 'ran']).finished;
     expect([code, out]).toEqual([2, '']);
     expect(err).toContain('--join: the value');
@@ -286,7 +286,7 @@ describe('flyball run --join', () => {
     expect(err).toContain('https:// for a team server');
   });
 
-  it('does not send prompts elsewhere than before: the sidecar must have the same upstreams', async () => {
+  it("rejects a sidecar with different upstreams", async () => {
     const { url } = await serve();
     const more = { OPENAI_BASE_URL: 'http://127.0.0.1:9/v1' };
     const { code, out, err } = await joinedRun(url, 'coder', ['echo', 'ran'], { more }).finished;
@@ -297,7 +297,7 @@ describe('flyball run --join', () => {
     );
   });
 
-  it('does so too where the environment names no base URL: the provider’s own is what it would be', async () => {
+  it("compares upstreams with the provider's default when no base URL is set", async () => {
     const { url } = await serve();
     const more = { OPENAI_BASE_URL: '', ANTHROPIC_BASE_URL: '' };
     const { code, err } = await joinedRun(url, 'coder', ['true'], { more }).finished;

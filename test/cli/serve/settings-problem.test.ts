@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { settingsProblem } from '../../../cli/serve/settings-problem.ts';
 
-/** Settings under names that a message must repeat. */
+/** Settings keyed by the names that the error message must quote. */
 function given(...names: readonly string[]): ReadonlyMap<string, string> {
   return new Map(names.map((name) => [name, `--${name}`]));
 }
 
-describe('settings that do not go together', () => {
+describe("incompatible settings", () => {
   it.each([
     [[], 'missing policies: give --policies PATH, a file or a directory, or --control URL'],
     [['policies', 'control'], '--policies: with --control the policies are those of the control plane'],
@@ -20,13 +20,13 @@ describe('settings that do not go together', () => {
     expect(settingsProblem(given(...names))).toContain(problem);
   });
 
-  it('are named as they were given, by flag or variable', () => {
+  it("are reported by the flag or variable that set them", () => {
     const settings = new Map([...given('control'), ['policies', 'FLYBALL_POLICIES']]);
     expect(settingsProblem(settings)).toMatch(/^FLYBALL_POLICIES: /);
   });
 });
 
-describe('settings that go together', () => {
+describe("compatible settings", () => {
   it.each([
     [['policies', 'state']],
     [['control', 'state']],

@@ -1,4 +1,4 @@
-// `flyball serve` beside `flyball run` and `flyball usage`, for one user.
+// `flyball serve` running alongside `flyball run` and `flyball usage`, for one user.
 
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
@@ -82,7 +82,7 @@ it('with --shared-state, an agent has one budget, whether it calls through serve
   expect((await usage()).out.match(/^test\/own +coder +\d+/gm)).toEqual([expect.stringMatching(/ 4$/)]);
 });
 
-it('without it, serve, run and usage each say that the usage is separate', async () => {
+it('without --shared-state, serve, run and usage each say that the usage is separate', async () => {
   const serving = await serve();
   const name = `flyball serve (pid ${serving.process.pid})`;
   const [run, ...shown] = await Promise.all([runTwoCalls(), usage(), usage('--json')]);
@@ -95,7 +95,7 @@ it('without it, serve, run and usage each say that the usage is separate', async
   expect((await usage()).err).toBe('');
 });
 
-it('--shared-state does not go with another place for the state', async () => {
+it("--shared-state cannot be combined with another state folder", async () => {
   const words = ['serve', '--policies', folder.pathOf('p.yaml'), '--shared-state'];
   expect(await flyball(words, { env: { FLYBALL_STATE: 'none' } })).toMatchObject({
     code: 2,

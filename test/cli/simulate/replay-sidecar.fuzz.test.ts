@@ -24,7 +24,7 @@ type Scenario = {
   readonly trafficSeed: number;
   /** Whether the model clients announce the timeout of the SDKs. */
   readonly hasTimeout: boolean;
-  /** Without their names. */
+  /** Limit definitions without their names. */
   readonly limits: readonly string[];
   readonly rest: readonly string[];
 };
@@ -85,7 +85,7 @@ const EVICTED_BUCKET: Scenario = {
   rest: [],
 };
 
-/** A hold runs out in the millisecond in which the call before it ends. */
+/** A hold times out in the same millisecond as the previous call ends. */
 const SAME_MILLISECOND: Scenario = {
   trafficSeed: 1,
   hasTimeout: false,
@@ -122,7 +122,7 @@ async function logUnder(policies: string, scenario: Scenario): Promise<string> {
   return log;
 }
 
-/** By traffic seed. A timeout changes nothing in a log without holds. */
+/** Keyed by traffic seed. A timeout changes nothing in a log without holds. */
 const shadowLogs = new Map<number, string>();
 
 async function replay(policies: string, scenario: Scenario) {
@@ -171,7 +171,7 @@ async function predictedOutcomes(policies: string, scenario: Scenario): Promise<
   );
 }
 
-it('a replay holds, denies and changes the calls that a sidecar does', async () => {
+it("a replay holds, denies and modifies the same calls as a sidecar", async () => {
   const seen = new Set<string>();
   await fc.assert(
     fc.asyncProperty(SCENARIO, async (scenario) => {
@@ -190,7 +190,7 @@ it('a replay holds, denies and changes the calls that a sidecar does', async () 
   expect([...seen]).toEqual(expect.arrayContaining(['held', 'denied', 'changed']));
 });
 
-it('the report of a replay has nothing of a prompt', async () => {
+it("a replay report contains no prompt content", async () => {
   const replayed = await replay(IN_SHADOW, CHEAPER_MODEL_USED_UP);
   const report = [toReplayJson(replayed, replayed.options), toReplayReport(replayed, replayed.options)];
   expect(replayed.sums.total.denied).toBeGreaterThan(0);

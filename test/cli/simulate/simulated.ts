@@ -1,4 +1,4 @@
-// Simulations without a process of their own.
+// Runs simulations in the test process.
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ export async function policiesOf(yaml: string): Promise<readonly Policy[]> {
   return load.kind === 'loaded' ? load.policies : [];
 }
 
-/** The path of a file with this text, which lives as long as the test. */
+/** Writes a temporary file that is deleted after the test, and returns its path. */
 export function fileOf(text: string, name = 'log.jsonl'): string {
   const path = join(temporaryFolder(), name);
   writeFileSync(path, text);

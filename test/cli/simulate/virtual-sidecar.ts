@@ -1,4 +1,5 @@
-// A real sidecar with real sockets whose clocks and timers only the test moves. Time passes when every call is answered, held or at the provider.
+// A real sidecar with real sockets and fake timers. Time advances only when every call is complete, held or at the
+// provider.
 
 import { createServer, type IncomingHttpHeaders, request, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -10,7 +11,7 @@ import type { DecisionLine, SettleLine } from '../../../sidecar/observe/records/
 import { everyUpstream } from '../../sidecar/front-ends/http/scripted-upstream.ts';
 import { type Governed, startGoverned } from '../../sidecar/governed.ts';
 
-/** A request, and what the provider makes of it. */
+/** A request, and how the provider responds to it. */
 export type Sent = {
   readonly path: string;
   readonly body: object;
@@ -23,9 +24,9 @@ export type Sent = {
 export type Answered = { readonly status: number; readonly headers: IncomingHttpHeaders };
 
 export type VirtualSidecar = {
-  /** Since the start. */
+  /** Milliseconds since the start. */
   readonly nowMs: () => number;
-  /** Sends a call so long after now. */
+  /** Schedules a call `afterMs` from now. */
   send(afterMs: number, sent: Sent, answered?: (answer: Answered) => void): void;
 };
 
@@ -36,7 +37,7 @@ type Options = {
   readonly forMs?: number;
 };
 
-/** Every prompt begins with it. */
+/** The prefix of every prompt. */
 export const CANARY = 'canary-prompt-x ';
 
 /**
@@ -65,7 +66,7 @@ export async function readLog(
   return { decisions, ends };
 }
 
-/** Plays what `script` sends until nothing is left to do, or for `forMs`, and leaves the decision log in `log`. */
+/** Runs the calls that `script` sends until idle or for `forMs`, and writes the decision log to `log`. */
 export async function playVirtually(
   { policies, log, startMs, forMs = Number.POSITIVE_INFINITY }: Options,
   script: (sidecar: VirtualSidecar) => void,
@@ -94,7 +95,7 @@ class World implements VirtualSidecar {
     void text(incoming).then((body) => this.#receive(incoming.headers, body, response));
   });
   #governed: Governed | undefined;
-  /** Calls that were sent and are not answered, and those of them that the provider has. */
+  /** In-flight calls, and the subset that has reached the provider. */
   readonly #open = new Set<{ destroy(): void }>();
   #atProvider = 0;
 
@@ -152,7 +153,7 @@ class World implements VirtualSidecar {
     const closed = this.#governed?.close().finally(() => {
       isClosed = true;
     });
-    // It drains by its timers.
+    // The sidecar needs its timers to fire in order to drain.
     while (closed !== undefined && !isClosed) {
       await new Promise(setImmediate);
       if (this.#governed?.sidecar.openCalls !== 0) vi.advanceTimersByTime(1);
@@ -194,7 +195,7 @@ class World implements VirtualSidecar {
     });
   }
 
-  /** Until nothing is on its way. */
+  /** Waits until nothing is in transit. */
   async #rest(): Promise<void> {
     const { sidecar } = this.#governed as Governed;
     for (;;) {

@@ -21,7 +21,7 @@ afterEach(() => folder.remove());
 
 const type = (...words: string[]) => flyball(words, { env: { XDG_STATE_HOME: folder.path } });
 
-it('one command stops an agent at every flyball of its user, also at later ones, until it is resumed', async () => {
+it("one command stops an agent in all of the user's current and future processes until resumed", async () => {
   const provider = await createProvider({});
   onTestFinished(() => provider.close());
   const env = { XDG_STATE_HOME: folder.path, OPENAI_BASE_URL: provider.openaiBaseUrl };
@@ -55,7 +55,7 @@ it('one command stops an agent at every flyball of its user, also at later ones,
   expect(statSync(folder.pathOf('flyball/stops.jsonl')).mode & 0o777).toBe(0o600);
 });
 
-it('a stop of a key holds for its calls alone, although no policy names it', async () => {
+it("a stop on a key affects only that key's calls, even if no policy uses the key", async () => {
   const provider = await createProvider({});
   onTestFinished(() => provider.close());
   const env = { XDG_STATE_HOME: folder.path, OPENAI_BASE_URL: provider.openaiBaseUrl };
@@ -103,9 +103,9 @@ it('a quarantine is listed with its end, and the printed command lifts it', asyn
   );
 });
 
-it('resume lifts the stop of its target alone, and names the others', async () => {
+it("resume lifts only its target's stop and lists the others", async () => {
   await type('stop', '--tool', 'send_*', '--for', '1h');
-  // What a crash in the middle of a write leaves.
+  // Simulate a partial write left by a crash.
   appendFileSync(folder.pathOf('flyball/stops.jsonl'), '\n{"act":"st');
   await type('stop', '--everything');
   expect(await type('resume', '--everything')).toMatchObject({
@@ -123,7 +123,7 @@ it('resume lifts the stop of its target alone, and names the others', async () =
   });
 });
 
-it('the file of stops has whole lines of JSON', async () => {
+it("the stops file contains complete JSON lines", async () => {
   await type('stop', '--everything');
   const text = readFileSync(folder.pathOf('flyball/stops.jsonl'), 'utf8');
   expect(text).toMatch(/^{.*}\n$/);
@@ -132,7 +132,7 @@ it('the file of stops has whole lines of JSON', async () => {
 it.each([
   [403, 'on its machine'],
   [404, 'upgrade it'],
-])('a replica that answers %i is not said to be away', async (status, says) => {
+])("a replica that returns %i is not reported as unreachable", async (status, says) => {
   const replica = await serve((_, response) => response.writeHead(status).end());
   await expect(adminClient(replica).stops()).rejects.toThrow(says);
 });
@@ -153,7 +153,7 @@ it.each([
   expect(statSync(folder.pathOf('flyball'), { throwIfNoEntry: false })).toBeUndefined();
 });
 
-it('a stop that cannot be stored says so, and fails', async () => {
+it("fails with an error when a stop cannot be persisted", async () => {
   mkdirSync(folder.pathOf('flyball/stops.jsonl'), { recursive: true });
   expect(await type('stop', '--everything')).toMatchObject({
     code: 125,

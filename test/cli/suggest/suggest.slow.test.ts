@@ -1,4 +1,4 @@
-// From a log to limits, and the same traffic against them.
+// Suggests limits from a log, then replays the same traffic against them.
 
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -36,7 +36,7 @@ function policiesOf(yaml: string): Policy[] {
   });
 }
 
-/** Plays the calls at their times. Counts for each agent its active minutes, and the minutes with a denial. */
+/** Replays the calls at their times. Counts for each agent its active minutes, and the minutes with a denial. */
 function replay(
   yaml: string,
   calls: readonly PlayedCall[],
@@ -87,7 +87,7 @@ function replay(
 describe('the suggested policy', () => {
   it.each([
     1, 2, 3,
-  ])('passes `check` as it is, and denies of the same traffic at most one minute in a hundred (seed %d)', async (seed) => {
+  ])("passes `check` and denies the same traffic in at most one minute in a hundred (seed %d)", async (seed) => {
     const traffic = createTraffic(seed, 9);
     const { code, out } = await suggest(logOf(traffic));
     expect(code).toBe(0);
@@ -126,7 +126,7 @@ describe('the suggested policy', () => {
     expect(await suggest('', ['--json', '--markdown'])).toMatchObject({ code: 2, out: '' });
   });
 
-  it('bounds what is more: of three times the traffic it denies the busy minutes of every busy agent', async () => {
+  it("denies every busy agent's peak minutes when traffic triples", async () => {
     const traffic = createTraffic(4, 9);
     const { out } = await suggest(logOf(traffic));
     const thrice = traffic.flatMap((call) => [call, call, call]);
@@ -145,7 +145,7 @@ describe('the suggested policy', () => {
     expect(out).toMatch(
       /\n {4}# 1m: p50 \d+k, p99 \d+k, max \d+ in \d+ windows of 5 keys, agent coder\n {4}- \{limit: \d+k, window: 1m, burst: \d+k\}\n/,
     );
-    // Nine hours are few.
+    // Nine hours is a small sample.
     expect(out).toMatch(/# 1h: .* in 10 windows of 1 key, agent coder \(thin\)/);
     expect(out).not.toContain('window: 24h');
     expect(err).toMatch(
@@ -153,7 +153,7 @@ describe('the suggested policy', () => {
     );
   });
 
-  it('has one document for each namespace, without a namespace that no policy can have', async () => {
+  it("has one document per namespace and omits invalid namespace names", async () => {
     const traffic = createTraffic(1, 1);
     const log = logOf(traffic).split('\n');
     const moved = log.map((line, i) =>
@@ -183,7 +183,7 @@ describe('the suggested policy', () => {
     expect([merged.code, merged.out.replace(damaged, ''), merged.err]).toEqual([0, whole.out, whole.err]);
   });
 
-  it('can be had from a run under a Shadow policy', async () => {
+  it('can be generated from a run under a Sgeneratedow policy', async () => {
     const provider = await createProvider();
     const shadow = policyOf(['{name: r, unit: Requests, rates: [{limit: 1, window: 1h}], mode: Shadow}']);
     folder.write('shadow.yaml', shadow);
@@ -197,7 +197,7 @@ describe('the suggested policy', () => {
     await flyball(run, { env: { OPENAI_BASE_URL: provider.openaiBaseUrl } });
     const { inputTokens, outputTokens } = provider.meter.total();
     await provider.close();
-    // All in one minute, whenever they were made.
+    // Move all calls into the same minute.
     folder.write('run.jsonl', readFileSync(log, 'utf8').replaceAll(/"ts":\d+/g, '"ts":60000'));
     const { code, out, err } = await flyball(['suggest', log, '--headroom', '1']);
     expect([code, err]).toEqual([0, expect.stringContaining('log for longer')]);
@@ -214,7 +214,7 @@ describe('the suggested policy', () => {
 });
 
 describe('a log with too little data', () => {
-  it('gives a warning for calls whose end it does not have; they count as requests', async () => {
+  it("warns about calls without a settlement and counts them as requests", async () => {
     const lines = logOf(createTraffic(1, 1)).split('\n');
     const { code, out, err } = await suggest(lines.filter((line) => !line.includes('"settle"')).join('\n'));
     expect([code, out.includes('unit: Requests'), out.includes('unit: TotalTokens')]).toEqual([
@@ -237,7 +237,7 @@ describe('a log with too little data', () => {
     );
   });
 
-  it('gives a warning, and no limit in dollars, where models had no price', async () => {
+  it("warns and suggests no dollar limit if models had no price", async () => {
     const { out, err } = await suggest(
       logOf(createTraffic(1, 1)).replaceAll(/"costMicros":\d+/g, '"costMicros":0'),
     );
@@ -245,14 +245,14 @@ describe('a log with too little data', () => {
     expect(err).toContain('limits in dollars are left out: they deny models without a price');
   });
 
-  it('gives a warning where prices were guessed', async () => {
+  it("warns if prices were guessed", async () => {
     const { err } = await suggest(
       logOf(createTraffic(1, 1)).replaceAll('"costMicros":', '"priceGuessed":true,"costMicros":'),
     );
     expect(err).toMatch(/warning: the dollars of \d+ calls rest on a guessed price/);
   });
 
-  it('gives a warning, and no limit in tokens or dollars, where paid routes cannot be read', async () => {
+  it("warns and suggests no token or dollar limit if paid routes cannot be metered", async () => {
     const unreadable = logOf(createTraffic(1, 1)).replaceAll(
       '"kind":"HTTP"',
       '"kind":"HTTP","model":"unreadable"',
@@ -262,7 +262,7 @@ describe('a log with too little data', () => {
     expect(err).toContain('limits in tokens and dollars are left out: they deny calls to paid routes');
   });
 
-  it('says that it holds no allowed call', async () => {
+  it("is reported if it contains no allowed calls", async () => {
     const end = await suggest('no log at all\n');
     expect([end.code, end.out]).toEqual([1, '']);
     expect(end.err).toContain('there is no allowed call in');
@@ -277,7 +277,7 @@ describe('a log with too little data', () => {
       2,
       '--units: the value "ToolCalls" holds "ToolCalls"; write one or more of Requests',
     ],
-  ])('%j gives code %d and says how it is done', async (words, code, text) => {
+  ])("%j exits with %d and prints a usage hint", async (words, code, text) => {
     const end = await flyball(words);
     expect([end.code, end.out]).toEqual([code, '']);
     expect(end.err).toContain(text);

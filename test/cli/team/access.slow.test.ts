@@ -78,7 +78,7 @@ describe('a member', () => {
     expect([await statusOf(chat(ann)), await statusOf(chat(ben))]).toEqual([200, 429]);
   });
 
-  it('is the user of its token, whatever its headers and bodies say', async () => {
+  it("is identified by its token, regardless of headers and bodies", async () => {
     const [ann, ben] = [await relayOf('ann'), await relayOf('ben')];
     const bensToken = readFileSync(team.folder.pathOf('ben.token'), 'utf8');
     expect(await statusOf(chat(ann.base, { 'flyball-user': 'ben' }))).toBe(401);
@@ -102,7 +102,7 @@ describe('a member', () => {
     expect(await found.json()).toMatchObject({ decision: { user: 'José', session: 'voilà' } });
   });
 
-  it('is the common name of its certificate, until its serial number is revoked', async () => {
+  it("is identified by its certificate's common name until the serial number is revoked", async () => {
     const { certFile, keyFile } = await team.authority.issue('cleo');
     const { base } = await team.relay({ cert: certFile, key: keyFile });
     const id = (await chat(base)).headers.get('flyball-decision');
@@ -112,7 +112,7 @@ describe('a member', () => {
     // As `openssl x509 -noout -serial` prints it.
     team.folder.write('revoked', `serial=${new X509Certificate(readFileSync(certFile)).serialNumber}\n`);
     await until(
-      // The revocation may break off the request that is open just then.
+      // The revocation may abort an in-flight request.
       () => statusOf(fetch(`${base}/v1/limits`)).catch(() => 0),
       (status) => status === 401,
     );
@@ -137,7 +137,7 @@ describe('a member', () => {
     ['POST', '/v1/approvals/approve'],
     ['POST', '/v1/budget'],
     ['GET', '/v1/history'],
-  ])('cannot %s %s, which the machine of the server can', async (method, path) => {
+  ])("cannot %s %s, which is allowed only from the server's machine", async (method, path) => {
     const { origin } = await relayOf('finn');
     const reasonAt = async (base: string) =>
       (await fetch(base + path, { method, headers: { 'flyball-code': 'any' } })).headers.get(
@@ -162,7 +162,7 @@ describe('a member', () => {
     ).rejects.toThrow();
   });
 
-  it('does not lend its token to a page in a browser', async () => {
+  it("does not let a web page use its token", async () => {
     const { base } = await relayOf('hana');
     expect(await statusOf(chat(base, { origin: 'https://site.example' }))).toBe(400);
   });
@@ -197,14 +197,14 @@ describe('the server rejects', () => {
     );
   });
 
-  it('a key in the place of its file, and does not show it', async () => {
+  it("a key passed instead of a file path, without printing it", async () => {
     const key = '-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----';
     const { code, err } = await flyball(['token', 'ida', '--key', key]);
     expect([code, err]).toEqual([2, expect.stringContaining('--key: the value is the content of a file')]);
     expect(err).not.toContain('SECRET');
   });
 
-  it('a revoked token at once, breaks off its stream, and accepts the next token in the same run', async () => {
+  it('a revoked token immediately, aborts its stream, and accepts the next token in the same run', async () => {
     const { base } = await relayOf('jo');
     const stream = await chat(base, { 'x-provider-fault': 'stall:2' }, { ...CHAT, stream: true });
     team.folder.write('revoked', Buffer.from('\ufeffid-of-jo  # lost laptop\r\n', 'utf16le'));
@@ -222,7 +222,7 @@ describe('the server rejects', () => {
   });
 });
 
-it('a key or a CA that is replaced admits nobody any more, even on an open connection', async () => {
+it("a replaced key or CA is no longer accepted, even on an open connection", async () => {
   const own = await startTeam(TWO_EACH);
   const other = await createAuthority();
   onTestFinished(() => own.close().then(other.remove));
@@ -242,7 +242,7 @@ it('a key or a CA that is replaced admits nobody any more, even on an open conne
   expect(await statuses()).toEqual([401, 401]);
 });
 
-it('a renewed certificate is served without a restart, and half of a renewal changes nothing', async () => {
+it('a renewed certificate is served without a restart, and a partial renewal changes nothing', async () => {
   const { certFile, keyFile } = await team.authority.issue('renewed', 'DNS:localhost');
   const token = await team.tokenFile('kim');
   copyFileSync(certFile, team.tls.certFile);
@@ -324,7 +324,7 @@ describe('a team server with an identity provider behind a private CA', () => {
       await own.server.said(`100 % of the limit test/own is used for claim:groups ${name}`);
     own.folder.write('revoked', 'bob@example.com\n');
     await until(
-      // The revocation cuts off a call that is open.
+      // The revocation aborts an in-flight call.
       () => statusOf(chat(bob)).catch(() => undefined),
       (status) => status === 401,
     );

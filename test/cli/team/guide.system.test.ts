@@ -1,4 +1,5 @@
-// Runs docs/guides/team-server.md and the files of deploy/, as root in namespaces that have their own /etc and loopback alone.
+// Runs docs/guides/team-server.md and the files of deploy/, as root in namespaces that have their own /etc and only
+// loopback.
 
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -56,7 +57,7 @@ ${scriptOf('docs/guides/team-server.md#restart')}
 more_calls; touch enough; wait $load
 `;
 
-/** What a container engine would start, by compose.yaml, the Containerfile and the image. */
+/** The command that a container engine would run, based on compose.yaml, the Containerfile and the image. */
 function containerScript(): string {
   const read = (name: string): string => readFileSync(join(ROOT, 'deploy/container', name), 'utf8');
   const { user, env_file: envFile, volumes } = parse(read('compose.yaml')).services.flyball;
@@ -97,7 +98,7 @@ it('the guide leads to a server that loses no call and no line, as a service and
     UNDER_LOAD,
     scriptOf('docs/guides/team-server.md#watch-and-stop'),
     scriptOf('docs/guides/team-server.md#revoke'),
-    // The first run that fails may be one that the revocation broke off.
+    // The first run that fails may be one that the revocation aborted.
     'while flyball run -- true; do :; done; ! flyball run -- true; systemctl stop flyball; : > /etc/flyball/revoked\n',
     scriptOf('docs/guides/team-server.md#in-a-container'),
     containerScript(),

@@ -20,7 +20,7 @@ async function startWithRelay(maxWaitMs?: number, policy = SLOTS) {
   return { team, arrived, ...(await team.relay({ token: await team.tokenFile('ann') }, maxWaitMs)) };
 }
 
-it('running, held and new calls all succeed over three restarts, each at the provider once', async () => {
+it("running, held and new calls survive three restarts and reach the provider exactly once", async () => {
   const { team, arrived, base, said } = await startWithRelay();
   const statuses: number[] = [];
   let [calls, isOver] = [0, false];
@@ -88,7 +88,7 @@ it('a call that a crash interrupts is not sent again, and the next one waits for
   expect([await interrupted, await next, arrived]).toEqual(['broken', 200, ['first', 'next']]);
 });
 
-it('a server that stays away becomes a 503 in the format of the API', async () => {
+it("returns a 503 in the API's format when the server stays down", async () => {
   const { team, base } = await startWithRelay(100);
   team.server.process.kill('SIGKILL');
   await team.server.finished;

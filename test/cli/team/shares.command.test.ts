@@ -1,4 +1,4 @@
-// One member of a team cannot use up what the server has for all.
+// One team member cannot exhaust the server's shared resources.
 
 import { createServer } from 'node:http';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -13,7 +13,7 @@ const POLICY = policyOf(
   '  requireApproval: [{tools: [pay]}]\n  longRunning: [{tools: [report], after: 0s}]\n',
 );
 
-/** It never answers a report. */
+/** This server never responds to a report request. */
 const bank = createServer(({ url, headers }, response) => {
   if (url !== '/report')
     response.writeHead(200, { 'x-name': headers['x-name'] ?? '' }).end(Buffer.from('{}'));
@@ -31,14 +31,14 @@ afterAll(async () => {
 
 const originOf = async (user: string) => (await team.relay({ token: await team.tokenFile(user) })).origin;
 
-/** How many attempts have this result, before the first that has another. */
+/** Counts consecutive attempts that return `wanted`. */
 async function countWhile<Result>(wanted: Result, attempt: (at: number) => Promise<Result>): Promise<number> {
   let count = 0;
   while (count < 300 && (await attempt(count)) === wanted) count += 1;
   return count;
 }
 
-it('a member who leaves approval requests open, under any agent names, leaves room for the others', async () => {
+it("one member cannot exhaust the approval request capacity, even with many agent names", async () => {
   const ask = async (origin: string, at: number) => {
     const init = { method: 'POST', headers: HASTY, body: JSON.stringify({ at }) };
     const answer = await callerAt(origin).send(`/@coder-${at % 5}/upstream/bank/pay`, init);
@@ -52,7 +52,7 @@ it('a member who leaves approval requests open, under any agent names, leaves ro
   await team.server.said('coder-0 of ben waits for approval');
 });
 
-it('a member whose tasks take much memory, under any agent names, leaves room for the others', async () => {
+it("one member cannot exhaust the task memory, even with many agent names", async () => {
   const submit = async (origin: string, at: number) => {
     const headers = { prefer: 'respond-async', 'idempotency-key': `${at}` };
     const init = { method: 'POST', headers, body: 'x'.repeat(4_000_000) };
@@ -63,7 +63,7 @@ it('a member whose tasks take much memory, under any agent names, leaves room fo
   expect(await submit(ben, 0)).toBe(202);
 });
 
-it('a member who invents agent names leaves names for the others', async () => {
+it("one member cannot exhaust the agent name capacity", async () => {
   const call = (origin: string, agent: string) =>
     statusOf(fetch(`${origin}/@${agent}/upstream/bank/balance`));
   const [cleo, dora] = [await originOf('cleo'), await originOf('dora')];

@@ -32,7 +32,7 @@ export function chat(
   });
 }
 
-/** Reads the answer to its end. */
+/** Drains the response and returns its status. */
 export async function statusOf(answer: Promise<Response>): Promise<number> {
   const response = await answer;
   await response.arrayBuffer();
@@ -71,7 +71,7 @@ export async function startTeam(
     const said = await server.said('-- COMMAND\n').then(() => server.said('are served at'));
     return { server, url: new URL(/are served at (\S+)/.exec(said)?.[1] ?? '') };
   };
-  // Between two servers, a port that the system chose could be given to another test.
+  // During a restart, an OS-assigned port could be taken by another test.
   const { server, url } = await start(String((await freePorts(1))[0]));
   const team = {
     provider,
@@ -107,7 +107,7 @@ export async function startTeam(
   return team;
 }
 
-/** `base` is that of the agent `coder`. */
+/** `base` is the base URL for the agent `coder`. */
 async function openRelay(url: URL, authority: Authority, given: Partial<MemberSettings>, maxWaitMs?: number) {
   const said: string[] = [];
   const relay = await startRelay(

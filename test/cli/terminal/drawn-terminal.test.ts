@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { DrawnTerminal } from '../../../cli/terminal/drawn-terminal.ts';
 
-it('nothing is written into a screen that a command began to draw just after the last text', () => {
+it("prints nothing over a command that went full-screen just after the last message", () => {
   const written: string[] = [];
   const terminal = new DrawnTerminal(
     (text) => written.push(text),

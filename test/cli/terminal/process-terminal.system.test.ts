@@ -11,7 +11,10 @@ const ONE = policyOf([
   '{name: l, unit: Requests, rates: [{limit: 1, window: 744h}], onLimit: {action: Deny}}',
 ]);
 
-/** Runs a command on a terminal that is closed after the first page. It is not its controlling one, so no SIGHUP comes. */
+/**
+ * Runs a command on a terminal that is closed after the first page. It is not the controlling terminal, so no SIGHUP is
+ * sent.
+ */
 const ON_A_CLOSING_TERMINAL = `
 import os, pty, subprocess, sys
 ours, theirs = pty.openpty()
@@ -31,13 +34,13 @@ async function startSidecar() {
 it.each([
   ['stdout', ['--help'], 0],
   ['stderr', ['no-such-command'], 2],
-] as const)('a command ends as it would when the reader of %s has left', async (stream, words, code) => {
+] as const)("a command exits normally when the reader of %s closes the pipe", async (stream, words, code) => {
   const running = startFlyball(words);
   running.process[stream]?.destroy();
   expect(await running.finished).toEqual({ code, out: '', err: '' });
 });
 
-it('run goes on governing when all readers have left', async () => {
+it("run keeps governing after all output pipes are closed", async () => {
   const { provider } = await startSidecar();
   const folder = createFolder({ 'policy.yaml': ONE });
   onTestFinished(() => folder.remove());
@@ -51,7 +54,7 @@ it('run goes on governing when all readers have left', async () => {
   expect((await running.finished).code).toBe(7);
 });
 
-it('top ends when its terminal is gone', async () => {
+it('top exits when its terminal is gone', async () => {
   const { url } = await startSidecar();
   const words = ['-c', ON_A_CLOSING_TERMINAL, FLYBALL, 'top', '--url', url];
   expect(await startFlyball(words, { file: 'python3' }).finished).toEqual({ code: 0, out: '', err: '' });

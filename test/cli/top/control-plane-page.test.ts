@@ -30,7 +30,7 @@ const NOTHING: SharesView = {
   omittedLeases: 0,
 };
 
-/** What a replica of two answers: `a` serves the even shards and `b` the odd ones. */
+/** The response of one of two replicas: `a` serves the even shards and `b` the odd ones. */
 function answer(replica: string, given: Partial<ControlView>, shares: Partial<SharesView> = {}) {
   const control: ControlView = {
     replica,
@@ -61,7 +61,7 @@ const IDENTITY = {
   problem: '',
 };
 
-describe('the page of the control plane', () => {
+describe("the control plane view of top", () => {
   it('shows the spend of each cluster at a hub, and the clusters that it waits for', () => {
     const bound = { unit: 'USD', windowSeconds: 0, period: 'Month' } as const;
     const eu = { cluster: 'eu', ...NAMED, bound, key: {}, spent: 1_500_000, held: 250_000, silentMs: 60_000 };
@@ -74,7 +74,7 @@ describe('the page of the control plane', () => {
     expect(lines.at(-1)).toMatch(/^eu +p\/calls +USD\/Month +- +1\.50* +0\.250* +60 s$/);
   });
 
-  it('puts together what all replicas say', () => {
+  it("merges the reports of all replicas", () => {
     const view = toControlPlaneView([
       answer('a', {}, { limits: [{ ...LIMIT, limit: 'slow', usedPercent: 1, key: {} }], omittedKeys: 2 }),
       answer(
@@ -118,7 +118,7 @@ describe('the page of the control plane', () => {
     ]);
   });
 
-  it('tells the rates of one limit apart by their windows', () => {
+  it("distinguishes a limit's rates by window", () => {
     const of = (windowSeconds: number) =>
       ({
         sidecar: 'default/one',
@@ -138,7 +138,7 @@ describe('the page of the control plane', () => {
     expect(rows.map((row) => row.split(/ {2,}/)[2])).toEqual(['Requests/1m', 'Requests/24h']);
   });
 
-  it('has one row for the share and the calls of a sidecar, in the unit of the limit', () => {
+  it("shows a sidecar's share and calls in one row, in the limit's unit", () => {
     const bound = { unit: 'USD', windowSeconds: 0, period: 'Day' } as const;
     const held = { sidecar: 'default/one', ...NAMED, bound, silentMs: 0 };
     const lease = { ...held, key: {}, perSecond: 0, burst: 56_680_140, wantedPerSecond: 20_000.4 };
@@ -153,7 +153,7 @@ describe('the page of the control plane', () => {
     ]);
   });
 
-  it('says what is missing: replicas, owners, sidecars', () => {
+  it("reports missing replicas, owners and sidecars", () => {
     const missing = [{ ...IDENTITY, name: 'three', missingMs: 9_000 }];
     const shards = answer('a', {}).control.shards.filter(({ shard }) => shard !== 0 && shard !== 1);
     const cutOff = controlPlanePage(toControlPlaneView([answer('a', { missing }), answer('b', { missing })]));
@@ -167,7 +167,7 @@ describe('the page of the control plane', () => {
     expect(lines).toContain('b        b:15590      31         ?');
   });
 
-  describe('of replicas without etcd', () => {
+  describe("when replicas cannot reach etcd", () => {
     const STALE = {
       limits: [LIMIT],
       shares: [{ sidecar: 'default/one', ...NAMED, running: 1, waiting: 0, silentMs: 36_000 }],
@@ -177,7 +177,7 @@ describe('the page of the control plane', () => {
       return answer(replica, { store: 'silent', storeSilentMs, shards }, STALE);
     };
 
-    it('says that first, and shows no owner and no disconnected sidecar', () => {
+    it("reports the outage first and omits owners and disconnected sidecars", () => {
       const view = toControlPlaneView([withoutEtcd('a', 41_000), withoutEtcd('b', 40_000)]);
       expect(controlPlanePage(view)).toEqual([
         'etcd has not answered for 40 s: shared limits have no owner until it does',
@@ -191,7 +191,7 @@ describe('the page of the control plane', () => {
       ]);
     });
 
-    it('names them where others own the limits', () => {
+    it("lists those replicas if others own the limits", () => {
       const shards = answer('b', {}).control.shards.map(
         (shard) => ({ ...shard, owner: 'b', state: 'serving' }) as const,
       );
@@ -226,7 +226,7 @@ describe('the page of the control plane', () => {
     expect(linesOf("$(x)'", 60_000)[0]).toContain("flyball forget 'default/$(x)'\\''' --control");
   });
 
-  it('says it first, and also where the owner is new and has never seen the sidecar', () => {
+  it("shows that hint first, even if a new owner has never seen the sidecar", () => {
     const missing = [1_000, 60_000].map((missingMs) => ({ ...IDENTITY, name: `s${missingMs}`, missingMs }));
     const view = toControlPlaneView([answer('a', { missing }), answer('b', { missing })]);
     expect(controlPlanePage(view, new URL('http://127.0.0.1:15592/'))[1]).toContain(
@@ -237,7 +237,7 @@ describe('the page of the control plane', () => {
     );
   });
 
-  it('shows the first 15 of a long table, and how many there are more', () => {
+  it("truncates a long table to 15 rows and shows how many are omitted", () => {
     const limits = Array.from({ length: 20 }, () => LIMIT);
     expect(controlPlanePage(toControlPlaneView([answer('a', {}, { limits, omittedKeys: 2 })]))).toContain(
       'and 7 less used keys',

@@ -31,8 +31,8 @@ function page(given: Partial<TopView>): string[] {
   return topPage({ ...view, ...given }, () => ({ callsPerSecond: 1.25, tokensPerMinute: 1_234.5 }));
 }
 
-describe('the page of top', () => {
-  it('says what it looks at, and that there is nothing yet', () => {
+describe("the top screen", () => {
+  it("shows its data source and an empty state", () => {
     expect(page({})).toEqual([
       'flyball 1.2.3, namespace team, revision 4',
       '',
@@ -42,7 +42,7 @@ describe('the page of top', () => {
     ]);
   });
 
-  it('says that policies are awaited', () => {
+  it("shows that it is waiting for policies", () => {
     expect(page({ revision: 0 }).at(-1)).toContain('No policies have been received yet');
   });
 
@@ -66,7 +66,7 @@ describe('the page of top', () => {
     ).toEqual(cells);
   });
 
-  it('shows what agents do, and how many keys it leaves out', () => {
+  it("shows agent activity and the number of omitted keys", () => {
     const use = {
       admitted: 9,
       held: 2,

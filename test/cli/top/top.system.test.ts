@@ -7,7 +7,7 @@ import { type Governed, policyOf, startGoverned } from '../../sidecar/governed.t
 import { until } from '../../sidecar/until.ts';
 import { FLYBALL, flyball } from '../flyball.ts';
 
-/** Runs a command on a terminal of its own; what is typed goes through it. */
+/** Runs a command on a pseudo-terminal and forwards input to it. */
 const ON_A_TERMINAL = 'import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) >> 8)';
 
 let governed: Governed;
@@ -27,7 +27,7 @@ beforeAll(async () => {
 afterAll(() => governed.close());
 
 describe('flyball top --once', () => {
-  it('prints agents, and limits by how full they are', async () => {
+  it("prints agents, and limits sorted by utilization", async () => {
     const { code, out, err } = await flyball(['top', '--url', governed.url, '--once']);
     expect([code, err]).toEqual([0, '']);
     const cells = out.split('\n').map((line) => line.split(/\s{2,}/));
@@ -65,12 +65,12 @@ describe('flyball top --once', () => {
     ]);
   });
 
-  it('shows no character of a name that would move the screen', async () => {
+  it("prints no control characters from names", async () => {
     const { out } = await flyball(['top', '--url', governed.url]);
     expect(out.replaceAll('\n', '')).not.toMatch(/\p{C}/u);
   });
 
-  it('as JSON says the same, with rates, on one line', async () => {
+  it("prints the same data, with rates, as one line of JSON", async () => {
     const { out } = await flyball(['top', '--url', `${governed.url}/@coder`, '--json']);
     expect(out.trimEnd().split('\n')).toHaveLength(1);
     expect(JSON.parse(out)).toMatchObject({
@@ -83,7 +83,7 @@ describe('flyball top --once', () => {
     });
   });
 
-  it('has the calls and tokens of the last minute, also from before it was started', async () => {
+  it("includes the last minute's calls and tokens, even from before it started", async () => {
     for (let i = 0; i < 3; i++)
       await askChat({ openaiBaseUrl: `${governed.url}/@new/openai/v1` }, chatBody({}));
     const { agents } = JSON.parse((await flyball(['top', '--url', governed.url, '--json'])).out);
@@ -95,14 +95,14 @@ describe('flyball top --once', () => {
   it.each([
     [['top', '--url', 'http://127.0.0.1:1'], 125, 'no sidecar answers at http://127.0.0.1:1'],
     [['top', 'http://127.0.0.1:1'], 2, 'Give an address with --url'],
-  ])('%j gives code %d and says how it is done', async (words, code, text) => {
+  ])("%j exits with %d and prints a usage hint", async (words, code, text) => {
     const end = await flyball(words);
     expect([end.code, end.out, end.err.includes(text)]).toEqual([code, '', true]);
   });
 });
 
 describe('flyball top on a terminal', () => {
-  it('shows what happens as it happens, and gives the screen back at Ctrl-C', async () => {
+  it("updates live and restores the screen on Ctrl-C", async () => {
     const child = spawn('python3', ['-c', ON_A_TERMINAL, FLYBALL, 'top', '--url', governed.url], {
       stdio: ['pipe', 'pipe', 'inherit'],
     });
@@ -118,7 +118,7 @@ describe('flyball top on a terminal', () => {
     const leave = new AbortController();
     const held = openTwo(leave.signal);
     await untilHeld(governed, 1);
-    // One call is open and one is held, both of `busy`.
+    // `busy` has one call in flight and one held.
     await until(
       () => text,
       (shown) => /busy +\d+\.\d +2 +1 /.test(shown),
@@ -132,7 +132,7 @@ describe('flyball top on a terminal', () => {
   });
 });
 
-/** Two calls of one session, of which the second is held, until both leave. */
+/** Starts two calls in one session, of which the second is held. `signal` aborts both. */
 async function openTwo(signal: AbortSignal): Promise<void> {
   const send = (): Promise<unknown> =>
     fetch(`${governed.url}/@busy/openai/v1/chat/completions`, {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { UseRates } from '../../../cli/top/use-rates.ts';
 import type { TopView } from '../../../sidecar/observe/views/top-view.ts';
 
-/** A view at this time in which agent `a` has made so many calls of 10 tokens, a third of them denied. */
+/** A view at this time in which agent `a` has made the given number of calls of 10 tokens, a third of them denied. */
 function view(atMs: number, calls: number): TopView {
   const agent = { agent: 'a', openCalls: 0, heldNow: 0, held: 0, wouldRefuse: 0, spendMicros: 0 };
   const third = Math.floor(calls / 3);
@@ -17,20 +17,20 @@ function ratesAfter(...views: readonly TopView[]): ReturnType<UseRates['of']> {
   return rates.of('a');
 }
 
-describe('the rates of a sidecar that does not count its last minute', () => {
-  it('are what changed between two views, denied calls included, and never scaled up', () => {
+describe("rates for a sidecar that does not report last-minute totals", () => {
+  it("are the difference between two samples, including denied calls, without extrapolation", () => {
     expect(ratesAfter(view(1_000, 3), view(2_000, 9))).toEqual({ callsPerSecond: 0.1, tokensPerMinute: 60 });
   });
 
-  it('are zero after one view, however much was used before it', () => {
+  it("are zero after the first sample, regardless of earlier usage", () => {
     expect(ratesAfter(view(1_000, 900))).toEqual({ callsPerSecond: 0, tokensPerMinute: 0 });
   });
 
-  it('count an agent that was not there from zero', () => {
+  it("start from zero for a new agent", () => {
     expect(ratesAfter(view(0, 0), view(1_000, 2)).tokensPerMinute).toBe(20);
   });
 
-  it('look back a minute and no further', () => {
+  it("cover only the last minute", () => {
     const views = [
       view(0, 600),
       ...Array.from({ length: 70 }, (_, i) => view((i + 1) * 1_000, 600 + (i < 5 ? 100 * i : 400))),
@@ -38,7 +38,7 @@ describe('the rates of a sidecar that does not count its last minute', () => {
     expect(ratesAfter(...views).callsPerSecond).toBe(0);
   });
 
-  it('are reset when another process answers', () => {
+  it('are reset when another process responds', () => {
     expect(ratesAfter(view(90_000, 900), view(500, 1), view(1_500, 2)).tokensPerMinute).toBe(10);
   });
 });

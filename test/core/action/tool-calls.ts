@@ -1,4 +1,4 @@
-// Calls of tools in the ways in which they come, and policies for them.
+// Fixtures for tool calls from each source, and for their policies.
 
 import type { Call } from '../../../core/call/call.ts';
 import { createToolCost } from '../../../core/call/cost.ts';
@@ -26,7 +26,7 @@ export function arriving(name: string, args: Call['args'] = {}): Call {
   });
 }
 
-/** A call in the answer of a model. */
+/** A tool call in a model's response. */
 export function fromModel(name: string, args: Call['args'] = {}): Call {
   return { ...arriving(name, args), isFromModel: true, upstream: 'openai', model: 'm' };
 }
@@ -36,7 +36,7 @@ export function requestOf(call: Call): DecideRequest {
   return { call, cost, metering: 'complete', hold: { maxHoldMs: 0 }, callerHash: () => 0 };
 }
 
-/** The policy with this `spec` alone. */
+/** A policy with only this `spec`. */
 export function policyWith(spec: object): Policy {
   const parsed = parsePolicy(withSpec({ limits: undefined, ...spec }));
   if (parsed.kind === 'invalid') throw new Error(JSON.stringify(parsed.problems));

@@ -21,7 +21,7 @@ const OBJECTIVE = 'latency: {objective: 400ms}';
 const ROOMY = { workers: () => 10_000 };
 const SLOWER = { ...ROOMY, workMs: (nowMs: number) => (nowMs < FROM_MS ? 200 : 600) };
 
-/** Calls a second that a target got from 40 to 60 s. */
+/** Calls per second that a target received between 40 and 60 s. */
 function latePerS({ visits }: Target): number {
   return visits.filter(({ cameMs }) => cameMs >= 40_000 && cameMs < 60_000).length / 20;
 }
@@ -35,7 +35,7 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
       specOf('unit: TotalTokens, rates: [{limit: 16M, window: 1m}]'),
     ],
     ['a max', specOf('unit: Concurrency, max: 50')],
-  ])('serves 94 percent of what it can, steadily, is slow for 4 s at most and back in 15 s under %s', (_, spec) => {
+  ])("serves a steady 94 percent of capacity, is slow for at most 4 s and recovers in 15 s under %s", (_, spec) => {
     const { targets } = runServers({ seed, spec }, [DROPS]);
     const figures = figuresOf(targets[0], DROPS);
     expect(figures.servedPercent).toBeGreaterThanOrEqual(94);
@@ -44,21 +44,21 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
     expect(figures.backS).toBeLessThanOrEqual(15);
   });
 
-  it('has its written limit again afterwards, and both are reported once', () => {
+  it("returns to its configured limit afterwards, and each change is reported once", () => {
     const { processes } = runServers({ seed, perS: 70 }, [DROPS]);
     expect(processes[0].news.map(({ cause }) => cause)).toEqual(['slow', undefined]);
     expect(processes[0].decider.policySet?.rules).toHaveLength(1);
   });
 
-  it('denies few calls where it answers 503 instead of getting slow', () => {
+  it("rejects few calls if it returns 503 instead of slowing down", () => {
     const server = { ...DROPS, longestQueue: 4 };
     const { failed, servedPercent } = figuresOf(runServers({ seed }, [server]).targets[0], server);
-    // 6,000 calls are too many for it.
+    // 6,000 calls would overload the target.
     expect(failed).toBeLessThan(600);
     expect(servedPercent).toBeGreaterThanOrEqual(94);
   });
 
-  it('is spared beside another one in trouble, and a third under the same limit loses no call', () => {
+  it("is protected alongside another degraded target, without affecting a healthy one", () => {
     const { targets } = runServers({ seed, spec: specOf(`${RATE}, per: [upstream]`) }, [DROPS, DROPS, ROOMY]);
     const [first, second, third] = targets.map((target) => figuresOf(target, DROPS));
     for (const figures of [first, second]) {
@@ -68,13 +68,13 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
     expect(third?.servedPercent).toBeGreaterThan((100 * 88) / 40);
   });
 
-  it('is spared by four sidecars that know nothing of each other', () => {
+  it("is protected by four independent sidecars", () => {
     const figures = figuresOf(runServers({ seed, sidecars: 4 }, [DROPS]).targets[0], DROPS);
     expect(figures.servedPercent).toBeGreaterThanOrEqual(94);
     expect(figures.slowS).toBeLessThanOrEqual(10);
   });
 
-  it('is spared under a limit for each of many users, which none of them reaches', () => {
+  it("is protected under a per-user limit that no user reaches", () => {
     const spec = specOf('unit: Requests, per: [user], rates: [{limit: 10, window: 1s}]');
     const { targets } = runServers(
       { seed, spec, toCall: ({ choices }) => ({ user: `u${choices.between(1, 500)}` }) },
@@ -94,7 +94,7 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
   });
 });
 
-it('a target that flaps is slow for four seconds at most each time, and serves most of what it can', () => {
+it("a flapping target is slow for at most four seconds at a time and serves most of its capacity", () => {
   const { slowS, servedPercent } = figuresOf(runServers({ seed }, [FLAPS]).targets[0], FLAPS);
   expect(slowS).toBeLessThanOrEqual(6 * 4);
   expect(servedPercent).toBeGreaterThanOrEqual(65);
@@ -104,24 +104,24 @@ describe('a healthy target', () => {
   it.each([
     ['is always slow, and some of its answers much slower', { ...ROOMY, workMs: () => 5_000, sigma: 1 }],
     ['fails less often than is acceptable', { ...ROOMY, failing: 0.02 }],
-  ])('keeps its limit where it %s', (_, server) => {
+  ])('keeps its limit when it %s', (_, server) => {
     expect(runServers({ seed }, [server]).processes[0].news).toEqual([]);
   });
 
-  it('gets its limit back where it has become slower whatever its load is', () => {
+  it("regains its limit when a slowdown is independent of load", () => {
     const { targets, processes } = runServers({ seed, ms: 60_000 }, [SLOWER]);
     expect(processes[0].news.map(({ cause }) => cause)).toEqual(['slow', undefined]);
     expect(servedIn(targets[0], 45_000, 60_000) / 15).toBeGreaterThan(85);
   });
 
-  it('gets its limit back where it stays a little slower after its trouble than it was before', () => {
+  it("regains its limit when it stays slightly slower after recovery", () => {
     const workMs = (nowMs: number): number => (nowMs < FROM_MS ? 200 : nowMs < 60_000 ? 2_000 : 260);
     const trial = { seed, spec: specOf(RATE, 'latency: {objective: 800ms}'), perS: 30, ms: 210_000 };
     const { news } = runServers(trial, [{ ...ROOMY, workMs }]).processes[0];
     expect(news.map(({ cause }) => cause)).toEqual(['slow', undefined]);
   });
 
-  it('keeps its limit where a slow tool is called beside a fast one', () => {
+  it("keeps its limit when slow and fast tools are mixed", () => {
     const world = createWorld(seed);
     const process = new AdaptiveProcess(world, planOf(specOf()));
     keepCalling(world, 40, () => process.call({ tool: 'find' }, createAnswering(world, 20), () => undefined));
@@ -133,7 +133,7 @@ describe('a healthy target', () => {
     expect(process.news).toEqual([]);
   });
 
-  it('keeps its limit where whole answers of a model take longer than the objective', () => {
+  it("keeps its limit when non-streamed model responses exceed the latency objective", () => {
     const trial = {
       seed,
       spec: specOf(RATE, OBJECTIVE),
@@ -148,7 +148,7 @@ describe('a burst of a thousand calls', () => {
   it.each([
     ['fail, and sooner than the others are answered', { status: 500, ms: 10 }],
     ['are slow, and come last', { status: 200, ms: 450 }],
-  ])('is no trouble where 3 percent %s', (_, odd) => {
+  ])("does not count as degradation when 3 percent %s", (_, odd) => {
     const world = createWorld(seed);
     const process = new AdaptiveProcess(world, planOf(specOf(RATE.replace('100', '1000'), OBJECTIVE)));
     for (let at = 0; at < 1_000; at++) {
@@ -169,14 +169,14 @@ describe('minPercent', () => {
       'unit: Requests, rates: [{limit: 100k, window: 1h}, {limit: 100, window: 1s}]',
     ],
     ['a max', 'unit: Concurrency, max: 60'],
-  ])('is left of %s while the objective is missed', (_, limit) => {
+  ])("is the floor for %s while the objective is missed", (_, limit) => {
     const { targets } = runServers({ seed, spec: specOf(limit, OBJECTIVE, 'minPercent: 20'), ms: 61_000 }, [
       SLOWER,
     ]);
     expect(latePerS(targets[0])).toBeCloseTo(20, -0.5);
   });
 
-  it('is left of what sidecars used together, not of the whole limit to each', () => {
+  it("applies to the sidecars' combined usage, not to the full limit for each sidecar", () => {
     const spec = specOf(RATE, OBJECTIVE, 'minPercent: 20');
     const perS = latePerS(runServers({ seed, spec, sidecars: 4, ms: 61_000 }, [SLOWER]).targets[0]);
     expect(perS).toBeGreaterThan(0.2 * 80);
@@ -184,12 +184,12 @@ describe('minPercent', () => {
   });
 });
 
-it('a target that answers nothing any more gets fewer calls before one of them has ended', () => {
+it("throttles an unresponsive target before any call has completed", () => {
   const hangs = { ...ROOMY, workMs: (nowMs: number) => (nowMs < FROM_MS ? 200 : 1e6) };
   expect(runServers({ seed, ms: FROM_MS + 5_000 }, [hangs]).processes[0].share).toBeCloseTo(0.05);
 });
 
-it('a shared limit stays as it is written beside the one that trouble adds, which is not shared', () => {
+it("degradation adds a local limit and leaves the shared limit unchanged", () => {
   const spec = specOf(RATE, OBJECTIVE);
   const { processes } = runServers({ seed, spec, sidecars: 2, ms: FROM_MS + 5_000 }, [DROPS]);
   expect(processes[0].decider.policySet?.rules).toEqual([
@@ -198,14 +198,14 @@ it('a shared limit stays as it is written beside the one that trouble adds, whic
   ]);
 });
 
-it('a sidecar that calls once in twenty seconds shrinks its limit, and has it back when the target is well', () => {
+it("a sidecar that calls every twenty seconds shrinks its limit and restores it on recovery", () => {
   const server = { ...ROOMY, workMs: (nowMs: number) => (nowMs < 400_000 ? 15_000 : 200) };
   const trial = { seed, spec: specOf(RATE, OBJECTIVE), sidecars: 2, perS: 0.1, ms: 600_000 };
   const { news } = runServers(trial, [server]).processes[0];
   expect([news[0]?.cause, news.at(-1)?.cause]).toEqual(['slow', undefined]);
 });
 
-it('errors.objective says how many calls may fail', () => {
+it('errors.objective sets how many calls may fail', () => {
   const causes = (percent: number) =>
     runServers({ seed, spec: specOf(RATE, `errors: {objective: ${percent}}`), ms: 20_000 }, [
       { ...ROOMY, failing: 0.15 },
@@ -218,14 +218,14 @@ describe('a provider that halves its limit', () => {
 
   it.each([
     1, 10,
-  ])('and says so causes 99 percent fewer 429s behind %d sidecars, and serves nearly as much', (sidecars) => {
+  ])("and reports it returns 99 percent fewer 429s behind %d sidecars, at similar throughput", (sidecars) => {
     const { got429, served } = runHalvedProvider({ seed, sidecars, reportsLimits: true, isGoverned: true });
     expect(got429).toBeLessThanOrEqual(without.got429 / 100);
     expect(served / without.served).toBeGreaterThan(0.97);
   });
 });
 
-it('two models with limits of one size are no ceiling while neither is being used up', () => {
+it("two models with equal provider limits cause no throttling while neither is running out", () => {
   const world = createWorld(seed);
   const process = new AdaptiveProcess(world, planOf(specOf()));
   for (const [model, remaining] of [
@@ -243,8 +243,10 @@ it('two models with limits of one size are no ceiling while neither is being use
   expect(process.news).toEqual([]);
 });
 
-describe('API keys that are short', () => {
-  /** Why the limit shrinks where a user who is served calls beside these, each with a key. */
+describe("API keys that are low on quota", () => {
+  /**
+   * The reasons why the limit shrinks when these users call alongside one whose calls succeed. Each has their own key.
+   */
   function causesBeside(users: readonly string[], status: number) {
     const world = createWorld(seed);
     const process = new AdaptiveProcess(world, planOf(specOf()));
@@ -267,14 +269,17 @@ describe('API keys that are short', () => {
   it.each([
     ['get 429', 429, 'failing'],
     ['have little left', 200, 'ceiling'],
-  ])('shrink the limit of all where two %s, and not where one does', (_, status, cause) => {
+  ])("shrink the limit for all callers when two %s, but not when only one does", (_, status, cause) => {
     expect(causesBeside(['one'], status)).toEqual([]);
     expect(causesBeside(['one', 'two'], status)).toContain(cause);
   });
 });
 
 describe('Retry-After', () => {
-  /** When calls reached the target, or the wait that they got, that came at these times after it asked for a wait. */
+  /**
+   * Sends calls at these times after the target returned Retry-After. Returns when each reached the target, or its
+   * announced wait.
+   */
   function afterPause(retryAfterMs: number, timesMs: readonly number[]): (number | Outcome)[] {
     const world = createWorld(seed);
     const { agenda } = world;
@@ -295,13 +300,13 @@ describe('Retry-After', () => {
     return results;
   }
 
-  it('denies calls with the rest of the wait, and holds those for which that is short', () => {
+  it("denies calls with the remaining wait, or holds them if it is short", () => {
     const [early, late, after] = afterPause(10_000, [1_000, 9_000, 11_000]);
     expect(early).toMatchObject({ denial: { class: 'THROTTLED' }, waitMs: expect.closeTo(9_000, -3.5) });
     expect([late, after]).toEqual([expect.closeTo(10_001, -0.5), 11_000]);
   });
 
-  it('lasts as long as the latest end that calls were given, not their sum', () => {
+  it("pauses until the latest retry time instead of adding up the waits", () => {
     const world = createWorld(seed);
     const process = new AdaptiveProcess(world, planOf(specOf()));
     for (const ms of [100, 200, 300])
@@ -315,7 +320,7 @@ describe('Retry-After', () => {
     expect(announcedMs).toBeLessThan(10_500);
   });
 
-  it('does not go on with a longer pause of a policy that was removed and added again', () => {
+  it("does not resume a longer pause after a policy is removed and re-added", () => {
     const world = createWorld(seed);
     const process = new AdaptiveProcess(world, planOf(specOf()));
     process.call({}, createAnswering(world, 10, 503, 30_000), () => undefined);

@@ -1,4 +1,4 @@
-// One sidecar in virtual time: a written policy, the real decider and the real adaptive limits.
+// One sidecar in virtual time: a YAML policy, the real decider and the real adaptive limits.
 
 import { parse } from 'yaml';
 import { AdaptiveLimits, STEP_MS } from '../../../core/adaptive/adaptive-limits.ts';
@@ -17,7 +17,7 @@ import type { Surroundings, Target } from './targets.ts';
 /** What a caller gets: the status of the target, or 429 with a denial. */
 export type Outcome = { readonly status: number; readonly waitMs: number; readonly denial?: Denial };
 
-/** Of every call. */
+/** The usage of every call. */
 const USED = { Requests: 1, Concurrency: 1, TotalTokens: 1_000 };
 const COST = costOf(USED);
 const ACTUAL = amounts(USED);
@@ -31,7 +31,10 @@ export function planOf(spec: string, reach: Reach = 'process'): PolicySet {
   return planPolicySet([parsed.policy], { labels: {}, namespaceLabels }, 1, reach);
 }
 
-/** Each user has an API key. Under a control plane an owner grants it every call: only what the process adds itself can hold one back. */
+/**
+ * Each user has an API key. With a control plane, the owner grants every call, so only the process's local rules can
+ * throttle one.
+ */
 export class AdaptiveProcess {
   readonly decider = createDecider([]);
   readonly adaptive = new AdaptiveLimits(this.decider);
@@ -57,7 +60,7 @@ export class AdaptiveProcess {
     agenda.at(agenda.nowMs + world.choices.between(1, STEP_MS), step);
   }
 
-  /** What is left of the first limit that has had a call. */
+  /** The fraction that remains of the first limit that has received a call. */
   get share(): number {
     return this.adaptive.adaptations[0]?.share ?? 1;
   }

@@ -15,7 +15,7 @@ const RATE = createRule({
 });
 const MAX = createRule({ shape: { capacity: 50, limit: 0, windowMs: 0 }, unit: 'Concurrency' });
 
-it('an added rule counts the calls of all callers to one upstream, in this process alone', () => {
+it("an added rule counts all calls to one upstream in this process only", () => {
   const { adaptive, ...written } = RATE;
   expect(toShrunkRule(RATE, 'openai', 20)).toStrictEqual({
     ...written,
@@ -40,19 +40,19 @@ it('a shrunk rule rounds up, and allows one call at least', () => {
   );
 });
 
-it('a pause refills one call a millisecond, also beside a max', () => {
+it("a pause refills one call per millisecond, even under a concurrency limit", () => {
   expect(toPausedRule(MAX, 'u', 0)).toMatchObject({
     unit: 'Requests',
     shape: { limit: 1_000, windowMs: 1_000 },
   });
 });
 
-it('added rules are known by their names', () => {
+it('added rules are identified by their names', () => {
   const rules = [RATE, toShrunkRule(RATE, 'u', 1), toPausedRule(RATE, 'u', 0)];
   expect(rules.map(({ limit }) => isAdded(limit))).toEqual([false, true, true]);
 });
 
-it('added rules only report where the policy or its adaptive part is in Shadow', () => {
+it("added rules are not enforced when the policy or its adaptive section is in Shadow mode", () => {
   const adaptive = { targets: [], minPercent: 5, mode: 'Shadow' } as const;
   const rules = [RATE, { ...RATE, shadow: true }, { ...RATE, adaptive }];
   expect(rules.map(isOnlyReported)).toEqual([false, true, true]);

@@ -1,16 +1,16 @@
-// Sidecars of several priorities before one target in trouble.
+// Sidecars with different priorities that call one degraded target.
 
 import type { Priority } from '../../../core/policy/policy.ts';
 import { AdaptiveProcess, planOf } from './adaptive-process.ts';
 import { createWorld, DROPS, FROM_MS, figuresOf, keepCalling, RATE, specOf } from './scenarios.ts';
 import { createServer } from './targets.ts';
 
-/** A sidecar, and the calls a second that its agent wants. */
+/** A sidecar's priority and its agent's demand in calls per second. */
 export type Class = readonly [priority: Priority, perS: number];
 
 const TROUBLE_MS = 120_000;
 
-/** The database of DROPS. `got`: for each sidecar, the percent of its calls in the trouble that were served. */
+/** Runs the DROPS scenario. `got` is the percentage of each sidecar's calls served while the target was degraded. */
 export function runClasses(seed: number, classes: readonly Class[], target = 'latency: {objective: 400ms}') {
   const world = createWorld(seed);
   const { agenda } = world;

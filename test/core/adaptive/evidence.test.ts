@@ -1,7 +1,10 @@
 import { expect, it } from 'vitest';
 import { Evidence } from '../../../core/adaptive/target-health.ts';
 
-/** After how many calls it is certain, where `calls` repeats and x is a bad one; undefined if not after 1,000. */
+/**
+ * The number of calls until the evidence is conclusive, or undefined if over 1,000. `calls` is a repeating pattern in
+ * which x is a bad call.
+ */
 function certainAfter(
   calls: string,
   share: number,
@@ -19,15 +22,15 @@ it.each([
   [0, 4],
   [0.05, 5],
   [0.5, 20],
-])('where a share of %d may be bad, %i bad calls in a row are no chance', (share, calls) => {
+])("with an acceptable bad fraction of %d, %i consecutive bad calls are significant", (share, calls) => {
   expect(certainAfter('x', share)).toBe(calls);
 });
 
-it('good calls before a trouble do not delay its finding', () => {
+it("earlier good calls do not delay the detection of degradation", () => {
   expect(certainAfter(`${'.'.repeat(900)}xxxxx`, 0.05)).toBe(905);
 });
 
-it('a small excess is found once it has lasted, and the acceptable share never', () => {
+it("detects a small sustained excess, but never flags the acceptable fraction", () => {
   expect([certainAfter('x.........', 0.05), certainAfter('x...', 0.25)]).toEqual([251, undefined]);
 });
 
@@ -35,7 +38,7 @@ it('calls that are still open count as good ones', () => {
   expect(certainAfter('x', 0.05, 100)).toBe(16);
 });
 
-it('what was certain stays so until it is cleared, and then counts for nothing', () => {
+it("a detection persists until cleared, and clearing resets the evidence", () => {
   const evidence = new Evidence();
   certainAfter('x', 0.05, 0, evidence);
   for (let i = 0; i < 200; i++) evidence.add(false, 0.05);

@@ -16,11 +16,11 @@ const WELL: TargetSample = {
 const BOUNDS: PaceBounds = { isAtOnce: false, written: 1_000, scope: 'these', minPercent: 0, depth: 1 };
 const AT_ONCE = { isAtOnce: true };
 
-/** Leaves 50 of 100 calls. */
+/** Reduces the pace from 100 calls to 50. */
 const HALVING: Step = { verdict: 'slow', gradient: 0.5 };
 const times = (length: number, step: Step = {}): Step[] => Array.from({ length }, () => step);
 
-/** Each step is a good second with 100 calls, but for what it says. */
+/** Each step defaults to a healthy second with 100 calls. */
 function paceAfter(steps: readonly Step[], bounds: Partial<PaceBounds> = {}): Pace {
   const pace = new Pace();
   for (const step of steps) pace.step({ ...WELL, ...step }, { ...BOUNDS, ...bounds });
@@ -30,13 +30,13 @@ function paceAfter(steps: readonly Step[], bounds: Partial<PaceBounds> = {}): Pa
 const callsAfter = (steps: readonly Step[], bounds?: Partial<PaceBounds>): number | undefined =>
   paceAfter(steps, bounds).calls;
 
-/** By what share the last of these steps changes a pace of calls at once. */
+/** The fraction by which the last step changes a concurrency pace. */
 function growthAt(steps: readonly Step[], bounds?: Partial<PaceBounds>): number {
   const callsOf = (some: readonly Step[]): number => Number(callsAfter(some, { ...AT_ONCE, ...bounds }));
   return callsOf(steps) / callsOf(steps.slice(0, -1)) - 1;
 }
 
-describe('a pace in trouble', () => {
+describe("the adaptive pace during degradation", () => {
   it.each<[string, Step, number]>([
     ['what was served, by the gradient', { gradient: 0.5, served: 80 }, 40],
     ['what was served, by its share of what was sent', { served: 60 }, 36],
@@ -49,16 +49,16 @@ describe('a pace in trouble', () => {
     expect(callsAfter([{ verdict: 'slow', ...step }])).toBeCloseTo(calls);
   });
 
-  it('does not rise with the answers to a queue, and falls if it is of calls at once', () => {
+  it("does not rise while a queue drains, and falls if it limits concurrency", () => {
     const steps = [HALVING, { ...HALVING, served: 400 }];
     expect([callsAfter(steps), callsAfter(steps, AT_ONCE)]).toEqual([50, 25]);
   });
 
-  it('keeps a fifth of itself where more was sent and nothing served', () => {
+  it("falls to a fifth when more calls were sent and none was served", () => {
     expect(callsAfter([HALVING, { verdict: 'slow', served: 0 }])).toBe(10);
   });
 
-  it('keeps one call at once, and minPercent of the written limit', () => {
+  it("never falls below one concurrent call or minPercent of the configured limit", () => {
     expect(callsAfter([{ ...HALVING, sent: 1, served: 1 }], AT_ONCE)).toBe(1);
     expect(callsAfter([HALVING], { minPercent: 7 })).toBe(70);
   });
@@ -68,12 +68,12 @@ describe('a pace in trouble', () => {
     ['key', 80, 120],
     ['key', 1_000, 1_000],
     ['shared', 1_000, 120],
-  ] as const)('under a limit for %s of %i calls takes %i for all, where 120 were used before', (scope, written, whole) => {
+  ] as const)("under a limit for %s of %i calls allows %i in total, given prior usage of 120", (scope, written, whole) => {
     const steps = [{ sent: 500 }, { sent: 120 }, HALVING, { ...HALVING, sent: 300 }];
     expect(paceAfter(steps).wholeOf({ ...BOUNDS, scope, written })).toBe(whole);
   });
 
-  it('names its last cause', () => {
+  it("reports its latest cause", () => {
     const failing: Step = { verdict: 'failing' };
     expect([paceAfter([HALVING, failing]).trouble, paceAfter([failing, HALVING]).trouble]).toEqual([
       'failing',
@@ -81,12 +81,12 @@ describe('a pace in trouble', () => {
     ]);
   });
 
-  it('stays while it is unsure whether that is over', () => {
+  it("stays unchanged while recovery is uncertain", () => {
     expect(callsAfter([HALVING, { verdict: 'unsure' }])).toBe(50);
   });
 });
 
-describe('a pace after trouble', () => {
+describe("the adaptive pace after recovery", () => {
   const served = (calls: number, ms = 1_000): Step => ({ ...HALVING, served: calls, ms });
 
   it.each([
@@ -94,11 +94,11 @@ describe('a pace after trouble', () => {
     ['after the first step', [served(80), served(60)], 60],
     ['in the time of all later steps', [served(80), served(60), served(40, 3_000)], 45],
     ['in the last trouble', [served(80), served(80), {}, served(60)], 60],
-  ])('goes on with 95 percent of what was served %s', (_, steps, calls) => {
+  ])("resumes at 95 percent of the throughput served %s", (_, steps, calls) => {
     expect(callsAfter([...steps, {}])).toBeCloseTo(0.95 * calls);
   });
 
-  it('does not fall for it', () => {
+  it("does not decrease on recovery", () => {
     expect(callsAfter([served(0), {}])).toBe(20);
   });
 
@@ -118,40 +118,40 @@ describe('a pace after trouble', () => {
   it.each([
     [118_999, 0.005],
     [119_000, 0.02],
-  ])('takes slower answers for a queue during two minutes only: after %i ms and a second', (ms, growth) => {
+  ])("treats slower responses as queueing for only two minutes: after %i ms and a second", (ms, growth) => {
     const queueing = { isQueueing: true };
     const steps = [HALVING, {}, HALVING, { ...queueing, ms }, queueing, {}];
     expect(growthAt(steps)).toBeCloseTo(growth, 6);
   });
 
-  it('counts these two minutes from when there is a pace', () => {
+  it("starts the two-minute period when pacing begins", () => {
     const steps = [{ ms: 120_000 }, { room: 0.5 }, {}].map((step) => ({ ...step, isQueueing: true }));
     expect(growthAt([...steps, {}])).toBeCloseTo(0.005, 6);
   });
 
-  it('grows from near nothing as a quarter of the use before would', () => {
+  it("grows from near zero as fast as from a quarter of the prior usage", () => {
     expect(callsAfter([{ ...HALVING, sent: 200 }, HALVING, {}], AT_ONCE)).toBeCloseTo(25 + 0.005 * 50);
   });
 });
 
-describe('a pace ends', () => {
-  /** Makes it 100 after a use of 100. */
+describe("adaptive pacing", () => {
+  /** Sets the pace to 100 after a usage of 100. */
   const WHOLE = { written: 100, minPercent: 100 };
 
-  it('at the written limit, and a rate only once a tenth of it is unused', () => {
+  it("ends at the configured limit, and for a rate only once a tenth is unused", () => {
     expect(callsAfter([HALVING], { ...WHOLE, ...AT_ONCE })).toBeUndefined();
     expect([90, 89].map((sent) => callsAfter([{ ...HALVING, sent }], WHOLE))).toEqual([100, undefined]);
   });
 
-  it('only at the use before, where that was above the written limit', () => {
+  it("ends only at the prior usage if that exceeded the configured limit", () => {
     expect(callsAfter([HALVING], { ...AT_ONCE, written: 40 })).toBe(50);
   });
 
-  it('not at a limit that is written for each key', () => {
+  it("does not end at a per-key limit", () => {
     expect(callsAfter([HALVING], { ...WHOLE, ...AT_ONCE, scope: 'key' })).toBe(100);
   });
 
-  it('slowly where all of the written rate is used', () => {
+  it("ends slowly when the configured rate is fully used", () => {
     expect(callsAfter([HALVING, {}, {}, {}], WHOLE)).toBeCloseTo(100 * 1.005 ** 2);
   });
 
@@ -160,11 +160,11 @@ describe('a pace ends', () => {
     [{}, { sent: 101 }, 200],
     [{ sent: 101 }, {}, 200],
     [{}, { verdict: 'unsure' }, 200],
-  ])('at twice the use before (%o) and now (%o) if all is well: %s is left', (before, now, calls) => {
+  ])("ends at twice the prior (%o) and current (%o) usage when healthy: %s is left", (before, now, calls) => {
     expect(callsAfter([before, HALVING, now], { minPercent: 20 })).toBe(calls);
   });
 
-  it('when it is lifted, and what was served in that trouble is forgotten', () => {
+  it("ends when lifted, and discards the throughput measured during degradation", () => {
     const pace = paceAfter([HALVING, HALVING]);
     pace.lift();
     expect(pace.calls).toBeUndefined();
@@ -173,12 +173,12 @@ describe('a pace ends', () => {
   });
 });
 
-describe('the room at a provider', () => {
+describe("provider headroom", () => {
   it.each([
     [1, undefined],
     [0.5, 50],
     [-1, 30],
-  ])('of %d times the use makes a pace of %s', (room, calls) => {
+  ])("of %d times the usage sets the pace to %s", (room, calls) => {
     expect(callsAfter([{ room }])).toBe(calls);
   });
 
@@ -187,7 +187,7 @@ describe('the room at a provider', () => {
     [{ sent: 20, room: 2 }, 50, 'slow'],
     [{ sent: 40, room: 1.25 }, 50, 'slow'],
     [{ sent: 40, room: 1.5 }, 50, 'slow'],
-  ])('only lowers a pace, and only below twice the use: %o', (step, calls, trouble) => {
+  ])('only lowers a pace, and only below twice the usage: %o', (step, calls, trouble) => {
     const pace = paceAfter([HALVING, { verdict: 'unsure', ...step }]);
     expect([pace.calls, pace.trouble]).toEqual([calls, trouble]);
   });

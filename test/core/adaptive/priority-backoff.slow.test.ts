@@ -6,11 +6,11 @@ import { DROPS, FROM_MS, RATE, runServers, servedIn, specOf } from './scenarios.
 
 const seed = 1;
 
-describe('where a target that sidecars share loses 60 % of its capacity', () => {
+describe("when a shared target loses 60 % of its capacity", () => {
   it.each([
     ['an objective', undefined],
     ['its usual latency', ''],
-  ])('Critical keeps 95 percent of its calls and Background goes on, by %s', (_, target) => {
+  ])('Critical keeps 95 percent of its calls and Background is not starved, by %s', (_, target) => {
     const { got, slowS } = runClasses(
       seed,
       [
@@ -24,7 +24,7 @@ describe('where a target that sidecars share loses 60 % of its capacity', () => 
     expect(slowS).toBeLessThanOrEqual(8);
   });
 
-  it('Background gives way to Normal', () => {
+  it("Background yields to Normal", () => {
     const [normal = 0, background = 0] = runClasses(seed, [
       ['Normal', 25],
       ['Background', 65],
@@ -32,14 +32,14 @@ describe('where a target that sidecars share loses 60 % of its capacity', () => 
     expect(normal).toBeGreaterThan(2 * background);
   });
 
-  it('Critical shrinks too where nobody else can give way', () => {
+  it("Critical shrinks too when no other priority can yield", () => {
     const { slowS, servedPercent } = runClasses(seed, [['Critical', 90]]);
     expect(slowS).toBeLessThanOrEqual(20);
     expect(servedPercent).toBeGreaterThanOrEqual(94);
   });
 });
 
-it('Background loses little where its target is a little slow for a moment', () => {
+it("Background loses few calls in a brief, slight slowdown", () => {
   const workMs = (nowMs: number): number => (nowMs >= FROM_MS && nowMs < FROM_MS + 500 ? 450 : 200);
   const spec = specOf(RATE, 'latency: {objective: 400ms}').replace('{', '{priority: Background, ');
   const { targets, processes } = runServers({ seed, spec, sidecars: 2, ms: FROM_MS + 6_000 }, [
@@ -52,14 +52,17 @@ it('Background loses little where its target is a little slow for a moment', () 
 it.each([
   'Critical',
   'Background',
-])('one process that shares no limit adapts as ever where it is %s', (priority) => {
+])("a single process without shared limits adapts normally at priority %s", (priority) => {
   const visitsOf = (spec: string) =>
     runServers({ seed, spec, ms: FROM_MS + 5_000 }, [DROPS]).targets[0].visits;
   expect(visitsOf(specOf().replace('{', `{priority: ${priority}, `))).toEqual(visitsOf(specOf()));
 });
 
-describe('a trouble is left to others', () => {
-  /** For each second, `x` in trouble and `.` well: `w` where the sidecar waits. */
+describe("backoff is deferred to lower priorities", () => {
+  /**
+   * `seconds` has `x` for each degraded second and `.` for each healthy one. The result has `w` where the sidecar
+   * waits.
+   */
   function waitsOf(weight: number, seconds: string): string {
     const right = Object.assign(new PriorityBackoff(), { weight });
     return seconds.replace(/./g, (second) =>
@@ -67,7 +70,7 @@ describe('a trouble is left to others', () => {
     );
   }
 
-  it('the longer the higher a priority is above Normal', () => {
+  it("for longer the further a priority is above Normal", () => {
     const weights = [WEIGHTS.Critical, WEIGHTS.High, WEIGHTS.Normal, WEIGHTS.Background];
     expect(weights.map((weight) => waitsOf(weight, 'xxxxxx'))).toEqual([
       'wwwwxx',
@@ -77,7 +80,7 @@ describe('a trouble is left to others', () => {
     ]);
   });
 
-  it('not for ever where it comes and goes, and again after a calm time', () => {
+  it("for a bounded time under intermittent degradation, and again after a healthy period", () => {
     expect(waitsOf(WEIGHTS.High, 'x.x.x.x.......x')).toBe('w.w.x.x.......w');
   });
 });

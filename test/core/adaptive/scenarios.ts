@@ -1,4 +1,4 @@
-// What adaptive limits must withstand, and the figures that targets and agents take of it by themselves.
+// Stress scenarios for adaptive limits, measured independently by the targets and agents.
 
 import type { Call } from '../../../core/call/call.ts';
 import { createChoices } from '../../../scripts/corpus/random.ts';
@@ -13,7 +13,7 @@ import {
   uniform,
 } from './targets.ts';
 
-/** A database takes 100 calls a second, each in 200 ms, and 90 are wanted. From FROM_MS on it is in trouble. */
+/** A database handles 100 calls per second at 200 ms each, and demand is 90. It degrades at FROM_MS. */
 export const FROM_MS = 30_000;
 const UNTIL_MS = 150_000;
 const BASE_MS = 200;
@@ -31,7 +31,7 @@ export function createWorld(seed: number): Surroundings {
   return { agenda: new Agenda(), choices: createChoices(seed) };
 }
 
-/** From now on `call` happens at random times, so often a second. */
+/** Invokes `call` at random times, on average `perS` times per second. */
 export function keepCalling({ agenda, choices }: Surroundings, perS: number, call: () => void): void {
   const next = (afterMs: number): void => {
     const atMs = afterMs - (1_000 * Math.log(uniform(choices))) / perS;
@@ -51,14 +51,14 @@ export function servedIn({ visits }: Target, fromMs: number, untilMs: number): n
 export type Trial = {
   readonly seed: number;
   readonly spec?: string;
-  /** More than one: they share the limit. */
+  /** The number of sidecars that share the limit. */
   readonly sidecars?: number;
   readonly perS?: number;
   readonly ms?: number;
   readonly toCall?: (world: Surroundings) => Partial<Call>;
 };
 
-/** Runs callers who never repeat against servers, each an upstream of its own. */
+/** Runs callers that never retry against the servers. Each server is a separate upstream. */
 export function runServers(trial: Trial, servers: readonly Partial<ServerOptions>[]) {
   const { seed, spec = specOf(), sidecars = 1, perS = WANTED, ms = UNTIL_MS + 30_000, toCall } = trial;
   const world = createWorld(seed);
@@ -81,23 +81,23 @@ export function runServers(trial: Trial, servers: readonly Partial<ServerOptions
   return { targets: targets as [Target, ...Target[]], processes: processes as [AdaptiveProcess], ...counts };
 }
 
-/** It loses 60 % of its capacity for 120 s. */
+/** The target loses 60 % of its capacity for 120 s. */
 export const DROPS = {
   workers: (nowMs: number) => (nowMs >= FROM_MS && nowMs < UNTIL_MS ? 0.4 : 1) * WORKERS,
 };
 
-/** The same for ten of every twenty seconds. */
+/** Like DROPS, but for ten of every twenty seconds. */
 export const FLAPS = {
   workers: (nowMs: number) => (nowMs % 20_000 >= 10_000 ? DROPS.workers(nowMs) : WORKERS),
 };
 
-/** How a target with these workers fared. */
+/** Computes the results for a target with these workers. */
 export function figuresOf(target: Target, { workers }: Pick<ServerOptions, 'workers'>) {
   const times = (fromMs: number, untilMs: number, stepMs: number): number[] =>
     Array.from({ length: (untilMs - fromMs) / stepMs }, (_, at) => fromMs + at * stepMs);
   const possibleAt = (atMs: number): number => Math.min(WANTED, (1_000 * workers(atMs)) / BASE_MS);
   const possible = times(FROM_MS, UNTIL_MS, 1_000).reduce((sum, atMs) => sum + possibleAt(atMs), 0);
-  // By second: its slow answers, less 5 % of all.
+  // For each second, slow responses minus 5 % of all responses.
   const excess = new Map<number, number>();
   for (const { cameMs, leftMs } of target.visits) {
     const second = Math.floor(leftMs / 1_000);
@@ -110,13 +110,13 @@ export function figuresOf(target: Target, { workers }: Pick<ServerOptions, 'work
     (atMs) => servedIn(target, atMs, atMs + 1_000) >= WANTED,
   );
   return {
-    /** Of what it could take, or of what was wanted where that is less. */
+    /** Relative to the lower of capacity and demand. */
     servedPercent: (100 * servedIn(target, FROM_MS, UNTIL_MS)) / possible,
-    /** Seconds in which the 95th percentile of the answers was above three times the mean of the healthy target. */
+    /** Seconds in which p95 latency exceeded three times the healthy mean. */
     slowS: [...excess.values()].filter((percents) => percents > 0).length,
-    /** From the end of the trouble until as many calls are served in a second as are wanted. */
+    /** Time from the end of the degradation until throughput meets demand. */
     backS: backAt < 0 ? Number.POSITIVE_INFINITY : backAt + 1,
-    /** The same as `servedPercent` of the worst five seconds, from ten seconds after the trouble began. */
+    /** `servedPercent` for the worst five seconds, excluding the first ten seconds of degradation. */
     leastPercent: 100 * Math.min(...fives),
     failed: target.visits.filter(({ status }) => status !== 200).length,
   };
@@ -128,9 +128,8 @@ export type ProviderTrial = Pick<Trial, 'seed' | 'sidecars'> & {
 };
 
 /**
- * Fifty agents call a model one call after the other, and wait as long as announced.
- * The provider allows them 3,000 calls a minute, and after
- * FROM_MS half of that for five minutes. `got429`: by the provider and by Flyball together.
+ * Fifty agents each call a model sequentially and honour the announced waits. The provider allows 3,000 calls per
+ * minute, halved for five minutes from FROM_MS. `got429` counts 429s from both the provider and Flyball.
  */
 export function runHalvedProvider({ seed, sidecars = 1, reportsLimits, isGoverned }: ProviderTrial) {
   const world = createWorld(seed);

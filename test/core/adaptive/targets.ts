@@ -1,22 +1,22 @@
-// Targets in virtual time, each with books of its own.
+// Simulated targets in virtual time. Each records its own calls.
 
 import type { TargetAnswer } from '../../../core/adaptive/watched-call.ts';
 import type { Choices } from '../../../scripts/corpus/random.ts';
 import type { Agenda } from '../lease/agenda.ts';
 
-/** Where a target lives. */
+/** A target's simulation environment. */
 export type Surroundings = { readonly agenda: Agenda; readonly choices: Choices };
 
 /** One call as its target saw it. */
 export type Visit = { readonly cameMs: number; readonly leftMs: number; readonly status: number };
 
 export type Target = {
-  /** In the order of their ends. */
+  /** In order of completion. */
   readonly visits: readonly Visit[];
   take(answered: (answer: TargetAnswer) => void): void;
 };
 
-/** From 0 to 1, without both. */
+/** A uniform random number between 0 and 1, exclusive. */
 export function uniform(choices: Choices): number {
   return choices.between(1, 1e9 - 1) / 1e9;
 }
@@ -27,7 +27,7 @@ function scattered(choices: Choices, sigma: number): number {
   return Math.exp(sigma * normal - sigma ** 2 / 2);
 }
 
-/** Gives each call the same answer after so long, and keeps no books. */
+/** A target that returns a fixed response after a fixed delay, and records nothing. */
 export function createAnswering(
   { agenda }: Surroundings,
   ms: number,
@@ -41,18 +41,18 @@ export function createAnswering(
 }
 
 export type ServerOptions = {
-  /** Calls that it works on at once, and the mean time of each, by the time. */
+  /** The concurrency and the mean service time, as functions of time. */
   readonly workers: (nowMs: number) => number;
   readonly workMs: (nowMs: number) => number;
-  /** How much that time scatters. */
+  /** The spread of the service time. */
   readonly sigma?: number;
-  /** With so many calls waiting it answers 503. */
+  /** The queue length at which the server returns 503. */
   readonly longestQueue?: number;
-  /** The share of calls that fail whatever the load is. */
+  /** The fraction of calls that fail regardless of load. */
   readonly failing?: number;
 };
 
-/** Workers, and a queue before them. */
+/** A server with a queue and a pool of workers. */
 export function createServer({ agenda, choices }: Surroundings, options: ServerOptions): Target {
   const { workers, workMs, sigma = 0.2, longestQueue = Number.POSITIVE_INFINITY, failing = 0 } = options;
   const visits: Visit[] = [];
@@ -87,11 +87,14 @@ export function createServer({ agenda, choices }: Surroundings, options: ServerO
 
 export type ProviderOptions = {
   readonly perMinute: (nowMs: number) => number;
-  /** Its answers say what is left. */
+  /** Whether responses report the remaining quota. */
   readonly reportsLimits: boolean;
 };
 
-/** A bucket of one minute's calls. A call takes about a second; one beyond the limit gets 429 and whole seconds to wait. */
+/**
+ * A provider whose bucket holds one minute of calls. A call takes about a second. Calls over the limit get 429 with a
+ * wait in whole seconds.
+ */
 export function createProvider({ agenda, choices }: Surroundings, options: ProviderOptions): Target {
   const visits: Visit[] = [];
   let level = options.perMinute(0);

@@ -3,12 +3,12 @@ import { UsualLatency } from '../../../core/adaptive/target-health.ts';
 
 const UNKNOWN = Number.POSITIVE_INFINITY;
 
-/** Answers that all take so long, and come now. */
+/** Records `count` responses with this latency at the given time. */
 function answer(usual: UsualLatency, count: number, latencyMs: number, nowMs: number): void {
   for (let i = 0; i < count; i++) usual.add(latencyMs, true, nowMs);
 }
 
-/** It has had so many batches, the last at 10 s. */
+/** A baseline trained on this many batches, the last at 10 s. */
 function learned(batches: number, latencyMs: number): UsualLatency {
   const usual = new UsualLatency();
   answer(usual, 1, latencyMs, latencyMs);
@@ -16,8 +16,8 @@ function learned(batches: number, latencyMs: number): UsualLatency {
   return usual;
 }
 
-describe('the usual latency', () => {
-  it('is known after 100 answers', () => {
+describe("the baseline latency", () => {
+  it("is established after 100 responses", () => {
     const usual = learned(1, 200);
     answer(usual, 49, 200, 10_000);
     expect([usual.slowMs, usual.meanMs]).toEqual([UNKNOWN, UNKNOWN]);
@@ -25,7 +25,7 @@ describe('the usual latency', () => {
     expect([usual.slowMs, usual.meanMs]).toEqual([300, 200]);
   });
 
-  it('makes nothing slow that is less than 50 ms later', () => {
+  it("tolerates responses that are less than 50 ms slower", () => {
     expect(learned(2, 10).slowMs).toBe(60);
   });
 
@@ -35,7 +35,7 @@ describe('the usual latency', () => {
     expect([usual.slowMs, usual.meanMs, usual.spreadMs]).toEqual([1.5 * 480, 255, 480 - 255]);
   });
 
-  it('has no spread where a few very slow answers lift the mean above it', () => {
+  it("has zero spread when outliers raise the mean above it", () => {
     const usual = learned(1, 200);
     answer(usual, 49, 200, 10_000);
     answer(usual, 1, 5_200, 10_000);
@@ -45,14 +45,14 @@ describe('the usual latency', () => {
   it.each([
     [1_799, UNKNOWN],
     [1_800, 300],
-  ])('is learned only once calls were made for four times as long: from 1000 to %i', (nowMs, slowMs) => {
+  ])("is learned only after observing calls for four times that latency: from 1000 to %i", (nowMs, slowMs) => {
     const usual = new UsualLatency();
     answer(usual, 1, 200, 1_200);
     answer(usual, 99, 200, nowMs);
     expect(usual.slowMs).toBe(slowMs);
   });
 
-  it('is not learned from a target in trouble', () => {
+  it("is not learned from a degraded target", () => {
     const usual = learned(2, 200);
     for (let i = 0; i < 100; i++) usual.add(900, false, 20_000);
     expect(usual.slowMs).toBe(300);
@@ -63,7 +63,7 @@ describe('the usual latency', () => {
     ['by its part as the tenth', 9, 10_000, 1 / 10],
     ['by its part of five minutes later on', 10, 13_000, 1 / 100],
     ['by a tenth at most, however late it comes', 10, 900_000, 1 / 10],
-  ])('follows a batch of 50 answers %s', (_, batches, nowMs, weight) => {
+  ])('follows a batch of 50 responses %s', (_, batches, nowMs, weight) => {
     const usual = learned(batches, 200);
     answer(usual, 50, 1_200, nowMs);
     expect(usual.meanMs).toBeCloseTo(200 + weight * 1_000);
@@ -71,18 +71,18 @@ describe('the usual latency', () => {
   });
 });
 
-describe('a latency that is accepted', () => {
+describe("a newly accepted baseline", () => {
   it.each([
     [900, 900],
     [100, 200],
-  ])('is that of the newest answers, unless they are faster: %i ms', (latencyMs, usualMs) => {
+  ])("comes from the latest responses, unless they are faster: %i ms", (latencyMs, usualMs) => {
     const usual = learned(20, 200);
     for (let i = 0; i < 50; i++) usual.add(latencyMs, false, 10_000);
     usual.accept();
     expect([usual.slowMs, usual.meanMs]).toEqual([1.5 * usualMs, usualMs]);
   });
 
-  it('is corrected as fast as one that was just learned', () => {
+  it("adapts as fast as a newly learned one", () => {
     const usual = learned(20, 900);
     usual.accept();
     answer(usual, 50, 300, 10_000);

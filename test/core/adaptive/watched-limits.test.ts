@@ -18,7 +18,7 @@ const targetOf = (upstream: string, errorPercent?: number): AdaptiveTarget => ({
   errorPercent,
 });
 
-/** 100 calls a second, of which a tenth is always left. */
+/** A limit of 100 calls per second that by default can shrink to 10 %. */
 function adapting(targets = [targetOf('*')], minPercent = 10): LimitRule {
   const adaptive = { targets, minPercent, mode: 'Enforce' } as const;
   return createRule({ shape: SHAPE, unit: 'TotalTokens', match: { upstreams: ['open*'] }, adaptive });
@@ -61,7 +61,7 @@ class Process {
     return this.limits.watch(call, decision.chain, COST, this.nowMs);
   }
 
-  /** Five calls fail, and a second passes. True if other rules hold then. */
+  /** Fails five calls and advances one second. Returns whether the enforced rules changed. */
   fail(given?: Partial<Call>): boolean {
     for (let i = 0; i < 5; i++) this.send(given)?.end('failed', undefined, this.nowMs);
     this.nowMs += 1_000;
@@ -70,7 +70,7 @@ class Process {
 }
 
 describe('a call is watched', () => {
-  it('only while a limit adapts', () => {
+  it("only while an adaptive limit exists", () => {
     const processes = [new Process(PLAIN), new Process(PLAIN, adapting())];
     expect(processes.map(({ limits }) => limits.isOn)).toEqual([false, true]);
     expect(processes.map((process) => process.send() !== undefined)).toEqual([false, true]);
@@ -80,26 +80,26 @@ describe('a call is watched', () => {
     ['no target has its upstream', { upstream: 'openrouter' }],
     ['the limit does not name its upstream', { upstream: 'other' }],
     ['its upstream would be a glob', { upstream: 'opena*' }],
-  ])('not where %s', (_, call) => {
+  ])("unless %s", (_, call) => {
     expect(new Process(PLAIN, adapting([targetOf('opena*'), targetOf('other')])).send(call)).toBeUndefined();
   });
 
-  it('not where a model asks for it in an answer', () => {
+  it("unless it is a tool call in a model's response", () => {
     const process = new Process(adapting());
     const decision = process.decide();
     if (decision.kind !== 'allow') throw new Error('it was not allowed');
     expect(process.limits.watch(createCall({ isFromModel: true }), decision.chain, COST, 0)).toBeUndefined();
   });
 
-  it('for 64 upstreams of a limit at most', () => {
+  it("for at most 64 upstreams per limit", () => {
     const process = new Process(adapting());
     for (let i = 0; i < 65; i++) process.send({ upstream: `open${i}` });
     expect(process.limits.adaptations.map(({ upstream }) => upstream).slice(63)).toEqual(['open63']);
   });
 });
 
-describe('trouble', () => {
-  it('adds a rule for its upstream to the written ones, and is reported once', () => {
+describe("degradation", () => {
+  it('adds a rule for its upstream to the configured ones, and is reported once', () => {
     const process = new Process(PLAIN, adapting());
     const reported: unknown[] = [];
     process.limits.onChange(({ upstream, cause }) => reported.push([upstream, cause]));
@@ -183,7 +183,7 @@ describe('a pause', () => {
   it.each([
     ['no limit', PLAIN],
     ['no target', adapting([targetOf('other')])],
-  ])('is not made for a call that was open while a policy came with %s for it', (_, rule) => {
+  ])("is not triggered by a call in flight when a new policy arrived with %s for it", (_, rule) => {
     const process = new Process(adapting());
     const open = process.send();
     process.apply(rule);

@@ -143,7 +143,7 @@ function play(shape: BucketShape, steps: readonly Step[], check: (pair: Pair) =>
 }
 
 describe('a token bucket', () => {
-  it('has exactly the level that the whole past gives, under charges, refunds, debt and new numbers', () => {
+  it("matches a full replay of its charges, refunds, debt and limit changes", () => {
     fc.assert(
       fc.property(anyShape, fc.array(anyStep, { maxLength: 60 }), (shape, steps) => {
         play(shape, steps, ({ level, reference, nowMs }) => expect(level).toBe(reference.level(nowMs)));
@@ -166,7 +166,7 @@ describe('a token bucket', () => {
     expect(table.levelOf(slot)).toBe(later);
   });
 
-  it('takes nothing back that was reserved before its limit was lowered below what is used', () => {
+  it("refunds nothing that was reserved before its limit was lowered below its usage", () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 1_000, limit: 1_000, windowMs: 1_000 }, 1_000, 0);
     const before = chargeMarked(table, slot, 1_000);
@@ -179,7 +179,7 @@ describe('a token bucket', () => {
     expect(table.levelOf(slot)).toBe(5);
   });
 
-  it('never gives more than its largest size plus the refill of its limits, however often they are changed', () => {
+  it("never allows more than its largest capacity plus refill, however often its limit changes", () => {
     const sizes = fc.array(
       fc.record({ capacity: fc.integer({ min: 1, max: 50 }), limit: fc.integer({ min: 0, max: 5 }) }),
       { minLength: 2, maxLength: 4 },
@@ -210,7 +210,7 @@ describe('a token bucket', () => {
     );
   });
 
-  it('gives back nothing by being lowered and raised, before it has refilled at rest what it had used', () => {
+  it("gains nothing from lowering and raising its limit before its usage has refilled", () => {
     const table = new BucketTable();
     const large = { capacity: 1_000, limit: 1_000, windowMs: 1_000 };
     const slot = allocateBucket(table, large, 0, 0);
@@ -243,7 +243,7 @@ describe('a token bucket', () => {
     );
   });
 
-  it('announces the least wait that is enough: one millisecond less is not', () => {
+  it("returns the minimum sufficient wait, to the millisecond", () => {
     fc.assert(
       fc.property(
         anyShape,
@@ -253,7 +253,7 @@ describe('a token bucket', () => {
           play(shape, steps, ({ table, slot, reference, nowMs }) => {
             const amount = Math.max(1, share(table.capacityOf(slot), permille));
             const waitMs = waitMsFor(table, slot, amount, 0);
-            // Beyond that, 285,000 years, a double has no single milliseconds.
+            // Beyond 285,000 years, a double loses millisecond precision.
             if (!Number.isSafeInteger(nowMs + waitMs)) return;
             expect(reference.level(nowMs + waitMs)).toBeGreaterThanOrEqual(amount);
             if (waitMs > 0) expect(reference.level(nowMs + waitMs - 1)).toBeLessThan(amount);
@@ -268,13 +268,13 @@ describe('a token bucket', () => {
     { shape: { capacity: 10, limit: 0, windowMs: 1_000 }, amount: 1, level: 0 },
     { shape: { capacity: 10, limit: 5, windowMs: 1_000 }, amount: 11, level: 10 },
     { shape: { capacity: 10, limit: 0, windowMs: 0 }, amount: 1, level: 0 },
-  ])('says never when no wait helps: $shape', ({ shape, amount, level }) => {
+  ])("returns an infinite wait when the cost can never fit: $shape", ({ shape, amount, level }) => {
     const table = new BucketTable();
     const slot = allocateBucket(table, shape, level, 0);
     expect(waitMsFor(table, slot, amount, 0)).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('does not run when the clock goes back', () => {
+  it("does not refill when the clock moves backwards", () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 10, limit: 1, windowMs: 1 }, 0, 100);
     table.refill(slot, 105);
@@ -292,7 +292,7 @@ describe('a token bucket', () => {
 });
 
 describe('a gauge', () => {
-  it('holds what is taken until it is given back, whatever the time', () => {
+  it("keeps units in use until they are released, regardless of time", () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 2, limit: 0, windowMs: 0 }, 2, 0);
     const first = chargeMarked(table, slot, 1);
@@ -315,7 +315,7 @@ describe('a gauge', () => {
 });
 
 describe('a table of buckets', () => {
-  it('gives every bucket its own state while it grows and slots are used again', () => {
+  it("keeps bucket states separate as it grows and reuses rows", () => {
     fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 1_000 }), { minLength: 300, maxLength: 700 }),
@@ -342,7 +342,7 @@ describe('a table of buckets', () => {
     );
   });
 
-  it('never forgets a bucket that is not full or has an open reservation', () => {
+  it('never evicts a bucket that is not full or has an open reservation', () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 10, limit: 1, windowMs: 1_000 }, 10, 0);
     const mark = chargeMarked(table, slot, 0);
@@ -354,7 +354,7 @@ describe('a table of buckets', () => {
     expect(isForgettable(table, slot, 1_000)).toBe(true);
   });
 
-  it('rejects a change to the window of a bucket, which would change what its fraction means', () => {
+  it("rejects changing a bucket's window, which would invalidate its fractional level", () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 10, limit: 1, windowMs: 1_000 }, 10, 0);
     expect(() => reshapeBucket(table, slot, { capacity: 10, limit: 1, windowMs: 2_000 }, 0)).toThrow(

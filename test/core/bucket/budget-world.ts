@@ -10,7 +10,7 @@ import type { Calendar } from '../../../core/common/calendar.ts';
 export const HOUR_MS = 3_600_000;
 const HOURLY: Calendar = { period: 'Hour', timeZone: 'UTC' };
 
-/** A budget of so many for each period. */
+/** A budget of `limit` per period. */
 export function shapeOf(limit: number, calendar = HOURLY): BucketShape {
   return { capacity: limit, limit, windowMs: BUDGET_WINDOW_MS, calendar };
 }
@@ -39,7 +39,7 @@ export class BudgetWorld {
     return this.table.levelOf(this.slot);
   }
 
-  /** What is left: the limit less what this hour used and the debt that the hours before left. */
+  /** The remaining amount: the limit minus this hour's usage and the debt carried over from earlier hours. */
   get referenceLevel(): number {
     let debt = 0;
     for (let hour = 0; hour < this.#hour; hour++)
@@ -70,7 +70,7 @@ export class BudgetWorld {
     this.#open.push(use);
   }
 
-  /** Settles the open use at index `at` (modulo their number) with a total usage of `used`. */
+  /** Settles the open reservation at index `at` (modulo their number) with a total usage of `used`. */
   settle(at: number, used: number): void {
     const [use] = this.#open.splice(at % Math.max(1, this.#open.length), 1);
     if (use === undefined) return;
@@ -85,7 +85,9 @@ export class BudgetWorld {
     use.amount += amount;
   }
 
-  /** No call is as old as what is forgotten, and no debt is counted over several hours: those are rules of their own. */
+  /**
+   * Excludes calls that outlive the retained history, and debt carried over several hours. Separate rules cover those.
+   */
   canPass(hours: number): boolean {
     const oldest = this.#open[0]?.hour ?? this.#hour;
     return this.#hour + hours - oldest <= MAX_CLOSED && (hours === 1 || this.level >= 0);

@@ -76,7 +76,7 @@ describe('a budget', () => {
     expect(world.level).toBe(10);
   });
 
-  it('does not come back with a clock that goes back', () => {
+  it("does not reset when the clock moves backwards", () => {
     const world = new BudgetWorld(10);
     world.passHours(1);
     world.reserve(10);
@@ -88,7 +88,7 @@ describe('a budget', () => {
     expect(world.level).toBe(10);
   });
 
-  it('is not given what a call of an earlier period did not use', () => {
+  it("gets no refund from a call of an earlier period", () => {
     const world = new BudgetWorld(10);
     world.reserve(8);
     world.passHours(1);
@@ -97,7 +97,7 @@ describe('a budget', () => {
     expect(world.level).toBe(7);
   });
 
-  it('carries over what a call of an earlier period used beyond the limit, less what comes back of it', () => {
+  it("carries over an earlier period's overspend, minus refunds", () => {
     const world = new BudgetWorld(10);
     world.reserve(10);
     world.reserve(6);
@@ -109,14 +109,14 @@ describe('a budget', () => {
     expect(world.level).toBe(-3);
   });
 
-  it('is paid by every period that passes, and never more than a period can pay', () => {
+  it("repays debt each period, by at most one period's amount", () => {
     const world = new BudgetWorld(10);
     world.reserve(35);
     world.passHours(3);
     expect(world.level).toBe(5);
   });
 
-  it('lowered below what was used carries no debt over: it was allowed', () => {
+  it("carries over no debt when lowered below its usage", () => {
     const world = new BudgetWorld(10);
     world.reserve(9);
     world.setLimit(4);
@@ -125,7 +125,7 @@ describe('a budget', () => {
     expect(world.level).toBe(4);
   });
 
-  it('forgets a call that is older than the periods it keeps in favour of the limit', () => {
+  it("conservatively drops a call older than the periods that it tracks", () => {
     const world = new BudgetWorld(10);
     world.reserve(10);
     for (let hour = 0; hour <= MAX_CLOSED; hour++) world.passHours(1);
@@ -134,7 +134,7 @@ describe('a budget', () => {
     expect(world.level).toBe(6);
   });
 
-  it('is waited for to the end of its period, and of as many as a debt needs', () => {
+  it("returns a wait until the period ends, or until its debt is repaid", () => {
     const world = new BudgetWorld(10);
     world.reserve(10);
     setWallClock(world.table, 0, 20 * 60_000);

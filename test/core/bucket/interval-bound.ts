@@ -1,4 +1,4 @@
-// What a limit promises about any interval.
+// The bound that a limit guarantees over any interval.
 
 import { expect } from 'vitest';
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';

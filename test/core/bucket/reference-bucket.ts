@@ -15,7 +15,7 @@ type Happening =
       readonly kind: 'reshape';
       readonly atMs: number;
       readonly shape: BucketShape;
-      /** Units that are not used any more; below 0 for what was forgiven and is taken back. */
+      /** Units that no longer count as used. Negative when forgiven debt is reclaimed. */
       readonly forgiven: number;
     };
 
@@ -32,7 +32,7 @@ export class ReferenceBucket {
   readonly #startMs: number;
   readonly #past: Happening[] = [];
   #shape: BucketShape;
-  /** Not paid off yet, as a numerator over the window. */
+  /** Forgiven debt that is not yet paid off, as a numerator over the window. */
   #forgiven = 0n;
   #passedMs: number;
 
@@ -57,13 +57,13 @@ export class ReferenceBucket {
     return { reserved: amount, charges: [this.#charge(amount, atMs)] };
   }
 
-  /** The call has used this much so far: what it was not charged for yet is charged now. */
+  /** Charges any part of `used` that the call has not been charged for yet. */
   topUp({ charges }: ReferenceCall, used: number, atMs: number): void {
     const more = used - sum(charges);
     if (more > 0) charges.push(this.#charge(more, atMs));
   }
 
-  /** The call used this much: less than it was charged is refunded as if it had never been charged, more is charged now. */
+  /** Settles the call at `used`. An overcharge is refunded retroactively; any remainder is charged now. */
   settle(call: ReferenceCall, used: number, atMs: number): void {
     this.topUp(call, used, atMs);
     let left = used;

@@ -7,7 +7,7 @@ import { MAX_CLASSES } from '../../../core/bucket/refund-history.ts';
 import { chargeMarked } from './marked-charge.ts';
 import { ReferenceBucket, type ReferenceCall } from './reference-bucket.ts';
 
-/** Calls that come one by one and end in any order. */
+/** Calls that arrive one by one and end in any order. */
 type Schedule = {
   readonly shape: BucketShape;
   readonly calls: readonly {
@@ -71,7 +71,7 @@ function play({ shape, calls, ends }: Schedule, check: (level: number, truth: nu
 }
 
 describe('a refund', () => {
-  it('leaves the level that the actual cost, charged at the start, would have left', () => {
+  it("leaves the same level as charging the actual cost up front", () => {
     fc.assert(
       fc.property(scheduleOf({ minLength: 1, maxLength: MAX_CLASSES }), (schedule) => {
         play(schedule, (level, truth) => expect(level).toBe(truth));
@@ -80,7 +80,7 @@ describe('a refund', () => {
     );
   });
 
-  it('never leaves more than that, however many calls are open', () => {
+  it("never exceeds the exact refund, however many calls are open", () => {
     fc.assert(
       fc.property(scheduleOf({ minLength: 3 * MAX_CLASSES, maxLength: 400 }), (schedule) => {
         play(schedule, (level, truth) => expect(level).toBeLessThanOrEqual(truth));
@@ -89,7 +89,7 @@ describe('a refund', () => {
     );
   });
 
-  it('gives back too little by at most a sixteenth of the bucket, and never too much, when more calls are open than it keeps apart', () => {
+  it("is too small by at most 1/16 of the bucket, and never too large, when its history overflows", () => {
     fc.assert(
       fc.property(
         fc.record({
@@ -120,7 +120,7 @@ describe('a refund', () => {
     );
   });
 
-  it('keeps closed calls apart from an old one that hangs, without losing any of its refund', () => {
+  it("stays exact for an old hanging call while other calls complete", () => {
     const table = new BucketTable();
     const shape = { capacity: 1_000, limit: 1, windowMs: 1_000 };
     const slot = allocateBucket(table, shape, 1_000, 0);
@@ -137,7 +137,7 @@ describe('a refund', () => {
     expect(table.levelOf(slot)).toBe(reference.level(10 * MAX_CLASSES));
   });
 
-  it('of 100 calls that hung for a window gives back what the bucket would still hold: nothing beyond its size', () => {
+  it("for 100 calls that hung for a window does not exceed the bucket's capacity", () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 100, limit: 100, windowMs: 60_000 }, 100, 0);
     const hanging = Array.from({ length: 100 }, () => chargeMarked(table, slot, 1));

@@ -88,7 +88,7 @@ class Pair {
     this.#open.push(charge);
   }
 
-  /** What was used beyond the reservation is charged when that is known. */
+  /** Usage beyond the reservation is charged when it is reported. */
   #close(which: number, used: number): void {
     const [one] = this.#open.splice(which % Math.max(1, this.#open.length), 1);
     if (one === undefined) return;
@@ -107,10 +107,10 @@ const play = (steps: readonly Step[], check: (pair: Pair) => void): void => {
   }
 };
 
-describe('a logged bucket', () => {
+describe("a sliding-window log bucket", () => {
   const anySteps = fc.array(anyStep, { minLength: 30, maxLength: 80 });
 
-  it('has used what was charged in the last window, whatever was given back since and whenever it is asked', () => {
+  it("always reports the last window's charges as usage, accounting for refunds", () => {
     fc.assert(
       fc.property(anySteps, (steps) => {
         play(steps, ({ level, capacity, reference, nowMs }) =>
@@ -121,7 +121,7 @@ describe('a logged bucket', () => {
     );
   });
 
-  it('announces the least wait that is enough: one millisecond less is not', () => {
+  it("returns the minimum sufficient wait, to the millisecond", () => {
     fc.assert(
       fc.property(anySteps, fc.integer({ min: 1, max: 9 }), (steps, most) => {
         play(steps, ({ table, slot, capacity, reference, nowMs }) => {
@@ -135,13 +135,13 @@ describe('a logged bucket', () => {
     );
   });
 
-  it('never holds more than its size', () => {
+  it("never exceeds its capacity", () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 2, limit: 2, windowMs: WINDOW_MS, side: 'Log' }, 2, 0);
     expect(waitMsFor(table, slot, 3, 0)).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('that starts with less than its size holds the rest a window later', () => {
+  it("that starts below capacity is full one window later", () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 5, limit: 5, windowMs: WINDOW_MS, side: 'Log' }, 2, 7);
     expect(waitMsFor(table, slot, 5, 7)).toBe(WINDOW_MS);
@@ -150,10 +150,10 @@ describe('a logged bucket', () => {
   });
 });
 
-describe('a bucket whose limit becomes strict, or is so no more,', () => {
+describe("a bucket switched to or from strict mode", () => {
   const even = { capacity: 10, limit: 10, windowMs: WINDOW_MS };
 
-  it('keeps what is used', () => {
+  it("keeps its usage", () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, even, 10, 0);
     chargeMarked(table, slot, 6);
@@ -166,7 +166,7 @@ describe('a bucket whose limit becomes strict, or is so no more,', () => {
     expect(table.levelOf(slot)).toBe(10);
   });
 
-  it('gives nothing back for calls from before', () => {
+  it("does not refund earlier calls", () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, even, 10, 0);
     const before = chargeMarked(table, slot, 10);

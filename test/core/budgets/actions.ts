@@ -1,11 +1,11 @@
-// Acts on budgets for tests.
+// Budget action fixtures.
 
 import type { BudgetAction, BudgetChange } from '../../../core/budgets/budget-action.ts';
 import type { BucketName } from '../../../core/key/durable-use.ts';
 
 let acts = 0;
 
-/** With an id of its own, unless one is given. */
+/** Generates a unique id unless one is given. */
 export function budgetAct(
   bucket: BucketName,
   change: BudgetChange,

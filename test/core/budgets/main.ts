@@ -1,5 +1,6 @@
-// `make sim-budgets`: where budgets end that streams share, in mean calls, beside what was asked of them (docs/guides/limits-and-budgets.md#budgets) and beside
-// other ways to charge a call before it ends. SEEDS=200 for more of each.
+// `make sim-budgets`: measures how far concurrent streams overshoot or undershoot a budget, in average calls. Compares
+// the result with the targets (docs/guides/limits-and-budgets.md#budgets) and with other reservation strategies. Set
+// SEEDS=200 for more runs.
 
 import { type BudgetEnd, type Law, runBudget } from '../decide/budget-run.ts';
 import { WORKLOADS, type Workload } from '../workloads.ts';
@@ -9,7 +10,7 @@ const BUDGETS = [20, 100, 500, 2_000];
 const STREAMS = [8, 128];
 const WORKLOAD_NAMES = Object.keys(WORKLOADS) as Workload[];
 
-/** How many mean calls 95 in 100 learned budgets may end over at most. */
+/** The maximum p95 overshoot of Learned budgets, in average calls. */
 const MOST_OVER: Readonly<Record<Workload, number>> = {
   code: 3.5,
   chat: 3.5,
@@ -18,7 +19,7 @@ const MOST_OVER: Readonly<Record<Workload, number>> = {
   essays: 30,
   mixed: 30,
 };
-/** How many may be left. */
+/** The maximum unspent amount, in average calls. */
 const MOST_LEFT: Readonly<Record<'Learned' | 'Strict', number>> = { Learned: 1, Strict: 3 };
 
 function quantile(values: readonly number[], share: number): number {
@@ -60,7 +61,7 @@ for (const law of ['Learned', 'Strict'] as const) {
       row(workload, calls, ...bySize.map(spreadOf), cut.toFixed(2));
       return bySize.flat();
     });
-    // They end alike, whatever their size.
+    // The overshoot does not depend on the budget's size.
     const over = ends.map((end) => end.over);
     const reached = law === 'Strict' ? Math.max(...over) : quantile(over, 0.95);
     const most = law === 'Strict' ? 0 : MOST_OVER[workload];

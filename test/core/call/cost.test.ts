@@ -36,23 +36,23 @@ const ESTIMATE: TokenEstimate = {
 };
 
 describe('the cost of a call', () => {
-  it('of a tool is one tool call, and the usual run time of such calls for each kind of reserve', () => {
+  it("to a tool is one tool call plus its typical run time in each reservation mode", () => {
     const cost = createToolCost({ learnedMs: 300, strictMs: 1_000 });
     const counted = { Requests: 1, ToolCalls: 1, Concurrency: 1, Sessions: 1 };
     expect(blockOf(cost, LEARNED)).toEqual({ ...counted, ComputeSeconds: 300 });
     expect(blockOf(cost, STRICT)).toEqual({ ...counted, ComputeSeconds: 1_000 });
-    // A guess: it makes no call too large.
+    // This is only an estimate, so it never makes a call too large.
     for (const block of [KNOWN_LEARNED, KNOWN_STRICT]) expect(blockOf(cost, block)).toEqual(counted);
     expect(cost[NOTHING]).toBe(0);
   });
 
-  it('that is only counted is one request, one slot and one session in every strength', () => {
+  it("that is only counted is one request, one slot and one session in every reservation mode", () => {
     for (const block of Object.values(BLOCKS)) {
       expect(blockOf(createRequestCost(), block)).toEqual({ Requests: 1, Concurrency: 1, Sessions: 1 });
     }
   });
 
-  it('of a model has the tokens of each strength, and dollars where there is a price', () => {
+  it("to a model includes tokens for each reservation mode, and dollars if it has a price", () => {
     const cost = createModelCost(ESTIMATE, {
       learned: 1,
       strict: 2,
@@ -80,13 +80,13 @@ describe('the cost of a call', () => {
     expect(blockOf(createModelCost(ESTIMATE, undefined), STRICT).USD).toBeUndefined();
   });
 
-  it('knows the whole output cap under Strict exactly when the cap is a fact', () => {
+  it("counts the full output cap as known under Strict only if the cap is certain", () => {
     const cost = createModelCost({ ...ESTIMATE, outputBounded: true }, undefined);
     expect(blockOf(cost, KNOWN_STRICT)).toMatchObject({ OutputTokens: 4_000, TotalTokens: 4_080 });
     expect(blockOf(cost, KNOWN_LEARNED).OutputTokens).toBeUndefined();
   });
 
-  it('is whole and bounded whatever the caller wrote', () => {
+  it("is a bounded integer for any input", () => {
     const strict = { input: 10.2, cacheReads: 0, output: Number.POSITIVE_INFINITY };
     const cost = createModelCost({ ...ESTIMATE, strict, outputBounded: true }, undefined);
     expect(blockOf(cost, STRICT)).toMatchObject({ InputTokens: 11, OutputTokens: 1e15, TotalTokens: 1e15 });
@@ -99,7 +99,7 @@ describe('the cost of a call', () => {
     [-1, 7],
     [Number.NaN, 7],
     [Number.POSITIVE_INFINITY, 1e15],
-  ])('takes a reported %s as %s', (value, amount) => {
+  ])('treats a reported %s as %s', (value, amount) => {
     expect(toAmount(value, 7)).toBe(amount);
   });
 });

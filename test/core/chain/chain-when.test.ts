@@ -1,4 +1,4 @@
-// Which limits a call passes when they have expressions.
+// Which limits with expressions apply to a call.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -9,7 +9,7 @@ import { createChains, MAX_CHAINS } from './chain-world.ts';
 
 const SHAPE = { capacity: 5, limit: 1, windowMs: 1_000 };
 
-/** Rules with what each means, said once more in plain code. */
+/** Each rule with an equivalent predicate in plain code. */
 const MEANT: readonly (readonly [LimitRule, (call: Call) => boolean])[] = [
   [createRule({ limit: 'all', shape: SHAPE }), () => true],
   [
@@ -57,7 +57,7 @@ const calls = fc
   })
   .map((given) => createCall(given));
 
-/** A call that counts how often its path is looked at. */
+/** A call that counts how often its path is read. */
 function countingCall(given: Partial<Call>): { call: Call; reads: () => number } {
   let reads = 0;
   const call = Object.defineProperty({ ...createCall(given) }, 'path', {
@@ -70,7 +70,7 @@ function countingCall(given: Partial<Call>): { call: Call; reads: () => number }
 }
 
 describe('a limit with an expression', () => {
-  it('is in the chain of exactly the calls for which it holds, whatever is remembered of others', () => {
+  it("applies exactly to the calls that satisfy it, regardless of cached chains", () => {
     const rules = MEANT.map(([rule]) => rule);
     fc.assert(
       fc.property(fc.array(calls, { minLength: 1, maxLength: 60 }), (made) => {
@@ -85,7 +85,7 @@ describe('a limit with an expression', () => {
     );
   });
 
-  it('has one chain for all calls of the same answer, so that no path or session fills the memory', () => {
+  it("shares one chain among calls with the same result, so memory stays bounded", () => {
     const { chains } = createChains([
       createRule({ shape: SHAPE, match: { when: 'call.path.startsWith("/a")' } }),
     ]);
@@ -124,7 +124,7 @@ describe('a limit with an expression', () => {
     }
   });
 
-  it('goes with its policy set', () => {
+  it("is discarded with its policy set", () => {
     const ruleOf = (when: string) => createRule({ shape: SHAPE, match: { when } });
     const { chains } = createChains([ruleOf('call.path == "/a"')]);
     const call = createCall({ path: '/a' });

@@ -5,7 +5,7 @@ import { ChainCache } from '../../../core/chain/chain-cache.ts';
 import { KeyTable } from '../../../core/key/key-table.ts';
 import type { LimitRule, ToolRule } from '../../../core/policy/plan.ts';
 
-/** Chains that are remembered. */
+/** The size of the chain cache. */
 export const MAX_CHAINS = 8;
 
 /** A cache under these rules. */

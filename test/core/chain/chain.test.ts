@@ -80,8 +80,8 @@ function expectFresh(steps: readonly Step[], bounds: { maxBuckets: number; maxKe
   }
 }
 
-describe('the cache of chains', () => {
-  it('never names a bucket that was given back, and stays bounded', () => {
+describe("the chain cache", () => {
+  it("never returns a freed bucket and stays bounded", () => {
     fc.assert(
       fc.property(
         fc.array(anyStep, { maxLength: 100 }),
@@ -95,7 +95,7 @@ describe('the cache of chains', () => {
     );
   });
 
-  it('remembers a chain until slots were given back', () => {
+  it("keeps a chain until buckets are freed", () => {
     const { buckets, keys, chains } = createChains(KEYED);
     const chain = chains.chainOf(createCall(), 0);
     for (const slot of chain.slots) buckets.chargeMore(slot, 1);
@@ -117,7 +117,7 @@ describe('the cache of chains', () => {
     ...KEY_PARTS.map((part) => ({ part, rule: { per: [part] } })),
     { part: 'userVerified', rule: { per: ['user'] } },
     { part: 'userVerified', rule: { per: ['session'] } },
-  ])('distinguishes calls by $part exactly if a rule reads it', ({ part, rule, tools }) => {
+  ])('distinguishes calls by $part only if a rule reads it', ({ part, rule, tools }) => {
     const call = createCall({ kind: 'HTTP', toolNames: ['search'] });
     const values: Partial<Call> = { kind: 'LLM', toolNames: ['other', 'search'], userVerified: true };
     const other: Call = { ...call, [part]: values[part] ?? 'other' };
@@ -135,7 +135,7 @@ describe('a chain', () => {
     { match: {}, applies: true },
     { match: { kinds: ['LLM' as const] }, applies: false },
     { match: { kinds: ['HTTP' as const, 'LLM' as const] }, applies: true },
-    // Whatever is called over HTTP by the name of a tool is of both kinds.
+    // An HTTP call that has a tool name matches both kinds.
     { match: { kinds: ['Tool' as const] }, applies: true },
     { match: { tools: ['search'] }, applies: true },
     { match: { tools: ['db_*'] }, applies: true },
@@ -145,7 +145,7 @@ describe('a chain', () => {
     { match: { models: ['unknown'] }, applies: true },
     { match: { upstreams: ['bill*'] }, applies: true },
     { match: { upstreams: ['bill*'], tools: ['mail'] }, applies: false },
-  ])('holds a rule exactly when all of its match holds: $match', ({ match, applies }) => {
+  ])("includes a rule only when all of its match conditions are met: $match", ({ match, applies }) => {
     const rule = createRule({ shape: SHAPE, match });
     const call = createCall({
       kind: 'HTTP',
@@ -162,7 +162,7 @@ describe('a chain', () => {
     { kind: 'HTTP', toolNames: ['search'], applies: true },
     { kind: 'Tool', toolNames: ['search'], applies: true },
     { kind: 'LLM', toolNames: [], applies: false },
-  ] as const)('holds a rule for kind Tool for calls of tools alone, side by side: $kind $toolNames', ({
+  ] as const)("includes a rule of kind Tool only for tool calls: $kind $toolNames", ({
     kind,
     toolNames,
     applies,
@@ -172,7 +172,7 @@ describe('a chain', () => {
     for (const other of [[], ['search'], ['mail']]) chains.chainOf(createCall({ kind, toolNames: other }), 0);
     const chain = chains.chainOf(createCall({ kind, toolNames }), 0);
     expect(chain.rules).toEqual(applies ? [rule] : []);
-    // Another tool has the same chain: its name is no part of it.
+    // Another tool gets the same chain, because chains do not depend on the tool name.
     if (applies) expect(chains.chainOf(createCall({ kind, toolNames: ['mail'] }), 0)).toBe(chain);
   });
 
@@ -205,7 +205,7 @@ describe('a chain', () => {
     { names: ['mail', 'search'], restricted: [], allowed: ['search'], forbidden: true },
     { names: ['search'], restricted: ['search'], allowed: ['search'], forbidden: true },
     { names: [], restricted: ['*'], allowed: [], forbidden: false },
-  ])('forbids a tool by any of its names, allows it by its first: $names', ({
+  ])("denies a tool by any of its names, but allows it only by the first: $names", ({
     names,
     restricted,
     allowed,
@@ -227,7 +227,7 @@ describe('a chain', () => {
     { shape: { capacity: 0, limit: 0, windowMs: 0 }, allowsNothing: true },
     { shape: { capacity: 1, limit: 0, windowMs: 0 }, allowsNothing: false },
     { shape: { capacity: 1, limit: 1, windowMs: 1_000 }, allowsNothing: false },
-  ])('knows the rules that allow nothing: $shape', ({ shape, allowsNothing }) => {
+  ])('identifies the rules that allow nothing: $shape', ({ shape, allowsNothing }) => {
     const rules = [createRule({ shape }), createRule({ limit: 'shadow', shape, shadow: true })];
     expect(createChains(rules).chains.chainOf(createCall(), 0).zeros).toEqual(allowsNothing ? [0] : []);
   });

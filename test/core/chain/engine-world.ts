@@ -34,7 +34,7 @@ export class EngineWorld {
     this.references = rules.map(({ shape }) => new ReferenceBucket(shape, shape.capacity, 0));
   }
 
-  /** What each bucket holds now. */
+  /** The current level of each bucket. */
   levels(): number[] {
     return this.slots.map((slot) => {
       this.table.refill(slot, this.nowMs);
@@ -42,7 +42,7 @@ export class EngineWorld {
     });
   }
 
-  /** What each bucket should hold now. */
+  /** The expected level of each bucket. */
   trueLevels(): number[] {
     return this.references.map((reference) => reference.level(this.nowMs));
   }
@@ -80,7 +80,7 @@ export class EngineWorld {
     return admitted;
   }
 
-  /** As the decider does it: at once where that is possible. */
+  /** Like the decider, reserves in a single step where possible. */
   #reserve(chain: Chain, cost: CallCost): ReservationId {
     const atOnce = this.engine.tryReserve(chain, cost, this.nowMs);
     if (atOnce !== NOT_RESERVED) return atOnce;
@@ -101,7 +101,7 @@ export class EngineWorld {
     return one;
   }
 
-  /** One of the open calls has used this much so far. */
+  /** Reports the usage so far of one open call. */
   topUp(which: number, used: number): void {
     const one = this.open[which % Math.max(1, this.open.length)];
     if (one === undefined) return;

@@ -58,14 +58,14 @@ const stepsOf = (maxUsedPercent: number): fc.Arbitrary<Step[]> =>
     { maxLength: 80 },
   );
 
-/** The same with calls that are topped up while they run. */
+/** Steps that also top up running calls. */
 const flowingSteps: fc.Arbitrary<Step[]> = stepsOf(300).chain((steps) =>
   fc
     .array(
       fc.record({
         at: fc.nat({ max: steps.length }),
         kind: fc.constant('topUp' as const),
-        // The buckets are behind in time when it comes.
+        // The buckets have not been advanced to the current time at this step.
         elapsedMs: fc.nat({ max: 100 }),
         which: fc.nat(),
         usedPercent: fc.nat({ max: 300 }),
@@ -88,7 +88,7 @@ const chosen = (bits: number, count = 4): number[] =>
 const usedOf = (reserved: number, percent: number | undefined): number | undefined =>
   percent === undefined ? undefined : Math.floor((reserved * percent) / 100);
 
-/** Waits, or settles one of the open calls; a reservation is the test's own business. */
+/** Advances time or settles an open call. The caller handles reservation steps. */
 function pass(world: EngineWorld, step: Step): AllowedEntry | undefined {
   if (step.kind === 'wait') world.nowMs += step.elapsedMs;
   if (step.kind !== 'settle') return undefined;
@@ -267,7 +267,7 @@ function expectNoInfluence(
 }
 
 describe('a reservation', () => {
-  it('is made exactly when every enforced bucket holds its cost, and charges all of them or none', () => {
+  it("succeeds only if its cost fits every enforced bucket, and charges them atomically", () => {
     fc.assert(fc.property(fourRules(fc.boolean()), stepsOf(150), expectReferences), { numRuns: 500 });
   });
 
@@ -303,7 +303,7 @@ describe('a reservation', () => {
     );
   });
 
-  it('reports every short bucket with what is missing and the least wait', () => {
+  it("reports every insufficient bucket with its shortfall and minimum wait", () => {
     const world = new EngineWorld(
       [1_000, 2_000, 4_000].map((windowMs) =>
         createRule({ shape: { capacity: 10, limit: 10, windowMs }, unit: 'TotalTokens' }),
@@ -330,7 +330,7 @@ describe('a Shadow rule', () => {
     });
   });
 
-  it('reports which of them would have denied', () => {
+  it("is reported if it would have denied the call", () => {
     const shape = { capacity: 1, limit: 1, windowMs: 1_000 };
     const rules = [createRule({ shape }), createRule({ shape, shadow: true })];
     const table = new BucketTable();
@@ -368,14 +368,14 @@ describe('settling', () => {
     });
   });
 
-  it.each([-1, 0.5, 2 ** 20, Number.NaN, Number.POSITIVE_INFINITY])('knows no reservation %s', (id) => {
+  it.each([-1, 0.5, 2 ** 20, Number.NaN, Number.POSITIVE_INFINITY])('finds no reservation %s', (id) => {
     const world = oneBucket(9, 1, 1);
     world.reserve([0], 3);
     expect(world.engine.settle(id, amounts({}), 0)).toBe(false);
     expect(world.levels()).toEqual([6]);
   });
 
-  it('turns use beyond the reservation into a debt that is fully repaid before the next call is allowed', () => {
+  it('turns usage beyond the reservation into a debt that is fully repaid before the next call is allowed', () => {
     const world = oneBucket(10, 10);
     world.reserve([0], 10);
     world.settle(0, 35);
@@ -399,7 +399,7 @@ describe('settling', () => {
     expect(world.levels()).toEqual([10 - charged]);
   });
 
-  it('frees concurrency whatever was used, never exceeds the maximum and ends at nothing in use', () => {
+  it("releases concurrency slots regardless of usage, never exceeds the maximum, and ends at zero", () => {
     fc.assert(fc.property(fc.integer({ min: 1, max: 5 }), fc.array(fc.nat()), expectGauge));
   });
 });
@@ -421,15 +421,15 @@ describe('a top-up', () => {
     expect(world.levels()).toEqual([-3]);
   });
 
-  it('is given back as what was charged when it was made, and not from before', () => {
+  it("is refunded as of the time when it was charged", () => {
     fc.assert(fc.property(fourRules(fc.boolean()), flowingSteps, expectToppedUpReferences), { numRuns: 500 });
   });
 
-  it('never lets a bucket hold more than the whole past gives, however often a call is topped up', () => {
+  it("never leaves a bucket above its reference level, however often a call is topped up", () => {
     fc.assert(fc.property(fourRules(fc.constant(false)), flowingSteps, expectNeverAbove), { numRuns: 400 });
   });
 
-  it('moves the deadline; without one a call is overdue after it, and only then', () => {
+  it("extends the deadline after which a call is overdue", () => {
     const world = oneBucket(10, 1);
     const silent = world.reserve([0], 1);
     const flowing = world.reserve([0], 1);

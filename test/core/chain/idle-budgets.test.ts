@@ -21,7 +21,7 @@ beforeEach(() => {
   start();
 });
 
-/** As after a crash. */
+/** Starts from persisted state, as after a crash. */
 function start(rule = RULE): void {
   nowMs = 0;
   decider = new Decider(BOUNDS, { saved: disk.records });
@@ -34,7 +34,7 @@ function save(): void {
   if (due !== undefined && disk.save(due)) decider.durable?.written(due);
 }
 
-/** With a sweep after a second, and one at the end. */
+/** Advances time, sweeping after one second and at the end. */
 function pass(ms: number): void {
   for (const step of [1_000, ms - 1_000]) {
     nowMs += step;
@@ -58,7 +58,7 @@ function spend(tokens: number, user = 'ada'): boolean {
 }
 
 describe('a key under resetAfterIdle', () => {
-  it('leaves table and disk, so that ever new keys each have a budget of their own', () => {
+  it("is evicted from memory and disk, so new keys keep getting their own budgets", () => {
     for (let round = 0; round < 5; round++) {
       expect(['a', 'b', 'c'].map((user) => spend(100, user + round))).toEqual([true, true, true]);
       pass(LATEST_MS);
@@ -70,7 +70,7 @@ describe('a key under resetAfterIdle', () => {
     }
   });
 
-  it('is kept by calls that are denied, also across crashes', () => {
+  it("is kept alive by denied calls, even across crashes", () => {
     spend(100);
     for (let round = 0; round < 5; round++) {
       wallMs += HOUR_MS - 1;
@@ -86,7 +86,7 @@ describe('a key under resetAfterIdle', () => {
     expect([spend(100), spend(1)]).toEqual([true, false]);
   });
 
-  it('is kept where its last call came before the process knew that its machine had slept', () => {
+  it("is kept if its last call arrived before the process detected a system sleep", () => {
     wallMs += 9 * HOUR_MS;
     spend(100);
     pass(HOUR_MS - 1);
@@ -96,7 +96,7 @@ describe('a key under resetAfterIdle', () => {
   it.each([
     ['added', FOR_GOOD, RULE],
     ['changed', { ...RULE, idleMs: 60_000 }, RULE],
-  ])('has all of its time from when the field is %s', (_, before, after) => {
+  ])("gets its full idle time from when the field is %s", (_, before, after) => {
     start(before);
     spend(100);
     wallMs += 9 * HOUR_MS;
@@ -115,14 +115,14 @@ describe('a key under resetAfterIdle', () => {
   });
 });
 
-describe('under a control plane such a key', () => {
+describe("an idle key under a control plane", () => {
   const rule = { ...RULE, failureMode: 'Closed', idleMs: 60_000 } as const;
   const tryAll = (world: SharedWorld): number => {
     world.call(0, { user: 'ada', units: 100 });
     return allowedOf(world.run(5_000)).length;
   };
 
-  it('is forgotten by its sidecar and its owner', () => {
+  it('is evicted by its sidecar and its owner', () => {
     const world = new SharedWorld({ seed: 1, rule, sidecars: 1 });
     world.run(1_000);
     expect([tryAll(world), tryAll(world)]).toEqual([1, 0]);

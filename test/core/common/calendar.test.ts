@@ -10,7 +10,10 @@ import {
 
 const HOUR_MS = 3_600_000;
 
-/** Zones with every kind of clock: none that changes, half hours, changes at midnight, of half an hour, a skipped day. */
+/**
+ * Time zones that cover the edge cases: no DST, half-hour offsets, transitions at midnight, half-hour transitions, and
+ * a skipped day.
+ */
 const ZONES = [
   'UTC',
   'Europe/Paris',
@@ -31,7 +34,7 @@ const CASES: readonly (readonly [PeriodName, string, string, string, number])[] 
   ['Day', 'Europe/Paris', '2026-06-01T22:00:00Z', '2026-06-01T22:00:00Z', 24],
   // Midnight does not exist on this day: it begins at one o'clock.
   ['Day', 'America/Sao_Paulo', '2018-11-04T12:00:00Z', '2018-11-04T03:00:00Z', 23],
-  // The day before was left out of the calendar.
+  // This time zone skipped the previous day.
   ['Day', 'Pacific/Apia', '2011-12-30T11:00:00Z', '2011-12-30T10:00:00Z', 24],
   // 1 January 2027 is a Friday: its ISO week is the 53rd of 2026.
   ['Week', 'UTC', '2027-01-01T00:00:00Z', '2026-12-28T00:00:00Z', 168],
@@ -62,7 +65,7 @@ describe('a calendar period', () => {
     expect((found.endMs - found.startMs) / HOUR_MS).toBe(hours);
   });
 
-  it('holds its moment, and the next one begins where it ends', () => {
+  it("contains its timestamp and ends where the next one begins", () => {
     const moments = fc.integer({ min: Date.UTC(2000, 0), max: Date.UTC(2060, 0) });
     fc.assert(
       fc.property(
@@ -92,7 +95,7 @@ describe('a calendar period', () => {
     expect([startMs, endMs]).toEqual([Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY]);
   });
 
-  it('is counted by the longest that one can be', () => {
+  it("uses its maximum possible length as its duration", () => {
     const spans = fc.integer({ min: 0, max: 400 * 24 * HOUR_MS });
     fc.assert(
       fc.property(
@@ -131,7 +134,7 @@ describe('a time zone', () => {
     'Mars/Crater',
     '',
     '+01:00',
-  ])('is known when periods can be found in it: %j', (timeZone) => {
+  ])("is valid if periods can be computed in it: %j", (timeZone) => {
     const findPeriod = (): unknown => periodAt({ period: 'Day', timeZone }, 0);
     if (isTimeZone(timeZone)) findPeriod();
     else expect(findPeriod).toThrow(RangeError);

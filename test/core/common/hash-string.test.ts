@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { hashString } from '../../../core/common/hash-string.ts';
 
-/** FNV-1a as its authors write it, in big integers. */
+/** A reference implementation of FNV-1a using BigInt. */
 function dumbHash(text: string): number {
   let hash = 0x811c9dc5n;
   for (const byte of Buffer.from(text, 'latin1')) hash = ((hash ^ BigInt(byte)) * 0x01000193n) % 2n ** 32n;
@@ -19,7 +19,7 @@ describe('hashString', () => {
     expect(hashString(text)).toBe(hash);
   });
 
-  it('agrees with big-integer arithmetic on every text of bytes', () => {
+  it("matches a BigInt implementation for any byte string", () => {
     const bytes = fc.array(fc.nat({ max: 255 })).map((codes) => String.fromCharCode(...codes));
     fc.assert(fc.property(bytes, (text) => hashString(text) === dumbHash(text)));
   });

@@ -1,4 +1,4 @@
-// Callers that are denied and never retry, as the users of a web service: 20 a second at a bucket that refills 6.
+// Callers that never retry after a denial, like users of a web service: 20 per second against a refill rate of 6.
 
 import { describe, expect, it } from 'vitest';
 import type { Decider } from '../../../core/decide/decider.ts';
@@ -19,7 +19,7 @@ function flood(decider: Decider, everyMs: number, untilMs: number): number {
   return longestMs;
 }
 
-describe('callers that never come back', () => {
+describe("denied callers that never retry", () => {
   it.each([
     ['20 a second', RULE, 50, 200],
     ['500 a second, more than are remembered', RULE, 2, 200],
@@ -28,7 +28,7 @@ describe('callers that never come back', () => {
     expect(flood(createDecider([rule]), everyMs, 24_000)).toBeLessThanOrEqual(mostMs);
   });
 
-  it('do not lengthen it at the owner of a shared limit', () => {
+  it("do not lengthen the wait at the owner of a shared limit", () => {
     const world = new SharedWorld({ seed: 1, rule: RULE, sidecars: 2 });
     for (const at of [0, 1]) world.keepCalling(at, 10);
     world.run(20_000);
@@ -37,7 +37,7 @@ describe('callers that never come back', () => {
     expect(Math.max(...waits)).toBeLessThanOrEqual(2_000);
   });
 
-  it('leave the callers that do come back their order, after at most one more denial', () => {
+  it("do not reorder retrying callers, who are denied at most once more", () => {
     const decider = createDecider([RULE]);
     flood(decider, 50, 20_000);
     const agenda = new Agenda();
@@ -57,7 +57,7 @@ describe('callers that never come back', () => {
     expect(Math.max(...announced.map(({ length }) => length))).toBe(2);
   });
 
-  it('cost no caller its position while they are few', () => {
+  it("do not displace other callers while they are few", () => {
     const decider = createDecider([RULE]);
     const come = (hash: number, nowMs: number) => waitOf(decider.decide(tokenRequest(1, hash), nowMs)) ?? 0;
     const dues = Array.from({ length: 212 }, (_, hash) => come(hash, 0));

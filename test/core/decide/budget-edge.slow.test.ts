@@ -1,5 +1,6 @@
-// Where a budget ends, in calls: it cannot end more exactly than its last call. Seeded; the bounds are those that simulations of the
-// laws themselves gave. `make sim-budgets` prints all of it, with more and larger budgets.
+// How precisely budgets are enforced, measured in calls, since one call is the best possible precision. Runs are
+// seeded, and the bounds come from simulating the reservation strategies. `make sim-budgets` prints full results for
+// more and larger budgets.
 
 import { describe, expect, it } from 'vitest';
 import type { Workload } from '../workloads.ts';
@@ -7,7 +8,7 @@ import { type BudgetEnd, type Law, runBudget } from './budget-run.ts';
 
 const SEEDS = 8;
 const SIZES = [20, 100, 500].flatMap((calls) => [8, 128].map((streams) => ({ calls, streams })));
-/** Budgets of few calls: they end like large ones, and much sooner. */
+/** Small budgets behave like large ones and run much faster. */
 const SMALL = SIZES.slice(0, 4);
 
 function endsOf(law: Law, workload: Workload, sizes: typeof SIZES, seeds = SEEDS): readonly BudgetEnd[] {
@@ -24,7 +25,7 @@ function meanOf(values: readonly number[]): number {
   return values.reduce((sum, each) => sum + each, 0) / values.length;
 }
 
-describe('a learned budget that streams share to its end', () => {
+describe("a learned budget exhausted by concurrent streams", () => {
   it.each([
     { workload: 'code', most: 3.5, mean: 0.5, sizes: SMALL },
     { workload: 'chat', most: 3.5, mean: 0.5, sizes: SIZES },
@@ -32,7 +33,7 @@ describe('a learned budget that streams share to its end', () => {
     { workload: 'thinking', most: 7, mean: 1.5, sizes: SMALL },
     { workload: 'essays', most: 30, mean: 9, sizes: SMALL },
     { workload: 'mixed', most: 30, mean: 9, sizes: SIZES },
-  ] as const)('of $workload ends at most $most mean calls over, and nobody is denied too early', ({
+  ] as const)("for $workload overshoots by at most $most average calls and denies no call early", ({
     workload,
     most,
     mean,
@@ -47,7 +48,7 @@ describe('a learned budget that streams share to its end', () => {
   });
 });
 
-describe('a strict budget that streams share to its end', () => {
+describe("a strict budget exhausted by concurrent streams", () => {
   it.each([
     'code',
     'chat',
@@ -55,7 +56,7 @@ describe('a strict budget that streams share to its end', () => {
     'thinking',
     'essays',
     'mixed',
-  ] as const)('of %s is never exceeded, leaves at most 3 mean calls, and cuts few answers', (workload) => {
+  ] as const)("for %s is never exceeded, leaves at most 3 average calls, and truncates few responses", (workload) => {
     const ends = endsOf('Strict', workload, SMALL, 6);
     const over = ends.map((end) => end.over);
     expect(Math.max(...over)).toBeLessThanOrEqual(0);
@@ -65,7 +66,7 @@ describe('a strict budget that streams share to its end', () => {
 });
 
 describe('a budget of 100 calls for 128 streams', () => {
-  it('would end far beyond it by counting afterwards, and far before it by reserving what a model can write', () => {
+  it("would overshoot if charged afterwards, and be underused if the maximum output were reserved", () => {
     const size = [{ calls: 100, streams: 128 }];
     const meanOver = (law: Law): number => meanOf(endsOf(law, 'agent', size).map(({ over }) => over));
     expect(meanOver('afterwards')).toBeGreaterThan(50);

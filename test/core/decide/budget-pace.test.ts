@@ -1,4 +1,4 @@
-// A budget with a pace: at any time no more is used than its head start and the part of its period that is over.
+// Paced budgets: usage never exceeds the head start plus the elapsed fraction of the period.
 
 import { describe, expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
@@ -22,7 +22,7 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const HOURLY: Calendar = { period: 'Hour', timeZone: 'UTC' };
 
-/** 6,000 an hour, 600 of them at once: 100 come due each minute. */
+/** 6,000 per hour, with 600 available immediately and 100 released each minute. */
 function pacedOf(given: Partial<LimitRule> = {}, calendar = HOURLY): LimitRule {
   const shape = { capacity: 6_000, limit: 6_000, windowMs: BUDGET_WINDOW_MS, calendar };
   return createRule({ unit: 'OutputTokens', shape, headStartPercent: 10, ...given });
@@ -52,7 +52,7 @@ class Process {
     return this.decider.decide({ ...request, metering: 'complete', ...given }, this.nowMs);
   }
 
-  /** True if it is allowed; it ends at once. */
+  /** Makes a call that ends immediately. Returns whether it was allowed. */
   spend(tokens: number, used = tokens): boolean {
     const decision = this.open(tokens);
     if (decision.kind !== 'allow') return false;
@@ -66,8 +66,8 @@ class Process {
   }
 }
 
-describe('a budget with a pace', () => {
-  it('allows its head start at once, and announces when the next call is due and why', () => {
+describe("a paced budget", () => {
+  it("allows its head start immediately, then reports the wait and the reason", () => {
     const process = new Process(pacedOf());
     expect(process.spend(600)).toBe(true);
     const denial = process.denialOf(50);
@@ -75,7 +75,7 @@ describe('a budget with a pace', () => {
     expect(toMessage(denial)).toContain('left 0, requested 50. That is the pace of the limit');
   });
 
-  it('keeps what was not spent for later in the period, and not for the next one', () => {
+  it("carries unspent amounts forward within a period, but not into the next", () => {
     const process = new Process(pacedOf());
     process.pass(30 * MINUTE_MS);
     expect([process.spend(3_601), process.spend(3_600)]).toEqual([false, true]);
@@ -83,14 +83,14 @@ describe('a budget with a pace', () => {
     expect([process.spend(601), process.spend(600)]).toEqual([false, true]);
   });
 
-  it('is used up only when all of it is, and then the wait is for the pace of the next period', () => {
+  it("is exhausted only when fully spent, and the wait then follows the next period's pace", () => {
     const process = new Process(pacedOf());
     process.pass(59 * MINUTE_MS);
     expect(process.spend(6_000)).toBe(true);
     expect(process.denialOf(700)).toMatchObject({ reason: 'BUDGET_EXHAUSTED', waitMs: 2 * MINUTE_MS });
   });
 
-  it('is not used up while open calls may give back enough', () => {
+  it("is not exhausted while open calls may refund enough", () => {
     const process = new Process(pacedOf({ reserve: 'Strict' }));
     const unknown = (tokens: number) => ({ cost: costOf({ OutputTokens: tokens }, {}) });
     process.spend(100);
@@ -98,7 +98,7 @@ describe('a budget with a pace', () => {
     expect(process.denialOf(5_500)).toMatchObject({ reason: 'PACE_EXCEEDED', waitMs: 50 * MINUTE_MS });
   });
 
-  it('has an extra amount due at once, and takes it for no debt when it is spent', () => {
+  it("makes a top-up available immediately and does not count its spending as debt", () => {
     const rule = pacedOf();
     const process = new Process(rule);
     process.spend(600);
@@ -144,7 +144,7 @@ describe('a budget with a pace', () => {
     expect(process.decider.wake(6_000)).toMatchObject([{ decision: { kind: 'allow' } }]);
   });
 
-  it('lets a call that holds more than it typically uses wait for the typical amount', () => {
+  it("makes a call wait only for its typical cost when its reservation is larger", () => {
     const process = new Process(pacedOf());
     process.spend(600);
     const cost = Array.from(costOf({ OutputTokens: 400 }, {})).with(TYPICAL + UNIT_INDEX.OutputTokens, 100);
@@ -153,7 +153,7 @@ describe('a budget with a pace', () => {
     expect(process.open(0, { cost }).kind).toBe('allow');
   });
 
-  it('lowers a strict cap to what is due, but not to the least that would do at the end of a budget', () => {
+  it("lowers a strict cap to the accrued amount, but not to the end-of-budget minimum", () => {
     const process = new Process(pacedOf({ reserve: 'Strict' }));
     const price = { inputMicros: 0, outputMicrosPerMTok: 0 };
     const output = { tokens: 4_000, least: 100, leastBeside: 700, isKept: true, price };
@@ -169,12 +169,12 @@ describe('a budget with a pace', () => {
     expect(standings).toMatchObject([{ usedPercent: 10, remaining: 5_400 }]);
   });
 
-  it('in Shadow allows the call, and says what it would have done', () => {
+  it("allows the call in Shadow mode and records what it would have done", () => {
     const decision = new Process(pacedOf({ shadow: true })).open(700);
     expect(decision).toMatchObject({ kind: 'allow', shadow: { reason: 'PACE_EXCEEDED', waitMs: MINUTE_MS } });
   });
 
-  it('goes on after a restart, also where the pace is new', () => {
+  it("continues after a restart, even if pacing was just added", () => {
     const { headStartPercent: _, ...unpaced } = pacedOf();
     const before = new Process(unpaced);
     before.spend(2_000);
@@ -183,11 +183,11 @@ describe('a budget with a pace', () => {
   });
 });
 
-describe('sidecars under a budget with a pace', () => {
+describe("sidecars under a paced budget", () => {
   const rule = pacedOf({ failureMode: 'Closed', maxWaitMs: 2_000 });
   const dueAt = (ms: number): number => 600 + (100 * ms) / MINUTE_MS;
 
-  it.each([1, 2, 3])('are never ahead of it together, through lost messages and crashes: seed %i', (seed) => {
+  it.each([1, 2, 3])("never jointly exceed the pace despite lost messages and crashes: seed %i", (seed) => {
     const world = new SharedWorld({ seed, rule, sidecars: 5, faults: { lost: 20, doubled: 20, late: 20 } });
     for (let at = 0; at < 5; at++)
       world.keepCalling(at, 0.3, () => ({ units: world.choices.between(1, 20) }));
@@ -202,12 +202,12 @@ describe('sidecars under a budget with a pace', () => {
       used += call.used;
       expect(used).toBeLessThanOrEqual(dueAt(call.atMs));
     }
-    // A crash costs what was saved ahead, a 64th of the limit, and the calls that were open.
+    // A crash forfeits the usage persisted in advance (1/64 of the limit) and the reservations of in-flight calls.
     expect(used).toBeGreaterThan(dueAt(world.nowMs) - 6_000 / 64 - 60);
     expect(world.calls.map(({ reason }) => reason)).toContain('PACE_EXCEEDED');
   });
 
-  it('give back their shares when the budget gets its pace', () => {
+  it("return their shares when pacing is enabled", () => {
     const { headStartPercent: _, ...unpaced } = rule;
     const world = new SharedWorld({ seed: 1, rule: unpaced, sidecars: 3 });
     for (let at = 0; at < 3; at++) world.keepCalling(at, 1, () => ({ units: 5 }));

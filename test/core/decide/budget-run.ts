@@ -1,4 +1,4 @@
-// Streams that share one budget, call after call, until it denies them as used up: in virtual time, with the real
+// Simulates streams that call repeatedly until their shared budget is exhausted. Uses virtual time, and the real
 // decider and estimates.
 
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
@@ -23,26 +23,23 @@ import {
 } from '../workloads.ts';
 import { createDecider } from './obedient-callers.ts';
 
-/** Micro-dollars of a token. */
+/** Micro-dollars per token. */
 const OUTPUT_PRICE = 5;
 
 const TOP_UP_MS = 1_000;
 
-/** Calls of each agent from which was learned before. */
+/** The number of calls per agent that train the estimator beforehand. */
 const EARLIER_CALLS = 300;
 
-/**
- * How a call is charged before it ends: as limits do, or, for comparison, as they do elsewhere: not at all, or the most that its model can
- * write.
- */
+/** The reservation strategy: one of Flyball's or, for comparison, reserving nothing or the model's maximum output. */
 export type Law = LimitRule['reserve'] | 'afterwards' | 'maximum';
 
-/** The most that models write. */
+/** The maximum output of a model, in tokens. */
 const MODEL_MAXIMUM = 128_000;
 
 export type BudgetRunOptions = {
   readonly workload: Workload;
-  /** The budget in mean calls. */
+  /** The budget, in multiples of the mean call cost. */
   readonly calls: number;
   readonly streams: number;
   readonly seed: number;
@@ -51,11 +48,11 @@ export type BudgetRunOptions = {
 
 /** How a budget ended. */
 export type BudgetEnd = {
-  /** Spent beyond it, in mean calls; below 0 for what was left. */
+  /** The overshoot in multiples of the mean call cost. Negative if part of the budget was unspent. */
   readonly over: number;
-  /** Denials permanently, while more than a typical call of the agent was left. */
+  /** Permanent denials issued while the budget still covered the agent's typical call. */
   readonly falseDenials: number;
-  /** Answers that ended at a cap which was lowered. */
+  /** Responses truncated by a lowered output cap. */
   readonly cut: number;
 };
 
@@ -68,7 +65,7 @@ function costOf({ inputTokens, outputTokens }: DrawnCall): number {
 
 const meanCosts = new Map<Workload, number>();
 
-/** Of a mixture each stream counts by how often it calls. */
+/** In a mixed workload, each stream is weighted by its call frequency. */
 function meanCostOf(workload: Workload): number {
   const known = meanCosts.get(workload);
   if (known !== undefined) return known;
@@ -155,7 +152,7 @@ class BudgetRun {
 
   #ask(caller: Caller, drawn: DrawnCall): void {
     const { agent, number } = caller;
-    // Known to some 5 %.
+    // The input estimate is accurate to about 5 %.
     const input = Math.ceil(drawn.inputTokens * (0.92 + 0.16 * this.#random()));
     const request = {
       ...this.#chargeOf(agent, input),
@@ -179,14 +176,14 @@ class BudgetRun {
     else decided(decision);
   }
 
-  /** The answer ends at the cap that the call was sent with. */
+  /** Truncates the response at the request's output cap. */
   #cap(drawn: DrawnCall, cap: SentCap | undefined): DrawnCall {
     if (cap === undefined || drawn.outputTokens <= cap.tokens) return drawn;
     this.#cut += 1;
     return { ...drawn, outputTokens: cap.tokens };
   }
 
-  /** What a call with so much input is charged before it ends, and how its cap may be lowered. */
+  /** The reservation for a call with this input size, and how its cap may be lowered. */
   #chargeOf(agent: AgentName, input: number): CappedCall {
     if (this.#law === 'afterwards') return { cost: amountsOf({ USD: 1 }) };
     if (this.#law === 'maximum') return { cost: amountsOf({ USD: input + OUTPUT_PRICE * MODEL_MAXIMUM }) };
@@ -275,7 +272,7 @@ function toInput(agent: AgentName): EstimateInput {
   };
 }
 
-/** Runs a budget to its end. */
+/** Runs until the budget is exhausted. */
 export function runBudget(options: BudgetRunOptions): BudgetEnd {
   const run = new BudgetRun(options);
   const agents = WORKLOADS[options.workload];

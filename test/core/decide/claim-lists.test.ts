@@ -108,7 +108,7 @@ describe('on random policies and calls', () => {
   });
 });
 
-describe('a limit per list', () => {
+describe("a limit keyed by a list claim", () => {
   const ONE_EACH = createRule({ per, shape: budgetOf(1) });
 
   it('has one bucket for all users without groups', () => {
@@ -137,7 +137,7 @@ describe('a limit per list', () => {
     expect(decider.counts.keys.trusted).toBe(5);
   });
 
-  it('denies for an omitted claim only what it counts, and in Shadow mode only records that', () => {
+  it("denies only matching calls when a claim is omitted, and only records it in Shadow mode", () => {
     const dollars = createRule({ per, unit: 'USD', shape: budgetOf(5) });
     const call = callOf([], 'omitted');
     const paid = tokenRequest(1, 0, { call, cost: costOf({ USD: 1 }) });
@@ -178,7 +178,7 @@ describe('a limit per list', () => {
     expect(kinds).toEqual(['allow', 'allow', 'deny']);
   });
 
-  it('asks a person for more of the budget of the member that is used up', () => {
+  it("requests approval for the list member whose budget is exhausted", () => {
     const rule = { ...ONE_EACH, needsApproval: true } as const;
     const decider = createDecider([rule]);
     decider.settle(allowedOf(decide(decider, callOf(['b']))).reservation, undefined, 0);
@@ -188,7 +188,7 @@ describe('a limit per list', () => {
     expect(question).toMatchObject({ budget: { key: ['trusted', '', 'b'] } });
   });
 
-  it("charges a payer's groups that the call has not, after the payer was stored", () => {
+  it("charges a stored payer's groups even if the call lacks them", () => {
     const decider = createDecider([ONE_EACH]);
     const call = callOf(['a', 'b']);
     const charged = allowedOf(decide(decider, call)).chain.rules.map((rule) => bucketIdOf(rule, call));

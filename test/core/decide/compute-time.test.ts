@@ -13,12 +13,12 @@ import { allowedOf, createDecider, tokenRequest } from './obedient-callers.ts';
 
 const COLD = createToolCost(COLD_TOOL_TIME);
 
-/** A rate of so many seconds. */
+/** A rate limit on compute seconds. */
 function timeRule(rate: Readonly<Record<string, unknown>>): LimitRule {
   return ruleOf({ unit: 'ComputeSeconds', rates: [rate], onLimit: { action: 'Deny' } });
 }
 
-/** So many seconds, of which none come back. */
+/** A total of compute seconds that never refills. */
 function totalRule(seconds: number): LimitRule {
   const budget = { limit: seconds, period: 'Total' };
   return ruleOf({ unit: 'ComputeSeconds', rates: undefined, budget, reserve: 'Learned' });
@@ -52,7 +52,7 @@ const anyStep: fc.Arbitrary<Step> = fc.record({
   learnedMs: fc.integer({ min: 1, max: 5_000 }),
 });
 
-/** Tools that run side by side. */
+/** Tools that run concurrently. */
 class World {
   ranMs = 0;
   readonly #rule = totalRule(1_000_000);
@@ -91,7 +91,7 @@ class World {
 }
 
 describe('a limit on compute time', () => {
-  it('sets aside a second, charges every second that a tool runs longer, and settles with the time it ran', () => {
+  it("reserves one second, charges each additional second, and settles with the actual run time", () => {
     const rule = totalRule(60);
     const decider = createDecider([rule]);
     const { reservation } = allowedOf(decider.decide(toolRequest(), 0));
@@ -108,7 +108,7 @@ describe('a limit on compute time', () => {
     expect(leftOf(decider, rule, 9_000)).toBe(56_900);
   });
 
-  it('gives back what a short call did not run, and all of a call that was never sent', () => {
+  it("refunds the unused time of a short call, and everything for an unsent call", () => {
     const rule = totalRule(60);
     const decider = createDecider([rule]);
     const short = allowedOf(decider.decide(toolRequest(), 0));
@@ -118,7 +118,7 @@ describe('a limit on compute time', () => {
     expect(leftOf(decider, rule, 40)).toBe(59_960);
   });
 
-  it('costs calls that are of no tool nothing, however long they run', () => {
+  it("does not charge non-tool calls, however long they run", () => {
     const rule = totalRule(2);
     const decider = createDecider([rule]);
     const request = { ...tokenRequest(0, 1), cost: createRequestCost(), call: createCall() };
@@ -127,7 +127,7 @@ describe('a limit on compute time', () => {
     expect(leftOf(decider, rule, 60_000)).toBe(2_000);
   });
 
-  it('lets a tool that has begun run into debt, which is paid before the next call', () => {
+  it("lets a running tool go into debt, which is repaid before the next call", () => {
     const rule = timeRule({ limit: 2, window: '2s' });
     const decider = createDecider([rule]);
     const { reservation } = allowedOf(decider.decide(toolRequest(), 0));
@@ -153,7 +153,7 @@ describe('a limit on compute time', () => {
     expect(decider.counts.reservations).toBe(0);
   });
 
-  it('sets aside no more than its burst, so that a tool is never too large', () => {
+  it('reserves no more than its burst, so that a tool is never too large', () => {
     const rule = timeRule({ limit: 60, window: '1m', burst: 5 });
     const slow = createToolCost({ learnedMs: 30_000, strictMs: 40_000 });
     const decider = createDecider([rule]);
@@ -163,7 +163,7 @@ describe('a limit on compute time', () => {
     expect(createDecider([strict]).decide(toolRequest({ cost: slow }), 0).kind).toBe('allow');
   });
 
-  it('has charged, when all have ended, exactly the time that tools ran, in whatever order and between ticks', () => {
+  it("charges exactly the total run time, in any completion order and between ticks", () => {
     fc.assert(
       fc.property(fc.array(anyStep, { maxLength: 60 }), (steps) => {
         const world = new World();

@@ -1,4 +1,4 @@
-// A process without its own clock and disk, whose use persists across restarts.
+// A process with a simulated clock and disk, whose usage persists across restarts.
 
 import { BUDGET_WINDOW_MS, type BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import { Decider } from '../../../core/decide/decider.ts';
@@ -8,10 +8,10 @@ import type { Standing } from '../../../core/view/standing.ts';
 import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
 
 export const HOUR_MS = 3_600_000;
-/** Of the decider. */
+/** The decider's size limits. */
 export const BOUNDS = { maxBuckets: 100, maxKeysPerAgent: 3, maxChains: 100 };
 
-/** What a disk would hold: the records by their names. */
+/** A fake disk that stores records by name. */
 export class Disk {
   isFull = false;
   writes = 0;
@@ -34,12 +34,12 @@ function keyOf({ ruleId, kind, key }: BucketName): string {
   return JSON.stringify([ruleId, kind, key]);
 }
 
-/** A limit for each user, on tokens. */
+/** A per-user token limit. */
 export function ruleOf(limit: string, shape: BucketShape): LimitRule {
   return createRule({ id: limit, limit, shape, per: ['user'], unit: 'TotalTokens' });
 }
 
-/** A budget of so many for each hour. */
+/** A budget of `limit` per hour. */
 export function budgetOf(limit: number): BucketShape {
   return {
     capacity: limit,
@@ -62,7 +62,7 @@ export class CrashingProcess {
   }[] = [];
   #nowMs = 0;
   #wallMs = 7 * HOUR_MS;
-  /** What calls used of each hour, by user; those that a crash left open count as reserved. */
+  /** Usage per hour and user. Calls interrupted by a crash count at their reserved cost. */
   readonly used = new Map<string, number>();
 
   constructor(rules: readonly LimitRule[]) {
@@ -107,7 +107,7 @@ export class CrashingProcess {
     this.#save();
   }
 
-  /** Returns what would be left of every bucket after `downMs` without a crash, and what is. */
+  /** Returns each bucket's state after `downMs`, both without and with the crash. */
   crash(downMs: number): { readonly before: Map<string, Standing>; readonly after: Map<string, Standing> } {
     this.#nowMs += downMs;
     this.#wallMs += downMs;

@@ -25,7 +25,7 @@ beforeEach(() => {
   nowMs = 0;
 });
 
-/** Time passes. The wall clock began at an hour, so it is the time itself. */
+/** Advances time. The wall clock starts on the hour, so it equals the elapsed time. */
 function pass(ms: number): void {
   nowMs += ms;
   decider.setWallClock(nowMs, nowMs);
@@ -52,8 +52,8 @@ function denialOf(decision: Decision) {
   return decision.denial;
 }
 
-describe('a call beyond a budget', () => {
-  it('must wait for the end of the period, and passes then', () => {
+describe("a call over budget", () => {
+  it("is allowed once the period ends", () => {
     apply(budgetOf(100));
     pass(HOUR_MS - 30_000);
     expect(call(100).kind).toBe('allow');
@@ -65,7 +65,7 @@ describe('a call beyond a budget', () => {
     expect(call(1).kind).toBe('allow');
   });
 
-  it('is DEFERRED where that is long', () => {
+  it("is DEFERRED if the wait is long", () => {
     apply(budgetOf(100));
     call(100);
     expect(denialOf(call(1))).toMatchObject({
@@ -83,14 +83,14 @@ describe('a call beyond a budget', () => {
     expect(denialOf(call(1)).class).toBe('EXHAUSTED');
   });
 
-  it('is too large where no period can hold it, and forbidden by a budget of nothing', () => {
+  it("is too large if no period can fit it, and forbidden by a zero budget", () => {
     apply(budgetOf(100));
     expect(denialOf(call(101))).toMatchObject({ class: 'TOO_LARGE' });
     apply(budgetOf(0));
     expect(denialOf(call(1))).toMatchObject({ class: 'FORBIDDEN', reason: 'LIMIT_IS_ZERO' });
   });
 
-  it('gets its own retry time within five seconds of the others, the same each time', () => {
+  it("gets a deterministic retry jitter of up to five seconds", () => {
     apply(budgetOf(100));
     call(100);
     const waits = [0, 2 ** 30, 2 ** 31, 2 ** 32 - 1].map(
@@ -100,7 +100,7 @@ describe('a call beyond a budget', () => {
     expect(denialOf(call(1, { callerHash: () => 2 ** 31 })).waitMs).toBe(HOUR_MS + 2_500);
   });
 
-  it('is held to the end of the period where its limit allows that, behind those who came first', () => {
+  it("is held in arrival order until the period ends if its limit allows that", () => {
     apply(budgetOf(100, { maxWaitMs: 2_000 }));
     pass(HOUR_MS - 1_500);
     call(100);
@@ -110,14 +110,14 @@ describe('a call beyond a budget', () => {
     pass(1_499);
     expect(decider.wake(nowMs)).toEqual([]);
     pass(1);
-    // Nothing comes back to the second one before the next period: it does not wait in vain.
+    // No refund can help the second call before the next period, so it stops waiting.
     expect(decider.wake(nowMs).map(({ decision }) => decision)).toMatchObject([
       { kind: 'allow' },
       { kind: 'deny', denial: { reason: 'BUDGET_EXHAUSTED' } },
     ]);
   });
 
-  it('is denied by the budget if the rate beside it would pass sooner, and by the rate alone while the budget lasts', () => {
+  it("is denied by the budget if its wait exceeds the rate's, and only by the rate while budget remains", () => {
     const rate = createRule({
       unit: 'TotalTokens',
       limit: 'rate',
@@ -134,7 +134,7 @@ describe('a call beyond a budget', () => {
     ]);
   });
 
-  it('in Shadow passes, charged nowhere, and is recorded as what it would be', () => {
+  it("is allowed uncharged in Shadow mode and recorded as a would-be denial", () => {
     apply(budgetOf(100, { shadow: true }));
     call(100);
     const decision = call(1);
@@ -145,8 +145,8 @@ describe('a call beyond a budget', () => {
   });
 });
 
-describe('a call that a learned budget has no room for beside what open calls hold', () => {
-  /** A call that holds 60 tokens, of which 10 are certain, and typically uses 20. */
+describe("a call blocked by open reservations on a learned budget", () => {
+  /** A call that reserves 60 tokens, of which 10 are certain, and typically uses 20. */
   const learned = (given: Partial<DecideRequest> = {}): Decision => {
     const cost = Array.from(costOf({ TotalTokens: 60 }, { TotalTokens: 10 }));
     cost[TYPICAL + UNIT_INDEX.TotalTokens] = 20;
@@ -158,7 +158,7 @@ describe('a call that a learned budget has no room for beside what open calls ho
   };
   const woken = (): readonly string[] => decider.wake(nowMs).map(({ decision }) => decision.kind);
 
-  it('waits for them as long as its client can, and passes when they end', () => {
+  it("waits up to its client's timeout and is allowed when they settle", () => {
     apply(budgetOf(100, { maxWaitMs: 2_000, maxEndWaitMs: 60_000 }));
     const first = learned();
     expect(learned().kind).toBe('hold');
@@ -168,7 +168,7 @@ describe('a call that a learned budget has no room for beside what open calls ho
     expect(woken()).toEqual(['allow']);
   });
 
-  it('waits as long as the limit says where its client does not say how long it can', () => {
+  it("waits for the limit's maximum if its client specifies no timeout", () => {
     apply(budgetOf(100, { maxWaitMs: 2_000, maxEndWaitMs: 60_000 }));
     learned();
     expect(learned({ hold: { maxHoldMs: 60_000, hasKnownTimeout: false } }).kind).toBe('hold');
@@ -176,7 +176,7 @@ describe('a call that a learned budget has no room for beside what open calls ho
     expect(woken()).toEqual(['deny']);
   });
 
-  it('must retry when one may have ended, and is never denied as used up', () => {
+  it("is told to retry when one may have settled, and is never denied as exhausted", () => {
     apply(budgetOf(100, { maxWaitMs: 0 }));
     learned();
     const denial = denialOf(learned());
@@ -184,7 +184,7 @@ describe('a call that a learned budget has no room for beside what open calls ho
     expect(denial.waitMs).toBeLessThanOrEqual(30_000);
   });
 
-  it('gets a wait in whole milliseconds: an owner can send no other', () => {
+  it("gets a wait in whole milliseconds, as the owner protocol requires", () => {
     apply(budgetOf(100, { maxWaitMs: 0 }));
     for (const tookMs of [700, 1_001]) {
       const ended = learned();
@@ -195,7 +195,7 @@ describe('a call that a learned budget has no room for beside what open calls ho
     expect(denialOf(learned()).waitMs).toBe(761);
   });
 
-  it('is denied until the next period once they have used what a typical call needs', () => {
+  it("is denied until the next period once too little remains for a typical call", () => {
     apply(budgetOf(100, { maxWaitMs: 2_000 }));
     const first = learned();
     if (first.kind !== 'allow') throw new Error('it fits');
@@ -203,24 +203,24 @@ describe('a call that a learned budget has no room for beside what open calls ho
     expect(denialOf(learned())).toMatchObject({ reason: 'BUDGET_EXHAUSTED', waitMs: HOUR_MS });
   });
 
-  it('passes if no other call is open and a typical call fits: so a budget ends one call at a time', () => {
+  it("is allowed once no other call is open and a typical call fits", () => {
     apply(budgetOf(100, { maxWaitMs: 2_000 }));
     settle(learned(), 60);
     const last = learned();
     expect(last.kind).toBe('allow');
     expect(learned().kind).toBe('hold');
     settle(last, 15);
-    // The 60 tokens that it holds do not fit into 25, a typical call does.
+    // Its 60-token reservation does not fit in 25, but a typical call does.
     expect(woken()).toEqual(['allow']);
   });
 
-  it('never passes under Strict', () => {
+  it("is never allowed under Strict", () => {
     apply(budgetOf(100, { reserve: 'Strict' }));
     settle(learned(), 75);
     expect(denialOf(learned())).toMatchObject({ reason: 'BUDGET_EXHAUSTED' });
   });
 
-  it('does not count what calls of the last period hold', () => {
+  it("ignores reservations from the previous period", () => {
     apply(budgetOf(100, { maxWaitMs: 2_000 }));
     const old = learned();
     pass(HOUR_MS);
@@ -232,7 +232,7 @@ describe('a call that a learned budget has no room for beside what open calls ho
 });
 
 describe('a stream that runs over the end of a period', () => {
-  it('spends from the period in which it began, and what that lacks from the next', () => {
+  it("is charged to the period in which it began, and any excess to the next", () => {
     const rule = budgetOf(100);
     apply(rule);
     const decision = call(40);

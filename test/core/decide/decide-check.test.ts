@@ -1,4 +1,4 @@
-// A decision that is looked at before it is made: the look says what comes, and changes nothing.
+// Checking a request predicts the decision and has no side effects.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -66,14 +66,14 @@ function requestOf({ user, amount, hash, maxHoldMs, tool }: Extract<Step, { kind
   return tokenRequest(amount, hash, { call, hold: { maxHoldMs } });
 }
 
-/** A conversation with a decider, step by step. Says what was decided. */
+/** Drives a decider step by step and reports its decisions. */
 class Conversation {
   readonly decider = createDecider(RULES, TOOLS);
   nowMs = 0;
   readonly #open: number[] = [];
   readonly #held: HeldCall[] = [];
 
-  /** What a decision would say. */
+  /** Predicts the decision without making it. */
   look(next: Extract<Step, { kind: 'call' }>): unknown {
     const { held } = this.decider.counts;
     const seen = this.decider.check(requestOf(next), this.nowMs);
@@ -132,8 +132,8 @@ function takeBoth(
   expect(seen ?? said).toEqual(said);
 }
 
-describe('a look at a decision', () => {
-  it('agrees with the decision that is made then, and changes nothing for anybody', () => {
+describe("a dry-run check", () => {
+  it("matches the real decision and has no side effects", () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), fc.array(call, { maxLength: 5 }), (steps, looks) => {
         const [looking, reference] = [new Conversation(), new Conversation()];
@@ -158,7 +158,7 @@ describe('a look at a decision', () => {
     expect(decider.counts.held).toBe(0);
   });
 
-  it('sees those who are held: a call that would fit waits behind them', () => {
+  it("accounts for held calls ahead of a call that would fit", () => {
     const decider = createDecider(RULES.slice(0, 1));
     allowedOf(decider.decide(tokenRequest(19, 1), 0));
     expect(decider.decide(tokenRequest(3, 2, { hold: { maxHoldMs: 60_000 } }), 0).kind).toBe('hold');
@@ -168,7 +168,7 @@ describe('a look at a decision', () => {
     expect(seen).toEqual(['hold', 'deny']);
   });
 
-  it('before any policies is a denial without limits', () => {
+  it("returns a denial without limits before policies are loaded", () => {
     const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 });
     expect(decider.check(tokenRequest(1, 0), 0)).toMatchObject({
       kind: 'deny',
@@ -179,7 +179,7 @@ describe('a look at a decision', () => {
 });
 
 describe('a reservation', () => {
-  it('that is renewed ends as reserved when its own time is over, sooner or later than others', () => {
+  it("that is renewed is charged as reserved at its own deadline, independently of others", () => {
     const decider = createDecider(RULES);
     const slot = { cost: costOf({ Concurrency: 1 }) };
     const [short, long, plain] = [1, 2, 3].map(

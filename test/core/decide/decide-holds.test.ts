@@ -24,11 +24,11 @@ function heldOf(decision: Decision): HeldCall {
   return decision.held;
 }
 
-/** What `wake` says at this time, as kinds in order. */
+/** The kinds of the decisions that `wake` returns at this time, in order. */
 const kinds = (decider: Decider, nowMs: number): string[] =>
   decider.wake(nowMs).map(({ decision }) => decision.kind);
 
-// ---- Random conversations over one bucket, against a reference bucket and a reference queue.
+// ---- Random call sequences on one bucket, against a reference bucket and a reference queue.
 
 type Step =
   | { readonly kind: 'wait'; readonly elapsedMs: number }
@@ -155,7 +155,7 @@ class Conversation {
     }
     const head = this.queue.order()[0];
     if (head === undefined) return;
-    // No call waits longer than it must: the call at the head does not fit yet.
+    // No call waits longer than necessary: the call at the head does not fit yet.
     expect(this.bucket.level(this.nowMs)).toBeLessThan(this.held.get(head) ?? 0);
     for (const held of this.held.keys()) expect(held.deadlineMs).toBeGreaterThan(this.nowMs);
   }
@@ -209,7 +209,7 @@ describe('held calls', () => {
     shape: { capacity: 1, limit: 0, windowMs: 0 },
   });
 
-  it('take over a freed concurrency slot in the same step: no new call gets in between', () => {
+  it("acquire a freed concurrency slot before any new call can", () => {
     const decider = createDecider([oneAtATime]);
     const first = allowedOf(decider.decide(request(1), 0));
     const held = heldOf(decider.decide(request(1), 10));
@@ -228,7 +228,7 @@ describe('held calls', () => {
     expect(kinds(decider, 15 * 60_000)).toEqual(['allow']);
   });
 
-  it('behind one whose deadline has come are tried in the same step', () => {
+  it("are retried immediately when the call ahead of them times out", () => {
     const decider = createDecider([RULE]);
     const first = allowedOf(decider.decide(request(10), 0));
     heldOf(decider.decide(request(10), 0));
@@ -239,7 +239,7 @@ describe('held calls', () => {
     expect(kinds(decider, 2_000)).toEqual(['deny', 'allow']);
   });
 
-  it('wait for the bucket that is short last, wherever they began', () => {
+  it("wait on the last bucket to have capacity, whichever queue they started in", () => {
     const rules = [createRule({ ...HOLD, limit: 'tokens', shape: SHAPE }), { ...oneAtATime, limit: 'calls' }];
     const decider = createDecider(rules);
     const first = allowedOf(decider.decide(request(10), 0));
@@ -251,7 +251,7 @@ describe('held calls', () => {
     ]);
   });
 
-  it('let a call pass that costs the bucket nothing', () => {
+  it("do not block a call that costs the bucket nothing", () => {
     const decider = createDecider([RULE, createRule({ limit: 'all', shape: SHAPE })]);
     decider.decide(request(10), 0);
     decider.decide(request(10), 0);
@@ -296,7 +296,7 @@ describe('a call is held', () => {
     expect(holding.decide(request(1), 0).kind).toBe('hold');
   });
 
-  it('behind those who are held: what they will take counts', () => {
+  it("behind other held calls, whose costs count towards its wait", () => {
     // The same rate over a window that is longer than the wait.
     const decider = createDecider([{ ...RULE, shape: { capacity: 10, limit: 100, windowMs: 10_000 } }]);
     decider.decide(request(10), 0);
@@ -313,7 +313,7 @@ describe('a call is held', () => {
     expect([1, 2, 3].map(() => decider.decide(request(1), 0).kind)).toEqual(['hold', 'hold', 'deny']);
   });
 
-  it('never in vain: everybody who is held behind others of one session is served', () => {
+  it("only if it can be served, even behind other calls of its session", () => {
     fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 10 }), { minLength: 2, maxLength: 30 }),
@@ -335,7 +335,7 @@ describe('a call is held', () => {
     );
   });
 
-  it('behind what is fair, not behind all that one session has sent', () => {
+  it("behind a session's fair share, not its entire backlog", () => {
     const decider = createDecider([RULE]);
     const flood = Array.from({ length: 100 }, () => decider.decide(request(1, 'greedy'), 0).kind);
     expect(flood.filter((kind) => kind === 'hold')).toHaveLength(20);
@@ -363,7 +363,7 @@ describe('a call is held', () => {
     expect([100, 200].flatMap((nowMs) => decider.wake(nowMs))[1]?.held).toBe(held);
   });
 
-  it('by the weight of its party: what others get meanwhile counts', () => {
+  it("for a wait based on its party's weight and on what others receive meanwhile", () => {
     const decider = createDecider([RULE]);
     const heldOfParty = (agent: string, weight: number): number =>
       Array.from({ length: 40 }, () =>
@@ -375,7 +375,7 @@ describe('a call is held', () => {
     ]);
   });
 
-  it('while its queue has room, which a flood does not take from others', () => {
+  it("while its queue has room, even if another caller floods it", () => {
     const decider = createDecider([
       createRule({ ...HOLD, maxWaitMs: 60_000, shape: { capacity: 1, limit: 1_000, windowMs: 1_000 } }),
     ]);
@@ -383,7 +383,7 @@ describe('a call is held', () => {
     for (let i = 0; i < MAX_HELD; i++) expect(decider.decide(request(1, `s${i}`), 0).kind).toBe('hold');
     expect(decider.decide(request(1), 0).kind).toBe('deny');
     expect(decider.counts.held).toBe(MAX_HELD);
-    // Another agent would go before nearly all of them.
+    // Another agent would be queued ahead of nearly all of them.
     const other = { ...request(1), call: createCall({ agent: 'other' }) };
     expect(decider.decide(other, 0).kind).toBe('hold');
   });
@@ -397,14 +397,14 @@ describe('a held call under new policies', () => {
     return decider;
   }
 
-  it('passes at once when its limit is gone', () => {
+  it("is allowed immediately when its limit is removed", () => {
     const decider = hold();
     decider.apply({ revision: 2, rules: [], tools: [] }, 1);
     expect(decider.nextWakeMs()).toBeLessThanOrEqual(1);
     expect(kinds(decider, 1)).toEqual(['allow']);
   });
 
-  it('passes at once when its limit has become wide enough', () => {
+  it("is allowed immediately when its limit is raised enough", () => {
     const decider = hold();
     decider.apply({ revision: 2, rules: [{ ...RULE, shape: { ...SHAPE, capacity: 20 } }], tools: [] }, 1);
     expect(kinds(decider, 1)).toEqual(['allow']);
@@ -451,7 +451,7 @@ describe('a held call under new policies', () => {
     expect(decider.counts.held).toBe(0);
   });
 
-  it('is denied when it has become short of a limit that does not hold', () => {
+  it("is denied if it now exceeds a limit that does not hold calls", () => {
     const decider = hold();
     const denying = createRule({
       limit: 'deny',
@@ -499,7 +499,7 @@ describe('a held call under new policies', () => {
   });
 });
 
-describe('a held call that has become short of a limit which does not hold', () => {
+describe("a held call that now exceeds a limit that does not hold calls", () => {
   it('is denied at its turn, not held longer', () => {
     const decider = createDecider([
       createRule({

@@ -13,7 +13,7 @@ import {
   waitOf,
 } from './obedient-callers.ts';
 
-/** A crowd that comes at once to a bucket that is empty or nearly so. */
+/** Callers that arrive simultaneously at an empty or nearly empty bucket. */
 type Crowd = {
   readonly rule: LimitRule;
   readonly amounts: readonly number[];
@@ -34,7 +34,7 @@ const anyCrowd: fc.Arbitrary<Crowd> = fc
     ),
     limit: fc.integer({ min: 1, max: 10_000 }),
     windowMs: fc.constantFrom(1_000, 60_000, 3_600_000),
-    // The bucket holds the largest call just so, a few more, or many.
+    // The bucket's capacity exceeds the largest call by nothing, a little, or a lot.
     room: fc.oneof(fc.constant(0), fc.nat({ max: 3_000 }), fc.nat({ max: 1_000_000 })),
     left: fc.nat({ max: 1_000 }),
     seed: fc.nat(),
@@ -50,7 +50,7 @@ const anyCrowd: fc.Arbitrary<Crowd> = fc
 
 const msOf = ({ shape }: LimitRule, amount: number): number => (amount * shape.windowMs) / shape.limit;
 
-/** All callers arrive at once, when the bucket holds `left`. */
+/** All callers arrive simultaneously, when the bucket holds `left`. */
 function send(crowd: Crowd, returnsAfterMs: (waitMs: number, at: number) => number): Journey[] {
   const decider = createDecider([crowd.rule]);
   const spent = crowd.rule.shape.capacity - Math.min(crowd.left, crowd.rule.shape.capacity);
@@ -110,7 +110,7 @@ describe('callers denied together', () => {
     );
   });
 
-  it('do so too when some read only whole seconds, where the burst holds a second of the rate beside the largest call', () => {
+  it("pass on time with whole-second retries if the burst fits a second's refill plus the largest call", () => {
     fc.assert(
       fc.property(allDenied, (given) => {
         const { shape } = given.rule;
@@ -127,7 +127,7 @@ describe('callers denied together', () => {
     );
   });
 
-  it('do so too if they are late by up to a tenth of the shortest position, whatever the burst', () => {
+  it("pass on time if they retry up to a tenth of the shortest interval late, for any burst", () => {
     fc.assert(
       fc.property(allDenied, (crowd) => {
         const placeMs = msOf(crowd.rule, Math.min(...crowd.amounts));
@@ -145,7 +145,7 @@ describe('callers denied together', () => {
     );
   });
 
-  it('do so too where calls are held for a moment first', () => {
+  it("pass on time when calls are briefly held first", () => {
     fc.assert(
       fc.property(allDenied, fc.constantFrom(100, 2_000, 60_000), (given, maxWaitMs) => {
         const crowd = { ...given, rule: withRoomForAll({ ...given.rule, maxWaitMs }, given.amounts) };
@@ -171,11 +171,12 @@ describe('callers denied together', () => {
   it('are denied at most once more if several are served in one millisecond', () => {
     const rule = createRule({ shape: { capacity: 2, limit: 5, windowMs: 3 }, unit: 'TotalTokens' });
     const crowd = { rule, amounts: [2, 1, 1], left: 1, seed: 0, latePermille: [] };
-    // The second takes what was left. At 1 the first is put off; at 2 comes the third, who leaves it too little.
+    // The second call takes the remainder. At 1 the first is deferred; at 2 the third arrives and leaves too little for
+    // it.
     expect(send(crowd, (waitMs) => waitMs).map(({ announcedMs }) => announcedMs)).toEqual([[1, 3], [], [2]]);
   });
 
-  it('get the same time again if they retry early, and lengthen no other wait by it', () => {
+  it("keep their retry time if they retry early, without delaying others", () => {
     fc.assert(
       fc.property(anyCrowd, fc.array(fc.nat(), { maxLength: 50 }), (crowd, early) => {
         const decider = createDecider([crowd.rule]);
@@ -185,7 +186,7 @@ describe('callers denied together', () => {
         );
         const patient = createDecider([crowd.rule]);
         patient.decide(tokenRequest(crowd.rule.shape.capacity, 1), 0);
-        // Until the bucket holds a unit, everybody is early.
+        // Until the bucket holds a unit, every retry is early.
         const nowMs = Math.ceil(msOf(crowd.rule, 1)) - 1;
         for (const at of early) {
           const one = at % told.length;
@@ -214,7 +215,7 @@ describe('an announced wait', () => {
     { minLength: 1, maxLength: 3 },
   );
 
-  it('is enough: a caller who is alone with it passes', () => {
+  it("is sufficient when there are no other callers", () => {
     fc.assert(
       fc.property(
         anyRules,
@@ -271,7 +272,7 @@ describe('an announced wait', () => {
     });
   });
 
-  it('grows no further once a thousand callers have a position', () => {
+  it("stops growing once a thousand callers are queued", () => {
     const decider = createDecider([
       createRule({ shape: { capacity: 1, limit: 1, windowMs: 1_000 }, unit: 'TotalTokens' }),
     ]);
@@ -285,7 +286,7 @@ describe('an announced wait', () => {
     expect(Math.max(...withoutPosition)).toBeLessThanOrEqual((MAX_PROMISES + 2) * 1_200);
   });
 
-  describe('where calls are held', () => {
+  describe("when calls are held", () => {
     /** A token a second with a capacity of ten. No call is held for longer than three seconds. */
     const rule = createRule({
       shape: { capacity: 10, limit: 10, windowMs: 10_000 },
@@ -308,7 +309,7 @@ describe('an announced wait', () => {
       });
     });
 
-    it('that was too short is made good: a retry on time is held ahead of all new calls', () => {
+    it("that was too short gives an on-time retry priority over new calls", () => {
       const decider = createDecider([rule]);
       decider.decide(tokenRequest(10, 0), 0);
       expect(waitOf(come(decider, 1, 0))).toBe(5_000);
@@ -349,7 +350,7 @@ describe('an announced wait', () => {
     expect(firstMs + secondWaitMs).toBeGreaterThanOrEqual((waits[2] ?? 0) + 1_000);
   });
 
-  it('by old numbers is void when the numbers change', () => {
+  it("is discarded when the limit's amounts change", () => {
     const slow = createRule({ shape: { capacity: 1, limit: 1, windowMs: 60_000 }, unit: 'TotalTokens' });
     const decider = createDecider([slow]);
     decider.decide(tokenRequest(1, 0), 0);

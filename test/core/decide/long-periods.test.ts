@@ -1,4 +1,4 @@
-// Budgets of quarters and years against a model that only knows the names of periods.
+// Quarterly and yearly budgets, checked against a reference model that uses only period names.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -48,7 +48,7 @@ function start(rule: LimitRule, startMs: number, saved: readonly UseRecord[] = [
         budgetAct(bucketOfCall(rule, createCall()), { kind: 'add', units }, { atMs: wallMs }),
         at(wallMs),
       ),
-    /** What it does not write again stays as it was saved. */
+    /** Records that are not rewritten keep their saved values. */
     save: (wallMs: number): readonly UseRecord[] => {
       const { records = [], forgotten = [] } = decider.durable?.exact(at(wallMs)) ?? {};
       return records.length + forgotten.length > 0 ? records : saved;
@@ -66,7 +66,7 @@ function nameOfPeriod({ period, timeZone }: Calendar, wallMs: number): string {
 
 type Step = { readonly afterMs: number; readonly kind: string; readonly units: number };
 
-/** Expects of each call what the model says. */
+/** Checks each call against the reference model. */
 function play(calendar: Calendar, steps: readonly Step[]): void {
   const rule = ruleOf(calendar);
   let wallMs = Date.UTC(2027, 11, 31);
@@ -88,7 +88,7 @@ function play(calendar: Calendar, steps: readonly Step[]): void {
 }
 
 describe('a budget of a quarter or a year', () => {
-  it('keeps what was spent and added until its period is over, across restarts, and no longer', () => {
+  it("keeps spending and top-ups across restarts until its period ends", () => {
     const calendars = fc.record({
       period: fc.constantFrom('Quarter', 'Year'),
       timeZone: fc.constantFrom('UTC', 'America/New_York', 'Asia/Kathmandu', 'Pacific/Auckland'),
@@ -103,7 +103,7 @@ describe('a budget of a quarter or a year', () => {
     });
   });
 
-  it('with a pace comes due over the 366 days of a leap year', () => {
+  it("accrues over all 366 days of a leap year when paced", () => {
     const newYearMs = Date.UTC(2028, 0);
     const process = start(ruleOf({ period: 'Year', timeZone: 'UTC' }, { headStartPercent: 1 }), newYearMs);
     expect(process.spend(366, newYearMs).kind).toBe('allow');
@@ -111,7 +111,7 @@ describe('a budget of a quarter or a year', () => {
     expect(process.spend(100, newYearMs + DAY_MS).kind).toBe('allow');
   });
 
-  it('makes a call wait for its end, however far that is', () => {
+  it("makes a call wait until the period ends, however long that takes", () => {
     const newYearMs = Date.UTC(2028, 0);
     const process = start(ruleOf({ period: 'Year', timeZone: 'UTC' }), newYearMs);
     process.spend(LIMIT, newYearMs);

@@ -13,7 +13,7 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 const SWEEP_MS = 600_000;
 
-/** docs/kubernetes/security.md says where it goes. */
+/** See docs/kubernetes/security.md for the memory breakdown. */
 const MOST_BYTES = 160 * 2 ** 20;
 
 it(`${USERS} users a day are each let through up to their limit per hour and their budget per day`, async ({
@@ -63,7 +63,7 @@ it(`${USERS} users a day are each let through up to their limit per hour and the
   expect(ask(0, DAY_MS - 1)).toBe('deny');
 });
 
-it('a call that is denied because users share a limit learns that, and the bound', () => {
+it("a denial caused by users sharing a bucket reports the sharing and the bound", () => {
   const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 2, maxChains: 10 });
   const rule = createRule({ per: ['user'], shape: { capacity: 1, limit: 1, windowMs: HOUR_MS } });
   decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);

@@ -8,14 +8,14 @@ import type { LimitRule, ToolRule } from '../../../core/policy/plan.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
 import { costOf, createCall } from '../sample-rules.ts';
 
-/** One caller. `returnsAfterMs` turns the announced wait into the time after which it really comes. */
+/** One caller. `returnsAfterMs` turns the announced wait into the actual retry delay. */
 export type Caller = {
   readonly amount: number;
   readonly hash: number;
   returnsAfterMs(waitMs: number): number;
 };
 
-/** What became of one caller. */
+/** The outcome for one caller. */
 export type Journey = { refusals: number; passedMs: number; readonly announcedMs: number[] };
 
 /** A decider with these rules and room for every key. */
@@ -33,7 +33,7 @@ export function createDecider(
   return decider;
 }
 
-/** A request for tokens by a caller of this number. */
+/** A token request from the caller with this number. */
 export function tokenRequest(
   amount: number,
   hash: number,
@@ -49,7 +49,7 @@ export function tokenRequest(
   };
 }
 
-/** The allowed call; throws at any other decision. */
+/** The allowed call; throws on any other decision. */
 export function allowedOf(decision: Decision): Extract<Decision, { kind: 'allow' }> {
   if (decision.kind !== 'allow') throw new Error(`not admitted but ${decision.kind}`);
   return decision;
@@ -71,7 +71,7 @@ export function sendTogether(decider: Decider, callers: readonly Caller[]): Jour
 
 type Due = { readonly at: number; readonly atMs: number };
 
-/** Callers on their way, in virtual time. */
+/** Pending callers in virtual time. */
 class Crowd {
   readonly journeys: Journey[];
   readonly #decider: Decider;
@@ -86,7 +86,7 @@ class Crowd {
     this.journeys = callers.map(() => ({ refusals: 0, passedMs: 0, announcedMs: [] }));
   }
 
-  /** Goes on to the next moment at which something happens; false when all have passed. */
+  /** Advances to the next event. Returns false once all callers have been allowed. */
   next(): boolean {
     const nowMs = Math.min(this.#decider.nextWakeMs(), ...this.#due.map(({ atMs }) => atMs));
     if (nowMs === Number.POSITIVE_INFINITY) return false;

@@ -73,7 +73,7 @@ describe.each(KINDS)('under a %s', (_, rule) => {
     expect(process.use(undefined)).toEqual([0, 5]);
   });
 
-  it('use still counts when an override begins, is edited and expires', () => {
+  it("usage is preserved when an override begins, is edited and expires", () => {
     const process = new Process(rule);
     expect(process.use(team('a'))).toEqual([5, 5]);
     process.edit(withOverrides(rule, [team('a'), 20]));
@@ -88,7 +88,7 @@ describe.each(KINDS)('under a %s', (_, rule) => {
     expect(process.use(team('b'))).toEqual([5, 5]);
   });
 
-  it('keys without room share the lowest amount above 0, and one of 0 gets nothing of it', () => {
+  it("overflow keys share the lowest nonzero amount, and a key with amount 0 gets nothing", () => {
     const process = new Process(withOverrides(rule, [team('rogue'), 0], [team('big'), 20], [team('low'), 2]));
     for (const name of ['a', 'b', 'c']) process.use(team(name), 1);
     expect(process.use(team('rogue'))).toEqual([0, 0]);
@@ -97,7 +97,7 @@ describe.each(KINDS)('under a %s', (_, rule) => {
   });
 });
 
-it('a key that leaves an overflow bucket takes its use along, not its level', () => {
+it("a key that leaves an overflow bucket inherits its usage, not its level", () => {
   const process = new Process(withOverrides(BUDGET, [team('big'), 20], [team('r*'), 0]));
   for (const name of ['r1', 'r2', 'r3']) process.use(team(name));
   expect(process.use(team('big'), 3)).toEqual([3]);
@@ -109,7 +109,7 @@ it('a key that leaves an overflow bucket takes its use along, not its level', ()
 it.each([
   ['within the period', 5_000],
   ['with the period', HOUR_MS],
-])('a key owes nothing in the next period for an override that ends %s, also after a restart', (_, untilMs) => {
+])('a key owes nothing in the next period for an override that ends %s, even after a restart', (_, untilMs) => {
   const rule = withOverrides(BUDGET, [team('a'), 20, untilMs]);
   const process = new Process(rule);
   process.use(team('a'));
@@ -123,7 +123,7 @@ it.each([
 it.each([
   ['an override has expired', withOverrides(BUDGET, [team('a'), 20, 5_000])],
   ['the limit was lowered', createRule({ unit: 'TotalTokens', per, shape: budgetOf(20) })],
-])('a denial names only real overspending as debt after %s, also after a restart', (_, higher) => {
+])('a denial names only real overspending as debt after %s, even after a restart', (_, higher) => {
   const request = tokenRequest(1, 0, { call: createCall({ keys: team('a') }) });
   const debtsAfter = (overrun: number) => {
     const process = new Process(higher);

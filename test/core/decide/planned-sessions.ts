@@ -1,4 +1,4 @@
-// Policies as they are written, for tests that play a decider in virtual time.
+// YAML policies for tests that run a decider in virtual time.
 
 import { parse } from 'yaml';
 import { parsePolicy } from '../../../core/policy/parse.ts';
@@ -15,7 +15,7 @@ export function policyWith(spec: string): Policy {
   return parsed.policy;
 }
 
-/** What one process enforces of it. */
+/** The rules that a single process enforces for this spec. */
 export function planned(spec: string): PolicySet {
   return planPolicySet([policyWith(spec)], { labels: {}, namespaceLabels: {} }, 1);
 }

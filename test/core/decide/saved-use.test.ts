@@ -66,7 +66,7 @@ function checkCrash(world: CrashingProcess, downMs: number): void {
   const wasFull = world.disk.isFull;
   const { before, after } = world.crash(downMs);
   for (const [name, standing] of before) {
-    // A bucket that is not there any more would be full.
+    // An evicted bucket counts as full.
     const left = after.get(name)?.remaining ?? standing.rule.shape.capacity;
     if (standing.rule.shape.calendar !== undefined || !wasFull)
       expect(left).toBeLessThanOrEqual(standing.remaining);
@@ -82,8 +82,8 @@ function checkStop(world: CrashingProcess): void {
     expect(after.get(name)?.remaining ?? rule.shape.capacity).toBe(remaining);
 }
 
-describe('use that persists across restarts', () => {
-  it('is never more than a budget in any period, whenever the process crashes or the disk is full', () => {
+describe("persisted usage", () => {
+  it("never exceeds a budget in any period, despite crashes or a full disk", () => {
     fc.assert(
       fc.property(fc.array(steps, { maxLength: 80 }), (list) => {
         const world = new CrashingProcess([ruleOf('budget', budgetOf(200))]);
@@ -95,7 +95,7 @@ describe('use that persists across restarts', () => {
     );
   });
 
-  it('of a slow bucket is forgotten by no crash, and a crash costs at most a chunk', () => {
+  it("of a slow-refilling bucket survives a crash, which costs at most one step", () => {
     fc.assert(
       fc.property(fc.array(steps, { maxLength: 80 }), (list) => {
         const world = new CrashingProcess([ruleOf('slow', { capacity: 300, limit: 200, windowMs: HOUR_MS })]);
@@ -109,13 +109,13 @@ describe('use that persists across restarts', () => {
     );
   });
 
-  it('of a fast bucket is not saved at all', () => {
+  it("excludes fast-refilling buckets", () => {
     const world = new CrashingProcess([ruleOf('fast', { capacity: 100, limit: 100, windowMs: 60_000 })]);
     expect(world.call('ada', 50)).toBe(true);
     expect(world.disk.writes).toBe(0);
   });
 
-  it('of a limit that is edited to a slow one is saved from then on', () => {
+  it("includes a limit once it is edited to refill slowly", () => {
     const disk = new Disk();
     const decider = new Decider(BOUNDS, { saved: disk.records });
     const ruleWith = (capacity: number): LimitRule =>
@@ -135,7 +135,7 @@ describe('use that persists across restarts', () => {
   it.each([
     ['the process runs', [100, 100]],
     ['it is down', [1_000, 100]],
-  ])('is no debt when the limit is lowered while %s, and does not come back with it', (_, capacities) => {
+  ])("creates no debt when the limit is lowered while %s, and is not refunded when it is raised", (_, capacities) => {
     const disk = new Disk();
     const limitTo = (decider: Decider, capacity: number): number => {
       const rule = ruleOf('day', { capacity, limit: capacity, windowMs: 24 * HOUR_MS });
@@ -153,7 +153,7 @@ describe('use that persists across restarts', () => {
     expect(limitTo(new Decider(BOUNDS, { saved: disk.records }), 1_000)).toBe(0);
   });
 
-  it('is saved again when its limit refills faster from now on', () => {
+  it("is saved again when the refill rate increases", () => {
     const decider = new Decider(BOUNDS, { saved: [] });
     const ruleWith = (limit: number): LimitRule => ruleOf('r', { capacity: 1_000, limit, windowMs: HOUR_MS });
     decider.apply({ revision: 1, rules: [ruleWith(1)], tools: [] }, 0);
@@ -170,11 +170,11 @@ describe('use that persists across restarts', () => {
       expect(world.call('ada', 1)).toBe(true);
       world.settle(0, 1);
     }
-    // Twenty steps of half a chunk, and smaller ones while the budget has hardly been used.
+    // Twenty writes of half a step each, plus smaller ones while the budget is barely used.
     expect(world.disk.writes).toBeLessThan(30);
   });
 
-  it('is forgotten on the disk too when its bucket is full again', () => {
+  it("is deleted from disk when its bucket is full again", () => {
     const world = new CrashingProcess([ruleOf('budget', budgetOf(100))]);
     world.call('ada', 50);
     world.settle(0, 1);
@@ -183,7 +183,7 @@ describe('use that persists across restarts', () => {
     expect(world.disk.records).toEqual([]);
   });
 
-  it('is resumed in the period of a clock that went back meanwhile', () => {
+  it("is restored into the current period after the clock moved backwards", () => {
     const disk = new Disk();
     const rule = ruleOf('budget', budgetOf(100));
     const start = (wallMs: number): Decider => {
@@ -206,7 +206,7 @@ describe('use that persists across restarts', () => {
   it.each([
     'America/Los_Angeles',
     'Asia/Tokyo',
-  ])('is resumed in the period that runs, although the policy has another time zone now (%s)', (timeZone) => {
+  ])("is restored into the current period after the policy's time zone changed (%s)", (timeZone) => {
     const wallMs = Date.UTC(2026, 5, 1, 22);
     const start = (zone: string, saved: readonly UseRecord[]): Decider => {
       const calendar = { period: 'Day', timeZone: zone } as const;
@@ -248,7 +248,7 @@ describe('use that persists across restarts', () => {
     expect(ask(third, !wasListed)).toBe('allow');
   });
 
-  it('waits for the policy that it belongs to, and survives its deletion', () => {
+  it("is kept until its policy loads, and survives the policy's deletion", () => {
     const world = new CrashingProcess([ruleOf('budget', budgetOf(100))]);
     world.call('ada', 100);
     const decider = new Decider(BOUNDS, { saved: world.disk.records });

@@ -1,4 +1,4 @@
-// Whose bucket a session has under `per: [session]`.
+// Which bucket a session uses under `per: [session]`.
 
 import { expect, it } from 'vitest';
 import type { Call } from '../../../core/call/call.ts';
@@ -20,7 +20,7 @@ const atOwner = (per = 'session'): PolicySet =>
 function start(policySet: PolicySet, saved: readonly UseRecord[] = []) {
   const decider = new Decider(BOUNDS, { saved });
   decider.apply(policySet, 0);
-  /** How many of so many calls are allowed. */
+  /** Makes the calls and returns how many were allowed. */
   const spend = (given: Partial<Call> = {}, calls = 4): number => {
     const request = {
       call: createCall(given),
@@ -44,12 +44,12 @@ it.each([
   expect([spend(), spend({ pod: 'other' })]).toEqual([3, calls]);
 });
 
-it('no other caller spends the session of a verified user by naming it', () => {
+it("other callers cannot spend a verified user's session limit by sending its id", () => {
   const { spend } = start(atOwner());
   expect([spend(), spend({ user: 'ann', userVerified: true })]).toEqual([3, 3]);
 });
 
-it('on one machine a later run goes on with the session, also as another agent', () => {
+it("a later run on the same machine continues the session, even as another agent", () => {
   const first = start(planned(specOf('session')));
   first.spend({}, 2);
   expect(start(planned(specOf('session')), first.save()).spend({ pod: 'later', agent: 'b' })).toBe(1);

@@ -52,7 +52,7 @@ const anyCalls: fc.Arbitrary<AnyCall[]> = fc.array(
   fc.record({
     elapsedMs: fc.oneof(fc.constant(0), fc.nat({ max: 3_000 }), fc.constantFrom(WINDOW_MS, WINDOW_MS - 1)),
     session: fc.nat({ max: 7 }).map((n) => `s${n}`),
-    // How some call ends, sometimes before it was sent.
+    // How a call ends, possibly before it is sent.
     ends: fc.option(fc.boolean(), { nil: undefined }),
   }),
   { maxLength: 120 },
@@ -100,7 +100,7 @@ class World {
 }
 
 describe('a limit on sessions', () => {
-  it('allows every call of an active session, and new sessions while there is room: never more in any window', () => {
+  it("allows all calls of active sessions, and new sessions only up to the limit in any window", () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 5 }), anyCalls, (limit, calls) => {
         const world = new World(limit);
@@ -112,7 +112,7 @@ describe('a limit on sessions', () => {
     );
   });
 
-  it('announces the time at which the least recently active session is that no more', () => {
+  it("reports when the least recently active session expires", () => {
     const decider = createDecider([sessionRule(2)]);
     decider.decide(requestOf('a'), 0);
     decider.decide(requestOf('b'), 1_000);
@@ -131,7 +131,7 @@ describe('a limit on sessions', () => {
     expect(waitOf(decider.decide(requestOf('b'), 11_000))).toBe(1_000);
   });
 
-  it('gives new sessions that are denied together different times if slots become free one after the other', () => {
+  it("staggers the retry times of denied sessions as slots become free", () => {
     const decider = createDecider([sessionRule(2)]);
     decider.decide(requestOf('a'), 0);
     decider.decide(requestOf('b'), 4_000);
@@ -153,28 +153,28 @@ describe('a limit on sessions', () => {
     decider.decide(requestOf('a'), 0);
     expect(decider.decide(requestOf('b', {}, mayHold), 6_000).kind).toBe('hold');
     expect(decider.decide(requestOf('a', {}, mayHold), 7_000).kind).toBe('allow');
-    // a stays for ten more seconds, which is longer than b may be held.
+    // Session a stays active for ten more seconds, which is longer than b may be held.
     expect(decider.wake(10_000)).toEqual([]);
     expect(decider.wake(11_000)).toMatchObject([{ decision: { kind: 'deny' } }]);
     expect(decider.decide(requestOf('b', {}, mayHold), 13_000).kind).toBe('hold');
     expect(decider.wake(17_000)).toMatchObject([{ decision: { kind: 'allow' } }]);
   });
 
-  it('treats a session that returns just when it is inactive as new, whatever else arrives in the same moment', () => {
+  it("treats a session that returns exactly at expiry as new, despite simultaneous arrivals", () => {
     const decider = createDecider([sessionRule(1)]);
     decider.decide(requestOf('a'), 0);
     expect(decider.decide(requestOf('a'), WINDOW_MS).kind).toBe('allow');
     expect(decider.decide(requestOf('b'), WINDOW_MS).kind).toBe('deny');
   });
 
-  it('counts the sessions of each key apart', () => {
+  it('counts the sessions of each key separately', () => {
     const decider = createDecider([sessionRule(1, { per: ['user'] })]);
     expect(decider.decide(requestOf('s', { user: 'ada' }), 0).kind).toBe('allow');
     expect(decider.decide(requestOf('s', { user: 'bob' }), 0).kind).toBe('allow');
     expect(decider.decide(requestOf('t', { user: 'bob' }), 0).kind).toBe('deny');
   });
 
-  it('makes no session active that another limit denies', () => {
+  it("does not activate a session that another limit denies", () => {
     const calls = createRule({ limit: 'calls', shape: { capacity: 1, limit: 1, windowMs: 60_000 } });
     const decider = createDecider([sessionRule(2), calls]);
     decider.decide(requestOf('a'), 0);
@@ -193,14 +193,14 @@ describe('a limit on sessions', () => {
     expect(allowedOf(decider.decide(requestOf('b'), 10_000)).shadow).toBeUndefined();
   });
 
-  it('of 0 forbids', () => {
+  it("of 0 forbids all calls", () => {
     const rule = sessionRule(0, { onLimit: undefined, warnAt: [] });
     expect(createDecider([rule]).decide(requestOf('a'), 0)).toMatchObject({
       denial: { class: 'FORBIDDEN', reason: 'LIMIT_IS_ZERO' },
     });
   });
 
-  it('keeps who is active when its number changes', () => {
+  it("keeps active sessions when its amount changes", () => {
     const decider = createDecider([sessionRule(3)]);
     for (const session of ['a', 'b', 'c']) decider.decide(requestOf(session), 0);
     decider.apply({ revision: 2, rules: [sessionRule(1)], tools: [] }, 1);
@@ -211,7 +211,7 @@ describe('a limit on sessions', () => {
     expect(decider.decide(requestOf('e'), 5_000).kind).toBe('deny');
   });
 
-  it('takes a key that leaves a shared bucket for one with as many active sessions as that', () => {
+  it("gives a key that leaves a shared bucket that bucket's active session count", () => {
     const decider = new Decider({ maxBuckets: 1, maxKeysPerAgent: 10, maxChains: 10 });
     const rule = sessionRule(2, { per: ['user'] });
     decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
@@ -219,7 +219,7 @@ describe('a limit on sessions', () => {
     decider.settle(first.reservation, undefined, 0);
     decider.decide(requestOf('y', { user: 'late' }), 9_000);
     decider.sweep(WINDOW_MS);
-    // The bucket of `first` was forgotten, so `late` gets one of its own.
+    // The bucket of `first` was evicted, so `late` gets one of its own.
     expect(decider.decide(requestOf('z', { user: 'late' }), WINDOW_MS).kind).toBe('allow');
     expect(waitOf(decider.decide(requestOf('w', { user: 'late' }), WINDOW_MS))).toBe(WINDOW_MS);
   });
@@ -229,7 +229,7 @@ describe('a limit on sessions', () => {
     expect(isDurable({ ...sessionRule(20).shape, windowMs: 3_600_000 })).toBe(false);
   });
 
-  it('remembers no session that it denied, and none that is inactive', () => {
+  it("does not retain denied or inactive sessions", () => {
     const decider = createDecider([sessionRule(3)]);
     for (let i = 0; i < 5_000; i++) {
       const decision = decider.decide(requestOf(`s${i}`), 0);

@@ -1,4 +1,4 @@
-// A thousand agents start in the same second, under a limit of a hundred calls a second that names no `maxWait`.
+// A thousand agents start in the same second, under a limit of a hundred calls a second that sets no `maxWait`.
 
 import { describe, expect, it } from 'vitest';
 import type { HoldPolicy } from '../../../core/chain/hold-policy.ts';
@@ -42,7 +42,7 @@ function stampede(client: Partial<HoldPolicy>) {
 }
 
 describe('a thousand agents that start in the same second', () => {
-  it('are held and never denied where they announce a deadline, and are done in 10 s', () => {
+  it("are held, never denied, and finish in 10 s if they send a deadline", () => {
     const { allowedMs, denials } = stampede({ hasKnownTimeout: true, prefersHold: true });
     expect(denials).toBe(0);
     expect(allowedMs).toHaveLength(AGENTS);
@@ -50,7 +50,7 @@ describe('a thousand agents that start in the same second', () => {
     expect(mostInASecond(allowedMs)).toBe(100);
   });
 
-  it('are done in 15 s if they announce none and retry on time', () => {
+  it("finish in 15 s if they send no deadline and retry on time", () => {
     const { allowedMs, denials } = stampede({});
     expect(denials).toBeGreaterThan(0);
     expect(allowedMs).toHaveLength(AGENTS);

@@ -1,4 +1,4 @@
-// The waits that a strict limit announces where its calls are counted one by one: each comes back a window after it was made.
+// The waits announced by a strict limit that tracks individual calls. Each call's unit is freed one window later.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -27,7 +27,7 @@ type Crowd = {
 describe('callers denied together on a strict limit', () => {
   const anyCrowd: fc.Arbitrary<Crowd> = fc.record({
     limit: fc.integer({ min: 1, max: 100 }),
-    // How far apart those came who used it up.
+    // The gaps between the calls that exhausted the limit.
     gapsMs: fc.array(fc.nat({ max: 400 }), { minLength: 1, maxLength: 20 }),
     count: fc.integer({ min: 1, max: 250 }),
     seed: fc.nat(),
@@ -39,7 +39,7 @@ describe('callers denied together on a strict limit', () => {
     returnsAfterMs: (waitMs: number, at: number) => number,
   ) => {
     const decider = createDecider([{ ...strictRule('Requests', limit), maxWaitMs }]);
-    // Before 0, so that all are used up at 0.
+    // Start before time 0, so that the limit is exhausted at 0.
     let atMs = -gapsMs.reduce((sum, gap) => sum + gap, 0);
     for (let used = 0; used < limit; used++) {
       decider.decide(tokenRequest(0, -1), atMs);
@@ -75,7 +75,7 @@ describe('callers denied together on a strict limit', () => {
     );
   });
 
-  it('do so too if they are late by up to a tenth of a position', () => {
+  it("all pass if they retry up to a tenth of an interval late", () => {
     fc.assert(
       fc.property(anyCrowd, fc.array(fc.nat({ max: 1_000 }), { minLength: 1 }), (crowd, latePermille) => {
         const lateMs = (0.1 * WINDOW_MS) / crowd.limit;
@@ -103,7 +103,7 @@ function expectToPass(
 }
 
 describe('the wait that a strict limit announces', () => {
-  it('is enough for a caller who is alone with it, also when calls that were never sent are given back', () => {
+  it("is sufficient for a single caller, even when unsent calls are refunded", () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 10 }),

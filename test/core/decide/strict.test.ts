@@ -1,5 +1,4 @@
-// A strict limit, from the words of a policy to what a decider lets pass: in no window, wherever it begins, was more than
-// the limit charged.
+// Strict limits, from policy to decider: no sliding window is ever charged more than the limit.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -17,7 +16,10 @@ const WINDOW_MS = 1_000;
 /** When a call was allowed, and its final cost. */
 type AllowedEntry = { readonly atMs: number; used: number; readonly reservation: number };
 
-/** The window that begins at every charge is the fullest of those that begin after the charge before. */
+/**
+ * It is enough to check windows that start at a charge, because no window that starts since the previous charge is
+ * fuller.
+ */
 function fullestWindow(calls: readonly AllowedEntry[]): number {
   let most = 0;
   for (const { atMs: fromMs } of calls) {
@@ -30,7 +32,7 @@ function fullestWindow(calls: readonly AllowedEntry[]): number {
   return most;
 }
 
-/** The same, said as it is promised: every window of that length that begins at any millisecond. */
+/** The brute-force version, which checks the window starting at every millisecond. */
 function fullestOfAllWindows(calls: readonly AllowedEntry[], endMs: number): number {
   const used = new Float64Array(endMs + WINDOW_MS + 1);
   for (const { atMs, used: each } of calls) used[atMs] = (used[atMs] ?? 0) + each;
@@ -90,7 +92,10 @@ function playCounts(rule: LimitRule, steps: readonly Step[]) {
   });
 }
 
-/** Calls of tokens whose Learned guess is a tenth of the most that they may cost, and that use anything up to that. */
+/**
+ * Runs calls whose Learned token estimate is a tenth of their maximum cost, and whose usage is anywhere up to that
+ * maximum.
+ */
 function playTokens(rule: LimitRule, steps: readonly Step[]) {
   return play(rule, steps, {
     costOf: (amount) => {
@@ -161,7 +166,7 @@ function play(rule: LimitRule, steps: readonly Step[], traffic: Traffic): World 
 }
 
 describe('a strict limit', () => {
-  it.each(['Requests', 'ToolCalls'])('of %s up to a hundred is kept in every window', (unit) => {
+  it.each(['Requests', 'ToolCalls'])('of %s up to a hundred is enforced in every window', (unit) => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 100 }), anySteps, (limit, steps) => {
         const { calls, nowMs } = playCounts(strictRule(unit, limit), steps);
@@ -172,7 +177,7 @@ describe('a strict limit', () => {
     );
   });
 
-  it('of more requests than are counted one by one is kept in every window', () => {
+  it("too large to track requests individually is enforced in every window", () => {
     fc.assert(
       fc.property(fc.integer({ min: 101, max: 130 }), anySteps, (limit, steps) => {
         const { calls, nowMs } = playCounts(strictRule('Requests', limit), steps);
@@ -182,7 +187,7 @@ describe('a strict limit', () => {
     );
   });
 
-  it('of tokens is kept in every window, whatever calls use of what they set aside', () => {
+  it("on tokens is enforced in every window, however much of each reservation is used", () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 2, max: 300 }),
@@ -200,7 +205,7 @@ describe('a strict limit', () => {
     );
   });
 
-  it('lets the whole limit pass at once where calls are counted one by one, and again a window later', () => {
+  it("allows the full limit as a burst in each window when calls are tracked individually", () => {
     const wait = { kind: 'wait', elapsedMs: WINDOW_MS } as const;
     const burst = { kind: 'call', amount: 1, times: 50 } as const;
     const { calls } = playCounts(strictRule('Requests', 40), [burst, wait, burst, wait, burst]);
@@ -209,7 +214,7 @@ describe('a strict limit', () => {
     expect(playCounts(strictRule('Requests', 40), [burst, early, burst]).calls.length).toBe(40);
   });
 
-  it('denies as too large what may cost more than its bucket holds, although less is known to be used', () => {
+  it("denies a call as too large if its maximum cost exceeds the bucket, even if its known cost fits", () => {
     const { calls, refused } = playTokens(strictRule('TotalTokens', 100), [
       { kind: 'call', amount: 21, times: 1 },
       { kind: 'call', amount: 20, times: 1 },
@@ -218,14 +223,14 @@ describe('a strict limit', () => {
     expect(calls.length).toBe(1);
   });
 
-  it('says its whole limit to people, and the size of its bucket as the most of one call', () => {
+  it("reports the full limit, and the bucket size as the per-call maximum", () => {
     const rule = strictRule('TotalTokens', 100, { burst: 40 });
     expect(rule).toMatchObject({ quota: 100, shape: { capacity: 40, limit: 60 }, reserve: 'Strict' });
     const { refused } = playTokens(rule, [{ kind: 'call', amount: 41, times: 1 }]);
     expect(refused).toMatchObject([{ denial: { violations: [{ quota: 100, maxPerCall: 40 }] } }]);
   });
 
-  it('keeps what was used when an active limit becomes strict, and when it grows beyond a log', () => {
+  it("keeps usage when a limit becomes strict or outgrows the window log", () => {
     const loose = ruleOf({ rates: [{ limit: 50, window: '1s' }] });
     const decider = createDecider([loose]);
     const request = tokenRequest(0, 1);
@@ -234,7 +239,7 @@ describe('a strict limit', () => {
     for (let i = 0; i < 20; i++) expect(decider.decide(request, 500).kind).toBe('allow');
     expect(decider.decide(request, 500).kind).toBe('deny');
     decider.apply({ revision: 3, rules: [strictRule('Requests', 200)], tools: [] }, 500);
-    // A bucket of 40 that lacks 50: ten more than it holds come back in 63 ms.
+    // A bucket of 40 with a deficit of 50 repays its debt of ten in 63 ms.
     expect(waitOf(decider.decide(request, 500))).toBe(Math.ceil((11 * 1_000) / 160));
   });
 });

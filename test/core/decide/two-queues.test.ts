@@ -1,4 +1,4 @@
-// Calls that need several limits, each of which others keep full with calls that need only that one.
+// Calls that need several limits, each of which is saturated by calls that need only that limit.
 
 import { expect, it } from 'vitest';
 import type { Unit } from '../../../core/call/unit.ts';
@@ -10,10 +10,13 @@ import { createDecider } from './obedient-callers.ts';
 
 const RUN_MS = 30_000;
 
-/** A call every so often: a rate with room for one, or one call at a time, which lasts so long. */
+/**
+ * Allows one call every `everyMs`: either a rate with a burst of one, or a concurrency of one with calls of that
+ * duration.
+ */
 type Limit = { readonly unit: Unit; readonly everyMs: number };
 
-/** Each of its clients calls again as soon as it is answered. */
+/** A group of clients that each call again as soon as they get a response. */
 type Party = {
   readonly needs: readonly Limit[];
   readonly clients: number;
@@ -25,7 +28,7 @@ const rate = (everyMs: number, unit: Unit = 'Requests'): Limit => ({ unit, every
 const tokens = (everyMs: number): Limit => rate(everyMs, 'TotalTokens');
 const slot = (everyMs: number): Limit => rate(everyMs, 'Concurrency');
 
-/** The calls that each party is allowed. */
+/** Returns the number of allowed calls for each party. */
 function play(limits: readonly Limit[], parties: readonly Party[]): number[] {
   const decider = createDecider(
     limits.map(({ unit, everyMs }) => {
@@ -68,7 +71,7 @@ function play(limits: readonly Limit[], parties: readonly Party[]): number[] {
   return allowed;
 }
 
-/** One party for each limit, which begin at different times. */
+/** One party per limit, with staggered start times. */
 const fill = (limits: readonly Limit[]): Party[] =>
   limits.map((limit, at) => ({ needs: [limit], clients: 3, fromMs: 37 * at }));
 
@@ -78,7 +81,7 @@ it.each<[string, Limit[]]>([
   ['a rate and calls at once', [rate(100), slot(100)]],
   ['a fast rate and long calls', [rate(20), slot(1_000)]],
   ['three limits', [rate(100), tokens(100), slot(100)]],
-])('under %s a call that needs all gets its turns, and the others go on', (_, limits) => {
+])("under %s neither a call that needs every limit nor the other calls are starved", (_, limits) => {
   const [ofAll = 0, ...others] = play(limits, [{ needs: limits, clients: 1, fromMs: 500 }, ...fill(limits)]);
   const turns = limits.map(({ everyMs }) => RUN_MS / everyMs);
   expect(ofAll).toBeGreaterThan(Math.min(...turns) / 3);
@@ -86,7 +89,7 @@ it.each<[string, Limit[]]>([
     expect((allowed + ofAll) / (turns[at] ?? 0)).toBeGreaterThan(0.75);
 });
 
-it('a flood of calls that need both limits leaves the others their shares', () => {
+it("a flood of calls that need both limits does not take other calls' fair shares", () => {
   const limits = [rate(100), tokens(100)];
   const flood = { needs: limits, clients: 100, fromMs: 500 };
   const [ofFlood = 0, ...others] = play(limits, [flood, ...fill(limits)]);
@@ -94,7 +97,7 @@ it('a flood of calls that need both limits leaves the others their shares', () =
   expect(Math.min(...others)).toBeGreaterThan(120);
 });
 
-it('priorities hold among calls that need both limits', () => {
+it('priorities apply among calls that need both limits', () => {
   const limits = [rate(100), tokens(100)];
   const both = [16, 1].map((weight) => ({ needs: limits, clients: 30, weight, fromMs: 500 }));
   const [critical = 0, background = 0, ...others] = play(limits, [...both, ...fill(limits)]);

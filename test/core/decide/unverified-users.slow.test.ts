@@ -1,5 +1,5 @@
-// A flood of unverified users, sessions and models at one agent: memory stays bounded, verified users feel nothing of it, and
-// no limit is laxer than it says.
+// A flood of unverified users, sessions and models at one agent: memory stays bounded, verified users are unaffected,
+// and no limit is exceeded.
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -16,7 +16,7 @@ const FLOOD = 400_000;
 const CALLS_PER_MS = 20;
 const VERIFIED_USERS = 20;
 
-/** docs/kubernetes/security.md says where it goes. */
+/** See docs/kubernetes/security.md for the memory breakdown. */
 const MOST_BYTES = 224 * 2 ** 20;
 
 const RULES: readonly LimitRule[] = [
@@ -32,8 +32,8 @@ const RULES: readonly LimitRule[] = [
 const COST = costOf({ Requests: 1 });
 
 /**
- * Every interval of what a number of keys together were allowed, in one pass: what was allowed less their refill
- * never rises by more than their buckets hold.
+ * Checks a group of keys over every interval in one pass: allowed units minus refill never rise by more than their
+ * total capacity.
  */
 class RateMeter {
   readonly #rate: number;
@@ -54,12 +54,12 @@ class RateMeter {
   }
 
   expectBound(): void {
-    // More than the error of the arithmetic, less than a call.
+    // The tolerance is above the rounding error and below one call.
     expect(this.#highestRise).toBeLessThanOrEqual(this.#most + 1e-3);
   }
 }
 
-/** What was allowed for single keys. */
+/** Tracks allowed calls per key. */
 class KeyMeter {
   readonly #meters = new Map<string, RateMeter>();
 
@@ -91,7 +91,7 @@ class World {
     this.decider.apply({ revision: 1, rules: RULES, tools: [] }, 0);
   }
 
-  /** Decides a call and settles it at once. */
+  /** Decides a call and settles it immediately. */
   ask(call: Call): boolean {
     const number = ++this.#calls;
     const decision = this.decider.decide(
@@ -111,7 +111,7 @@ class World {
   flood(from: number, count: number): void {
     for (let i = from; i < from + count; i++) {
       if (i % CALLS_PER_MS === 0) this.#tick();
-      // Every tenth comes back under one of a thousand names, so that single keys are pressed as well.
+      // Every tenth call reuses one of a thousand names, so that individual keys also reach their limits.
       const user = i % 10 === 0 ? `hot${(i / 10) % 1_000}` : `u${i}`.padEnd(MAX_ID_LENGTH, '-');
       const call = createCall({ user, session: `s-${user}`, model: `m${i % 7}` });
       if (!this.ask(call)) continue;
@@ -121,7 +121,7 @@ class World {
     }
   }
 
-  /** Time goes on, and verified users call as often as they may: each twice a second, under names that the flood uses too. */
+  /** Advances time. Verified users call at their limit of twice per second, under names that the flood also uses. */
   #tick(): void {
     this.nowMs += 1;
     if (this.nowMs % 5_000 === 0) this.decider.sweep(this.nowMs);
@@ -144,7 +144,7 @@ function heapBytes(): number {
 }
 
 describe(`${FLOOD} unverified users at one agent`, () => {
-  it('leave memory bounded, verified users alone and every limit as strict', async ({ annotate }) => {
+  it("do not exhaust memory, affect verified users or loosen any limit", async ({ annotate }) => {
     const world = new World();
     const emptyBytes = heapBytes();
     const grownBytes: number[] = [];

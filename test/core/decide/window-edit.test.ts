@@ -1,4 +1,4 @@
-// The window of a rate is part of its id. An edit of the window must still keep what was used.
+// The window of a rate is part of its id. An edit of the window must still preserve usage.
 
 import { describe, expect, it } from 'vitest';
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
@@ -55,7 +55,7 @@ describe.each([
   ['longer in a strict limit', [rate(5, HOUR_MS, 'Log')], [rate(5, DAY_MS, 'Log')], 2],
   ['longer beside another rate', [rate(9, 1_000), rate(5, HOUR_MS)], [rate(9, 1_000), rate(5, DAY_MS)], 2],
 ])('a window that is made %s', (_, before, after, left) => {
-  it('keeps the use of each key', () => {
+  it("keeps each key's usage", () => {
     const process = new Process(before);
     process.allowed(3);
     process.edit(after);
@@ -63,14 +63,14 @@ describe.each([
     expect(process.allowed(2, { agent: 'other' })).toBe(2);
   });
 
-  it('keeps it if the edit is made between two runs', () => {
+  it("keeps usage if edited between two runs", () => {
     const disk = new Disk();
     new Process(before, disk).allowed(3);
     expect(new Process(after, disk).allowed(20)).toBe(left);
   });
 });
 
-it('edits back and forth give nothing away', () => {
+it("editing a window back and forth grants no extra capacity", () => {
   const process = new Process([rate(5, HOUR_MS)]);
   const allowed = [DAY_MS, HOUR_MS, MINUTE_MS, DAY_MS, HOUR_MS].map((windowMs) => {
     process.edit([rate(5, windowMs)]);
@@ -79,14 +79,14 @@ it('edits back and forth give nothing away', () => {
   expect(allowed).toEqual([2, 2, 1, 0, 0]);
 });
 
-it('a rate that is added beside the others starts full', () => {
+it("a newly added rate starts full", () => {
   const process = new Process([rate(9, HOUR_MS)]);
   process.allowed(3);
   process.edit([rate(9, HOUR_MS), rate(4, DAY_MS)]);
   expect(process.allowed(20)).toBe(4);
 });
 
-it('the saved use of a long window blocks a short one for one window at most', () => {
+it('the saved usage of a long window blocks a short one for one window at most', () => {
   const disk = new Disk();
   new Process([rate(100, DAY_MS)], disk).allowed(100);
   expect(new Process([rate(5, MINUTE_MS)], disk, MINUTE_MS).allowed(20)).toBe(5);
@@ -99,7 +99,7 @@ it('active sessions stay active, and no other gets their place', () => {
   expect(['second', 'first'].map((session) => process.allowed(1, { session }))).toEqual([0, 1]);
 });
 
-it('sidecars with shares get no more of a shared rate by an edit of its window', () => {
+it("editing a shared rate's window gives sidecars with shares no extra capacity", () => {
   const world = new SharedWorld({ seed: 1, rule: createRate(200, HOUR_MS), sidecars: 2 });
   for (const at of [0, 1]) world.keepCalling(at, 5);
   world.run(10_000);
@@ -107,6 +107,6 @@ it('sidecars with shares get no more of a shared rate by an edit of its window',
   world.run(30_000);
   const allowed = world.calls.filter(({ reason }) => reason === '').length;
   expect(allowed).toBeLessThanOrEqual(201);
-  // What sidecars held at the edit counts as used.
+  // Units leased to sidecars at the time of the edit count as used.
   expect(allowed).toBeGreaterThan(150);
 });

@@ -19,9 +19,9 @@ const REQUEST = {
   callerHash: () => 0,
 } as const;
 
-/** Its clock is at noon of day 0 at first. `restarts`: a new process runs after each change of the clock. */
+/** The clock starts at noon on day 0. With `restarts`, the process restarts after each clock change. */
 class Machine {
-  /** What the last denial announced. */
+  /** The wait announced by the last denial. */
   waitMs = 0;
   readonly #disk = new Disk();
   readonly #rule: LimitRule;
@@ -35,7 +35,7 @@ class Machine {
     this.#decider = this.#start(NOON_MS);
   }
 
-  /** Sets the clock, and returns how many calls pass then, of at most `most`. */
+  /** Sets the clock and returns how many calls are then allowed, up to `most`. */
   spendOn(day: number, most = 20): number {
     const wallMs = NOON_MS + Math.round(day * DAY_MS);
     this.#nowMs += 5_000;
@@ -92,7 +92,7 @@ describe.each([
     expect(spentOn(days)).toEqual(spent);
   });
 
-  it('is handed out at most twice more, however far and often the clock jumps ahead and back', () => {
+  it("resets at most two extra times, however the clock jumps", () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 2, max: 30 }), { maxLength: 12 }), (jumps) => {
         const spent = spentOn([0, ...jumps.flatMap((day) => [day, 0])]);
@@ -101,7 +101,7 @@ describe.each([
     );
   });
 
-  it('with an idle time ends by the corrected clock, and not by the return of a clock that was behind', () => {
+  it("expires when idle by the corrected clock, not because a slow clock catches up", () => {
     const shape = { ...DAILY.shape, calendar: { period: 'Total', timeZone: 'UTC' } } as const;
     const rule = { ...DAILY, shape, idleMs: DAY_MS };
     const spend = (days: readonly number[]): number[] => {
@@ -120,13 +120,13 @@ describe.each([
 
 it.each([
   1, 365,
-])('a budget without calls while the clock is %i days ahead is not new after each swing', (day) => {
+])("a budget that is unused while the clock is %i days ahead does not reset on each jump", (day) => {
   const machine = new Machine(false);
   const spent = Array.from({ length: 6 }, () => machine.spendOn(0) + machine.spendOn(day, 0));
   expect(spent).toEqual([5, 5, 5, 0, 0, 0]);
 });
 
-it('the shares of sidecars are charged once, however often the clock of their owner swings', () => {
+it("sidecar shares are charged once, however often the owner's clock jumps", () => {
   const world = new SharedWorld({ seed: 1, rule: createBudget(400), sidecars: 2 });
   const spentOn = (day: number, ms: number): number => {
     world.ownerClockAheadMs = day * DAY_MS;

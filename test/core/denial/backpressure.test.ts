@@ -16,7 +16,7 @@ const LONGEST = {
 };
 
 describe('toBackpressure', () => {
-  it('names the limit that denied, why, for how long and by which numbers', () => {
+  it("includes the binding limit, reason, wait and amounts", () => {
     const policy = { namespace: 'agents', name: 'code-review', limit: 'output', revision: 7 };
     const limit = { unit: 'output_tokens', quota: 50_000, windowSeconds: 60, remaining: 200, requested: 900 };
     expect(toBackpressure(sampleDenial(), CONTEXT)).toEqual({
@@ -37,7 +37,7 @@ describe('toBackpressure', () => {
     });
   });
 
-  it('always has the same keys, null where there is nothing to say', () => {
+  it("always has the same keys, with null for missing values", () => {
     const full = Object.keys(toBackpressure(sampleDenial(), CONTEXT));
     for (const [denyClass, reason] of CARRIED) {
       const bare = toBackpressure(denialOf(denyClass, reason, 0), CONTEXT);
@@ -46,13 +46,13 @@ describe('toBackpressure', () => {
     }
   });
 
-  it('names the limit but not its numbers where these are not the cause', () => {
+  it("omits the limit's amounts when they are not the cause", () => {
     const object = toBackpressure(denialOf('FORBIDDEN', 'MODEL_WITHOUT_PRICE', 1), CONTEXT);
     expect(object.policy?.limit).toBe('output');
     expect([object.limit, object.violations]).toEqual([null, []]);
   });
 
-  it('gives a too large call the size that fits: the bucket, or else the quota', () => {
+  it("reports the maximum size for an oversized call: the bucket size, or else the quota", () => {
     const inBucket = denialOf('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', 1);
     expect(toBackpressure(inBucket, CONTEXT).alternatives).toEqual([{ kind: 'reduce', maxUnits: 10_000 }]);
     const inQuota = { ...inBucket, violations: [sampleViolation({ requested: 60_000 })] };
@@ -60,19 +60,19 @@ describe('toBackpressure', () => {
     expect(toBackpressure(sampleDenial(), CONTEXT).alternatives).toEqual([]);
   });
 
-  it('does not promise "not executed" where the upstream had the call', () => {
+  it("does not claim \"not executed\" if the upstream received the call", () => {
     expect(toBackpressure(denialOf('UPSTREAM_FAILED', 'UPSTREAM_BROKEN', 0), CONTEXT).executed).toBeNull();
     expect(toBackpressure(denialOf('UPSTREAM_FAILED', 'UPSTREAM_UNREACHABLE', 0), CONTEXT).executed).toBe(
       false,
     );
   });
 
-  it('shows the longest legal names uncut when one limit was violated', () => {
+  it('shows the longest legal names in full when one limit was violated', () => {
     const object = toBackpressure(sampleDenial({ violations: [sampleViolation(LONGEST)] }), CONTEXT);
     expect(object.policy).toEqual({ ...LONGEST.policy, limit: LONGEST.limit });
   });
 
-  it('leaves out violations before it cuts a name', () => {
+  it("drops violations before truncating a name", () => {
     const many = (nameLength: number) =>
       Array.from({ length: 12 }, () =>
         sampleViolation({ policy: { namespace: 'agents', name: 'p'.repeat(nameLength), revision: 7 } }),
@@ -88,7 +88,7 @@ describe('toBackpressure', () => {
     ]);
   });
 
-  it('marks a cut name', () => {
+  it("marks a truncated name", () => {
     const violations = [sampleViolation({ limit: 'l'.repeat(300) })];
     expect(toBackpressure(sampleDenial({ violations }), CONTEXT).policy?.limit).toBe(`${'l'.repeat(252)}~`);
   });
@@ -104,7 +104,7 @@ describe('toBackpressure', () => {
     );
   });
 
-  it('holds whole numbers only', () => {
+  it("contains only integers", () => {
     fc.assert(
       fc.property(anyDenial, (denial) => {
         const { limit, retryAfterMs, attempt } = toBackpressure(denial, { ...CONTEXT, attempt: Number.NaN });

@@ -50,7 +50,7 @@ const WAITS: Readonly<Partial<Record<DenyClass, number>>> = {
   UNAVAILABLE: 2500,
 };
 
-/** A likely limit for each reason that goes by numbers. */
+/** A typical limit for each quantitative reason. */
 const LIMITS: Readonly<Partial<Record<Reason, Partial<Violation>>>> = {
   REQUEST_RATE_EXCEEDED: { limit: 'calls', unit: 'Requests', quota: 5, remaining: 0, requested: 1 },
   TOOL_RATE_EXCEEDED: {
@@ -136,7 +136,7 @@ export function denialOf(denyClass: DenyClass, reason: Reason, limits: 0 | 1 | 3
   };
 }
 
-/** Names as Kubernetes allows them, mostly; sometimes anything, which no signal may trip over. */
+/** Mostly valid Kubernetes names, plus arbitrary strings, which every signal must handle. */
 const anyName = fc.oneof(
   fc.stringMatching(/^[a-z0-9][a-z0-9.-]{0,62}$/),
   fc.string({ unit: 'binary', maxLength: 300 }),

@@ -8,7 +8,7 @@ import {
   REASON_RULES,
 } from '../../../core/denial/deny-class.ts';
 
-/** The table of docs/reference/errors.md, written a second time. */
+/** An independent copy of the table in docs/reference/errors.md. */
 const EXPECTED: Readonly<Record<DenyClass, string>> = {
   THROTTLED: '429 RESOURCE_EXHAUSTED seconds+ms absent',
   DEFERRED: '429 RESOURCE_EXHAUSTED seconds false',
@@ -22,7 +22,7 @@ const EXPECTED: Readonly<Record<DenyClass, string>> = {
 };
 
 describe('DENY_CLASS_RULES', () => {
-  it.each(DENY_CLASSES)('%s has the status, code and retry rules of the design', (denyClass) => {
+  it.each(DENY_CLASSES)("%s has the specified status, code and retry rules", (denyClass) => {
     const { httpStatus, grpcCode, retryAfter, shouldRetry } = DENY_CLASS_RULES[denyClass];
     const wait = retryAfter.kind === 'none' ? 'none' : retryAfter.inMs ? 'seconds+ms' : 'seconds';
     expect(`${httpStatus} ${grpcCode} ${wait} ${shouldRetry}`).toBe(EXPECTED[denyClass]);
@@ -44,13 +44,13 @@ describe('REASON_RULES', () => {
     expect(REASONS.filter((reason) => mayCarry(denyClass, reason))).not.toEqual([]);
   });
 
-  it('lets a reason that goes by waits be THROTTLED and DEFERRED alike', () => {
+  it("allows a wait-based reason to be either THROTTLED or DEFERRED", () => {
     for (const reason of REASONS) expect(mayCarry('DEFERRED', reason)).toBe(mayCarry('THROTTLED', reason));
   });
 });
 
 describe('httpStatusOf', () => {
-  it('is 504 for an upstream that did not answer in time, else the status of the class', () => {
+  it("returns 504 for an upstream timeout, and otherwise the class's status", () => {
     expect(httpStatusOf({ class: 'UPSTREAM_FAILED', reason: 'UPSTREAM_TIMEOUT' })).toBe(504);
     expect(httpStatusOf({ class: 'UPSTREAM_FAILED', reason: 'UPSTREAM_BROKEN' })).toBe(502);
     expect(httpStatusOf({ class: 'THROTTLED', reason: 'TOKEN_RATE_EXCEEDED' })).toBe(429);
@@ -58,7 +58,7 @@ describe('httpStatusOf', () => {
 });
 
 describe('executedOf', () => {
-  it('promises "not executed" for every reason but those where the upstream had the call', () => {
+  it("returns \"not executed\" unless the upstream received the call", () => {
     const unknown = REASONS.filter((reason) => executedOf(reason) !== false);
     expect(unknown).toEqual(['INTERRUPTED', 'UPSTREAM_TIMEOUT', 'UPSTREAM_BROKEN']);
   });

@@ -7,7 +7,7 @@ import { toMessage } from '../../../core/denial/message.ts';
 import { announcedWait } from '../../../core/denial/retry-after.ts';
 import { anyDenial, CARRIED, denialOf, sampleDenial, sampleViolation } from './denials.ts';
 
-/** What LangChain.js looks for in the text of a 429: a wait, and words after which it never tries again. */
+/** What LangChain.js looks for in the text of a 429: a wait, and phrases that disable retries. */
 const WAIT = /(?:try again in|retry after)\s+(\d+(?:\.\d+)?)\s*s\b/i;
 const STOP =
   /insufficient.?quota|exceeded (?:your|the current|the available).+quota|usage quota|quota (?:has been )?exhausted|billing|credit balance|out of credits|will reset at/i;
@@ -84,7 +84,7 @@ describe('toMessage', () => {
     ['Quarter', 7_948_800, 'dollars per quarter'],
     ['Year', 31_622_400, 'dollars per year'],
     ['Total', 0, 'dollars in total'],
-  ] as const)('names the period of a budget of one %s, not its seconds', (period, windowSeconds, words) => {
+  ] as const)("shows a budget period of one %s by name, not in seconds", (period, windowSeconds, words) => {
     const budget = sampleViolation({ limit: 'budget', unit: 'USD', period, windowSeconds });
     expect(toMessage(sampleDenial({ class: 'DEFERRED', violations: [budget] }))).toContain(
       `code-review/budget (${words}): `,
@@ -114,11 +114,11 @@ describe('toMessage', () => {
       { limit: 'q:paused', quota: 0, debt: 5 },
       'for code-review/q:paused: the upstream is failing or has asked for a pause, so calls to it are paused. The call was',
     ],
-  ])('says so if the reason is %s', (_, changes, words) => {
+  ])("explains the cause when it is %s", (_, changes, words) => {
     expect(toMessage(sampleDenial({ violations: [sampleViolation(changes)] }))).toContain(words);
   });
 
-  it('says the detail, as a sentence, where numbers are not the cause', () => {
+  it("includes the detail as a sentence when amounts are not the cause", () => {
     const text = toMessage({
       ...denialOf('INVALID', 'MALFORMED_REQUEST', 0),
       detail: 'messages is missing',
@@ -134,13 +134,13 @@ describe('toMessage', () => {
     }
   });
 
-  it('makes a reader of the text wait long enough, and never stop, when THROTTLED', () => {
+  it("makes clients that parse a THROTTLED message wait long enough and keep retrying", () => {
     fc.assert(
       fc.property(anyDenial, ({ waitMs, violations }) => {
         const denial = sampleDenial({ waitMs, violations });
         const text = toMessage(denial);
         const seconds = Number(WAIT.exec(text)?.[1]);
-        // The text is a decimal of whole milliseconds; times 1000 a double may miss it by its last bit.
+        // The text has millisecond precision, but multiplying by 1000 may introduce a rounding error.
         expect(Math.round(seconds * 1000)).toBeGreaterThanOrEqual(announcedWait(denial)?.ms ?? Number.NaN);
         expect(text).not.toMatch(STOP);
       }),
@@ -152,7 +152,7 @@ describe('toMessage', () => {
     'billing',
     'usage-quota',
     'credit-balance',
-  ])('does not say the name of policy %s while waiting helps, and says it otherwise', (name) => {
+  ])("includes the policy name %s only in non-retryable denials", (name) => {
     const violations = [sampleViolation({ policy: { namespace: 'agents', name, revision: 1 } })];
     expect(toMessage(sampleDenial({ violations }))).toMatch(
       /^Rate limit reached for this call \(output tokens/,
@@ -160,7 +160,7 @@ describe('toMessage', () => {
     expect(toMessage(sampleDenial({ class: 'DEFERRED', violations }))).toContain(name);
   });
 
-  it('does not say a detail while waiting helps, for it may hold a word that ends the waiting', () => {
+  it("omits the detail from retryable denials, because its wording could stop client retries", () => {
     const text = toMessage(sampleDenial({ violations: [], detail: 'The quota is exhausted.' }));
     expect(text).toBe('Rate limit reached. The call was not executed. Please try again in 3.2s.');
   });
@@ -172,7 +172,7 @@ describe('toMessage', () => {
     [7_200_000, '7200 s (2 h):'],
     [172_800_000, '172800 s (2 days):'],
     [2_592_000_000, '2592000 s (30 days):'],
-  ])('says a deferred wait of %d ms as %j', (waitMs, words) => {
+  ])('formats a deferred wait of %d ms as %j', (waitMs, words) => {
     expect(toMessage(sampleDenial({ class: 'DEFERRED', waitMs }))).toContain(`It fits again in ${words}`);
   });
 
@@ -184,7 +184,7 @@ describe('toMessage', () => {
     ['ComputeSeconds', 1500, '1.5'],
     ['Requests', 3, '3'],
     ['TotalTokens', 7.9, '7'],
-  ])('says %s %d as %s', (unit, quota, words) => {
+  ])('formats %s %d as %s', (unit, quota, words) => {
     expect(toMessage(sampleDenial({ violations: [sampleViolation({ unit, quota })] }))).toContain(
       `limit ${words}, `,
     );
@@ -195,7 +195,7 @@ describe('toMessage', () => {
     ['OutputTokens', 'at most 10 output tokens, for example with max_tokens 10 or less.'],
     ['TotalTokens', 'at most 10 total tokens by shortening the input or lowering max_tokens.'],
     ['ToolCalls', 'at most 10 tool calls.'],
-  ])('says how a call is made to fit a limit of %s', (unit, advice) => {
+  ])("explains how to make a call fit a limit of %s", (unit, advice) => {
     const violations = [sampleViolation({ unit, quota: 10 })];
     const text = toMessage({ ...denialOf('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', 1), violations });
     expect(text).toContain(advice);

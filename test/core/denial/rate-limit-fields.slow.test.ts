@@ -13,7 +13,7 @@ const OUTPUT = toLimitText({
 });
 const SLOTS = toLimitText({ name: 'code-review/slots', unit: 'Concurrency', quota: 10, windowSeconds: 0 });
 
-/** A field as an independent reader of RFC 9651 sees it: each name with its parameters. */
+/** Parses a field into names and parameters with an independent RFC 9651 parser. */
 function read(value: string): { name: unknown; parameters: Record<string, unknown> }[] {
   return parseList(value).map(([name, parameters]) => ({
     name,
@@ -22,7 +22,7 @@ function read(value: string): { name: unknown; parameters: Record<string, unknow
 }
 
 describe('toLimitText', () => {
-  it.each(UNITS)('calls %s by a registered unit or by one with our prefix', (unit) => {
+  it.each(UNITS)("maps %s to a registered or vendor-prefixed unit", (unit) => {
     const { policy } = toLimitText({ name: 'a', unit, quota: 5, windowSeconds: 60 });
     const registered = { Requests: 'requests', Concurrency: 'concurrent-requests' };
     const quotaUnit = read(policy)[0]?.parameters.qu;
@@ -30,13 +30,13 @@ describe('toLimitText', () => {
     else expect(quotaUnit).toMatch(/^flyball:[a-z_]+$/);
   });
 
-  it('has no window where there is none', () => {
+  it("omits the window for limits without one", () => {
     expect(SLOTS.policy).toBe('"code-review/slots";q=10;qu="concurrent-requests"');
   });
 });
 
 describe('toRateLimitFields', () => {
-  it('writes the fields of the draft and warnings where they are due', () => {
+  it("writes the IETF draft fields and any applicable warnings", () => {
     const fields = toRateLimitFields([
       { text: OUTPUT, remaining: 8000.9, resetSeconds: 9.2, warnUsedPercent: 84 },
       { text: SLOTS, remaining: 3, resetSeconds: undefined, warnUsedPercent: undefined },
@@ -61,16 +61,16 @@ describe('toRateLimitFields', () => {
     );
   });
 
-  it('leaves every field out when there is no limit', () => {
+  it("omits all fields when there is no limit", () => {
     expect(toRateLimitFields([])).toEqual({ policy: '', rateLimit: '', warning: '' });
   });
 
-  it('shows debt as nothing left', () => {
+  it("reports debt as zero remaining", () => {
     const state = { text: OUTPUT, remaining: -300, resetSeconds: 4, warnUsedPercent: undefined };
     expect(toRateLimitFields([state]).rateLimit).toBe('"code-review/output";r=0;t=4');
   });
 
-  it('is well-formed for any names and numbers, and says the same limits in the same order in both fields', () => {
+  it("is well-formed for any input and lists limits in the same order in both fields", () => {
     fc.assert(
       fc.property(fc.array(anyLimit, { minLength: 1, maxLength: 8 }), (limits) => {
         const fields = toRateLimitFields(limits.map(({ state }) => state));
@@ -102,8 +102,8 @@ const anyLimit = fc
   });
 
 /**
- * The names in a field, after a look at each one's parameters: all of `required`, perhaps some of `optional`, nothing
- * else; every number whole and not negative.
+ * Returns the names in a field. Asserts that each has all `required` parameters, no others except `optional`, and only
+ * non-negative integers as numbers.
  */
 function readChecked(value: string, required: string[], optional: string[]): unknown[] {
   return read(value).map(({ name, parameters }) => {

@@ -20,7 +20,7 @@ describe('toRetryAfter', () => {
     expect(toRetryAfter(waitMs)).toEqual({ seconds, ms });
   });
 
-  it('gives whole numbers of at least 1, and never fewer seconds than milliseconds', () => {
+  it("returns positive integers, and the wait in seconds is never the shorter one", () => {
     fc.assert(
       fc.property(anyWaitMs, (waitMs) => {
         const { seconds, ms } = toRetryAfter(waitMs);

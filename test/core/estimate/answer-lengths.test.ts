@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { AnswerLengths, LONGEST_ANSWER_TOKENS } from '../../../core/estimate/answer-lengths.ts';
 
-/** The same by its definition, from the list of all answers: two steps an octave, each with a memory of 200 calls. */
+/** A reference implementation computed from all responses: two steps per octave, each with a memory of 200 calls. */
 class PlainLengths {
   readonly #answers: number[] = [];
   static readonly #STEPS = 35;
@@ -22,7 +22,7 @@ class PlainLengths {
     return ends * 2 ** (step / 2) + (1 - ends) * this.#final(step + 1);
   }
 
-  /** Of the answers that reached this step, the share that ended there; what came later weighs more. */
+  /** The fraction of responses reaching this step that ended there, weighted towards recent ones. */
   #endShare(step: number): number {
     const longer = (at: number): number => 1 / (1 + 2 ** (at / 2) / 400);
     const reached = this.#answers.filter((answer) => answer >= step);
@@ -44,8 +44,8 @@ function taught(answers: readonly number[]): AnswerLengths {
   return learned;
 }
 
-describe('the expected length of an answer', () => {
-  it('is what its definition says, for every length that it has by now', () => {
+describe("the expected response length", () => {
+  it("matches its definition for any length generated so far", () => {
     fc.assert(
       fc.property(fc.array(lengths, { maxLength: 60 }), lengths, (answers, seen) => {
         const plain = new PlainLengths();
@@ -64,16 +64,16 @@ describe('the expected length of an answer', () => {
     expect(taught(Array.from({ length: 300 }, () => 200)).expected(0)).toBeLessThan(200);
   });
 
-  it('does not forget the few long ones among thousands of short ones', () => {
+  it("accounts for a few long responses among thousands of short ones", () => {
     const answers = Array.from({ length: 5_000 }, (_, i) => (i % 100 === 0 ? 15_000 : 100));
     expect(taught(answers).expected(5_000)).toBeGreaterThan(12_000);
   });
 });
 
-describe('what was learned', () => {
+describe("learned state", () => {
   const learned = taught([100, 300, 300, 9_000]);
 
-  it('goes on elsewhere where it was left', () => {
+  it("can be restored in another instance", () => {
     const later = new AnswerLengths();
     later.resume(learned.learned);
     for (const seen of [0, 200, 5_000]) expect(later.expected(seen)).toBe(learned.expected(seen));
@@ -86,7 +86,7 @@ describe('what was learned', () => {
       { ...learned.learned, ended: learned.learned.reached.map((calls) => calls + 1) },
     ],
     ['no numbers', { ...learned.learned, reached: learned.learned.reached.map(() => Number.NaN) }],
-  ])('is passed over where it cannot be: %s', (_, broken) => {
+  ])("is ignored if invalid: %s", (_, broken) => {
     const later = new AnswerLengths();
     later.resume(broken);
     expect(later.expected(0)).toBe(new AnswerLengths().expected(0));
@@ -94,7 +94,7 @@ describe('what was learned', () => {
 });
 
 describe('a quantile', () => {
-  it('is a length within a step of that of the answers', () => {
+  it("is within one step of the true response length quantile", () => {
     const answers = Array.from({ length: 2_000 }, (_, i) => 1 + ((i * 7_919) % 1_000));
     const learned = taught(answers);
     for (const share of [0.5, 0.9]) {

@@ -71,8 +71,8 @@ function learnTimes(estimator: Estimator, times: number, call: EstimateInput, us
   for (let i = 0; i < times; i++) estimator.learn(call, usage);
 }
 
-describe('an estimate, whatever was learned', () => {
-  test('has whole, finite amounts in order: known <= learned <= strict', () => {
+describe("an estimate, for any training history", () => {
+  test("has finite integer amounts with known <= learned <= strict", () => {
     fc.assert(
       fc.property(histories, calls, (history, call) => {
         const estimate = taught(history).estimate(call);
@@ -87,7 +87,7 @@ describe('an estimate, whatever was learned', () => {
     );
   });
 
-  test('never falls when the body has more of anything', () => {
+  test("is monotonic in every feature of the body", () => {
     // PROSE has every feature and nothing else.
     const keys = Object.keys(PROSE) as (keyof InputFeatures)[];
     const more = fc.record(Object.fromEntries(keys.map((key) => [key, fc.nat(5_000)])));
@@ -125,7 +125,7 @@ describe('an estimate, whatever was learned', () => {
     );
   });
 
-  test('depends on the calls learned from and on nothing else', () => {
+  test("depends only on the calls that it learned from", () => {
     fc.assert(
       fc.property(histories, calls, (history, call) => {
         const [one, other] = [taught(history), taught(history)];
@@ -136,14 +136,14 @@ describe('an estimate, whatever was learned', () => {
   });
 });
 
-describe('a usage that cannot be true', () => {
+describe("implausible usage", () => {
   test.each<[string, Partial<Usage>]>([
     ['no input at all', { inputTokens: 0 }],
     ['a negative count', { inputTokens: 100, outputTokens: -1 }],
     ['a negative input', { inputTokens: -100, cacheReadTokens: 300 }],
     ['not a number', { cacheWriteTokens: Number.NaN }],
     ['infinite output', { outputTokens: Number.POSITIVE_INFINITY }],
-  ])('%s is not learned from', (_name, part) => {
+  ])("%s is ignored", (_name, part) => {
     const estimator = new Estimator();
     expect(estimator.learn(CALL, { ...toUsage(1_000), ...part })).toBeUndefined();
     expect(estimator.estimate(CALL)).toEqual(new Estimator().estimate(CALL));
@@ -151,7 +151,7 @@ describe('a usage that cannot be true', () => {
 });
 
 describe('learn', () => {
-  test('returns predicted / actual as it stood before the call', () => {
+  test("returns the predicted / actual ratio from before the update", () => {
     const estimator = new Estimator();
     const before = estimator.expectedInput(CALL);
     expect(estimator.learn(CALL, toUsage(500))).toBeCloseTo(before / 500, 10);
@@ -173,7 +173,7 @@ describe('learn', () => {
     expect(cached.estimate(CALL).strict.input).toBe(plain.estimate(CALL).strict.input);
   });
 
-  test('is shared by the models of a family and kept from others', () => {
+  test("applies to all models of a family and no others", () => {
     const estimator = new Estimator();
     learnTimes(estimator, 30, { ...CALL, model: 'gpt-4o-mini' }, toUsage(2_500));
     const cold = new Estimator().expectedInput(CALL);
@@ -187,7 +187,7 @@ describe('learn', () => {
 describe('the learned input of an agent that reads from caches', () => {
   const cachedUsage = { inputTokens: 40, cacheReadTokens: 950, cacheWriteTokens: 10, outputTokens: 100 };
 
-  test('comes down to the uncached share, while strict stays at the whole', () => {
+  test("converges to the uncached fraction, while the strict estimate stays at the full input", () => {
     const estimator = new Estimator();
     learnTimes(estimator, 100, CALL, cachedUsage);
     const { learned, strict } = estimator.estimate(CALL);
@@ -196,7 +196,7 @@ describe('the learned input of an agent that reads from caches', () => {
     expect(strict.input).toBeGreaterThanOrEqual(1_000);
   });
 
-  test('stays whole for the first calls: a few cache reads prove no habit', () => {
+  test("stays at the full input after only a few cache reads", () => {
     const estimator = new Estimator();
     learnTimes(estimator, 10, CALL, cachedUsage);
     expect(estimator.estimate(CALL).learned.input).toBeGreaterThanOrEqual(1_000);
@@ -214,7 +214,7 @@ describe('the learned input of an agent that reads from caches', () => {
     expect(covered / 800).toBeGreaterThanOrEqual(0.85);
   });
 
-  test('is the whole again at once for another agent, and stays whole without cache reads', () => {
+  test("is the full input for another agent, and stays so without cache reads", () => {
     const estimator = new Estimator();
     learnTimes(estimator, 100, CALL, cachedUsage);
     learnTimes(estimator, 100, { ...CALL, agent: 'plain' }, toUsage(1_000));
@@ -222,7 +222,7 @@ describe('the learned input of an agent that reads from caches', () => {
     expect(estimator.estimate({ ...CALL, agent: 'plain' }).learned.input).toBeGreaterThanOrEqual(1_000);
   });
 
-  test('is not known to cost anything: a cached prompt of any size may pass', () => {
+  test("has no known minimum cost, so a cached prompt of any size may pass", () => {
     const estimator = new Estimator();
     const long = toCall({ ...PROSE, proseBytes: 4_000_000 });
     expect(estimator.estimate(long).known.input).toBeGreaterThan(30_000);
@@ -232,17 +232,17 @@ describe('the learned input of an agent that reads from caches', () => {
 });
 
 describe('a body that was not scanned', () => {
-  test('is estimated from its size and known to cost nothing, since it may be all inline data', () => {
+  test("is estimated from its size with a known cost of zero, since it may be all inline data", () => {
     const estimate = new Estimator().estimate({ ...CALL, features: undefined, bodyBytes: 40_000_000 });
     expect(estimate.learned.input).toBeGreaterThan(8_000_000);
     expect(estimate.known.input).toBe(0);
   });
 });
 
-/** Held for the first call of a pair: twice what is expected of an answer that nobody knows. */
+/** The reservation for a pair's first call: twice the expected response length with no history. */
 const COLD_OUTPUT_TOKENS = 4_938;
 
-describe('the output', () => {
+describe("the output estimate", () => {
   const cases: [string, Partial<EstimateInput>, { learned: number; strict: number; bounded: boolean }][] = [
     ['nothing', {}, { learned: COLD_OUTPUT_TOKENS, strict: UNBOUNDED_OUTPUT_TOKENS, bounded: false }],
     [
@@ -264,12 +264,12 @@ describe('the output', () => {
     ],
   ];
 
-  test.each(cases)('of a pair without history, where %s is known', (_name, part, expected) => {
+  test.each(cases)("for a new agent-model pair, where %s is known", (_name, part, expected) => {
     const { learned, strict, outputBounded } = new Estimator().estimate({ ...CALL, ...part });
     expect({ learned: learned.output, strict: strict.output, bounded: outputBounded }).toEqual(expected);
   });
 
-  test('held is twice what the pair writes on average, never above the cap or what the model can write', () => {
+  test("reserves twice the pair's average, up to the cap or the model's maximum", () => {
     const estimator = new Estimator();
     for (let i = 0; i < 1_000; i++) estimator.learn(CALL, toUsage(1_000, i % 10 === 0 ? 3_000 : 200));
     const outputOf = (part: Partial<EstimateInput>): number =>
@@ -282,20 +282,20 @@ describe('the output', () => {
     expect(outputOf({ model: 'gpt-4o-mini' })).toBe(COLD_OUTPUT_TOKENS);
   });
 
-  test('held grows with an answer, to the tokens that came and twice the rest that is expected', () => {
+  test("grows during a response to the tokens received plus twice the expected remainder", () => {
     const estimator = new Estimator();
     learnTimes(estimator, 300, CALL, toUsage(1_000, 200));
     expect(estimator.heldOutput(CALL, 0)).toBe(estimator.estimate(CALL).learned.output);
     expect(estimator.expectedOutput(CALL)).toBe(estimator.estimate(CALL).learned.output / 2);
     expect(estimator.expectedOutput({ ...CALL, maxOutputTokens: 100 })).toBe(100);
     expect(estimator.heldOutput(CALL, 200)).toBeLessThan(300);
-    // Longer than any before: it may go on for several times its length.
+    // A response longer than any seen before may grow to several times its current length.
     expect(estimator.heldOutput(CALL, 2_000)).toBeGreaterThan(10_000);
     expect(estimator.heldOutput({ ...CALL, maxOutputTokens: 4_096 }, 2_000)).toBe(4_096);
     expect(estimator.heldOutput({ ...CALL, maxOutputTokens: 100 }, 200)).toBe(200);
   });
 
-  test('of a typical call is what half of them exceed, whatever the few long ones write', () => {
+  test("for a typical call is the median, unaffected by outliers", () => {
     const estimator = new Estimator();
     for (let i = 0; i < 300; i++) estimator.learn(CALL, toUsage(1_000, i % 10 === 0 ? 50_000 : 200));
     const { typical } = estimator.estimate(CALL);
@@ -303,7 +303,7 @@ describe('the output', () => {
     expect(typical.output).toBeLessThan(260);
   });
 
-  test('that is not seen is estimated from the time, at the speed of the model', () => {
+  test("for hidden output uses the elapsed time and the model's speed", () => {
     const estimator = new Estimator();
     expect(estimator.unseenOutput(CALL, 10_000)).toBe(700);
     estimator.learn(CALL, toUsage(1_000, 100));
@@ -313,11 +313,11 @@ describe('the output', () => {
     expect(estimator.unseenOutput(CALL, 10_000)).toBeGreaterThan(1_900);
   });
 
-  test('of embeddings is none: they cannot write', () => {
+  test("is zero for embeddings", () => {
     expect(new Estimator().estimate({ ...CALL, maxOutputTokens: 0 }).typical.output).toBe(0);
   });
 
-  test('in strict mode without any bound is the largest that the pair is known to write', () => {
+  test("in strict mode without a cap is the pair's largest observed output", () => {
     const estimator = new Estimator();
     learnTimes(estimator, 5, CALL, toUsage(1_000, 20_000));
     const { strict, outputBounded } = estimator.estimate(CALL);
@@ -336,7 +336,7 @@ describe('the output', () => {
 describe('memory', () => {
   const agentCall = (i: number): EstimateInput => ({ ...CALL, agent: `agent-${i}` });
 
-  test('a pair that makes room is the one that learned longest ago', () => {
+  test("evicts the least recently updated agent-model pair", () => {
     const estimator = new Estimator();
     for (let i = 0; i < MOST_PAIRS; i++) learnTimes(estimator, 30, agentCall(i), toUsage(1_000, 10));
     estimator.learn(agentCall(0), toUsage(1_000, 10));
@@ -346,7 +346,7 @@ describe('memory', () => {
     expect([0, 1, 2, MOST_PAIRS - 1, MOST_PAIRS].map(warm)).toEqual([true, false, true, true, false]);
   });
 
-  test('strictly a pair without history is never given less than one that was forgotten', () => {
+  test("a new pair's strict estimate is never below an evicted pair's", () => {
     const estimator = new Estimator();
     learnTimes(estimator, 30, agentCall(0), toUsage(1_000, 50_000));
     const remembered = estimator.estimate(agentCall(0));
@@ -355,7 +355,7 @@ describe('memory', () => {
     expect(forgotten.strict.output).toBeGreaterThanOrEqual(remembered.strict.output);
   });
 
-  test('forgetting the only agent of a model forgets the model, and its next call is learned as the first', () => {
+  test("evicting a model's only agent also resets the model", () => {
     const estimator = new Estimator();
     const lonely = { ...CALL, model: 'house-model' };
     learnTimes(estimator, 30, lonely, toUsage(1_000, 10));
@@ -365,7 +365,7 @@ describe('memory', () => {
     expect(estimator.estimate(lonely).learned.output).toBeLessThan(COLD_OUTPUT_TOKENS);
   });
 
-  test('families beyond the bound share one, which learns and is no cheaper for being full', () => {
+  test("families beyond the bound share one entry, which still learns and does not lower estimates", () => {
     const estimator = new Estimator();
     const family = (i: number): EstimateInput => ({ ...CALL, model: `family${i}x` });
     for (let i = 0; i < MOST_FAMILIES; i++) learnTimes(estimator, 30, family(i), toUsage(2_000));
@@ -378,7 +378,7 @@ describe('memory', () => {
   });
 });
 
-describe('input that a body only points to', () => {
+describe("input that a request only references", () => {
   const POINTING = toCall({ ...PROSE, references: 1 });
   const usage = (inputTokens: number): Usage => ({
     inputTokens,
@@ -387,7 +387,7 @@ describe('input that a body only points to', () => {
     outputTokens: 10,
   });
 
-  test('is guessed until calls of the pair have shown it, and is never known', () => {
+  test("uses a default until learned from the pair's calls, and never counts as known", () => {
     const estimator = new Estimator();
     const shown = estimator.estimate(CALL);
     const pointing = estimator.estimate(POINTING);
@@ -396,7 +396,7 @@ describe('input that a body only points to', () => {
     expect(pointing.known).toEqual(shown.known);
   });
 
-  test('is as long as the conversation that the provider has kept, whatever others of its agent are', () => {
+  test("matches the length of the provider-stored conversation, independent of other conversations", () => {
     const estimator = new Estimator();
     const unseen = (call: Partial<EstimateInput>): number =>
       estimator.expectedInput({ ...POINTING, ...call }) - estimator.expectedInput(CALL);
@@ -421,7 +421,7 @@ describe('input that a body only points to', () => {
     expect(expected / first).toBeLessThan(1.15);
   });
 
-  test('has neither what was compacted nor what an advisor read', () => {
+  test("excludes compacted content and advisor input", () => {
     const estimator = new Estimator();
     const parts = [usage(23_000), usage(180_000)];
     estimator.learn(POINTING, { ...usage(203_000), id: 'compacted', parts });
@@ -429,7 +429,7 @@ describe('input that a body only points to', () => {
     expect(known - estimator.expectedInput(CALL)).toBe(23_010);
   });
 
-  test('is no less than usual where a tool of the provider brings more', () => {
+  test("is at least the usual amount when a provider-side tool adds input", () => {
     const estimator = new Estimator();
     estimator.learn(CALL, { ...usage(1_000), id: 'short' });
     learnTimes(estimator, 30, POINTING, usage(51_000));
@@ -437,7 +437,7 @@ describe('input that a body only points to', () => {
     expect(estimator.expectedInput({ ...searching, previousAnswer: 'short' })).toBeGreaterThan(45_000);
   });
 
-  test('is learned per pair, and teaches nothing about text', () => {
+  test("is learned per pair and does not affect text estimates", () => {
     const estimator = new Estimator();
     learnTimes(estimator, 30, CALL, usage(1_000));
     const before = estimator.estimate(CALL);
@@ -454,7 +454,7 @@ describe('input that a body only points to', () => {
     expect(estimator.estimate(other).learned.input).toBeLessThan(10_000);
   });
 
-  test('makes an estimate only larger, whatever was learned', () => {
+  test("can only increase an estimate", () => {
     fc.assert(
       fc.property(histories, features, fc.nat(3), (history, body, references) => {
         const estimator = taught(
@@ -473,10 +473,10 @@ describe('input that a body only points to', () => {
   });
 });
 
-describe('tokens that a body gives by number', () => {
+describe("input passed as token ids", () => {
   const NOTHING_SHOWN = { ...PROSE, proseBytes: 0, messages: 1 };
 
-  test('count as themselves in every strength', () => {
+  test("is counted exactly in every reservation mode", () => {
     const estimator = new Estimator();
     const [none, some] = [0, 700].map((tokens) => estimator.estimate(toCall({ ...NOTHING_SHOWN, tokens })));
     for (const strength of ['learned', 'strict', 'known'] as const) {
@@ -484,7 +484,7 @@ describe('tokens that a body gives by number', () => {
     }
   });
 
-  test('teach nothing about text', () => {
+  test("does not affect text estimates", () => {
     const estimator = new Estimator();
     const call = toCall({ ...NOTHING_SHOWN, tokens: 50_000 });
     const exact: Usage = { inputTokens: 50_000, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 0 };

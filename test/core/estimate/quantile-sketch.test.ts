@@ -6,7 +6,7 @@ const SHAPE: SketchShape = { lowest: 1, octaves: 20, bucketsPerOctave: 4, memory
 
 type Observation = { readonly value: number; readonly weight: number };
 
-/** The reference model: keeps every observation and shrinks all of them at each addition. */
+/** The reference model: keeps every observation and decays all of them at each addition. */
 function exactQuantile(observations: readonly Observation[], share: number, memory: number): number {
   let kept: { value: number; weight: number }[] = [];
   for (const { value, weight } of observations) {
@@ -31,13 +31,13 @@ const observations = fc.array(
 );
 
 describe('a quantile', () => {
-  test('is that of a list which forgets, to within one bucket above', () => {
+  test("matches a decaying reference list, to at most one bucket above", () => {
     fc.assert(
       fc.property(observations, fc.constantFrom(0.5, 0.9, 0.95, 0.99), (list, share) => {
         const sketch = new QuantileSketch(SHAPE);
         for (const { value, weight } of list) sketch.add(value, weight);
         const exact = exactQuantile(list, share, SHAPE.memory);
-        // Two observations at the edge of the share may swap by rounding: then the neighbour's value is right too.
+        // Rounding may swap two observations at the quantile boundary, so accept the neighbouring value too.
         const nearly = [-1e-6, 1e-6].map((shift) => exactQuantile(list, share + shift, SHAPE.memory));
         const candidates = [exact, ...nearly].sort((a, b) => a - b);
         const estimate = sketch.quantile(share);
@@ -47,7 +47,7 @@ describe('a quantile', () => {
     );
   });
 
-  test('never falls when the share grows, and stays within the bounds whatever is added', () => {
+  test("is monotonic and stays within bounds for any input", () => {
     const hostile = fc.oneof(
       fc.double({ noNaN: true }),
       fc.constantFrom(0, -1, 1e300, Number.POSITIVE_INFINITY),

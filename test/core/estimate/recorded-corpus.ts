@@ -1,4 +1,4 @@
-// The recorded corpus, as the tests read it: what real tokenizers count for requests of our own.
+// The recorded corpus: token counts from real tokenizers for our own sample requests.
 
 import { readFileSync } from 'node:fs';
 import type { Usage } from '../../../core/call/usage.ts';
@@ -37,7 +37,7 @@ export const CORPUS = JSON.parse(
   readFileSync(new URL('./fixtures/corpus.json', import.meta.url), 'utf8'),
 ) as Corpus;
 
-/** A model of the family whose tokenizer this is, or stands for. */
+/** For each tokenizer, a model from the family that it represents. */
 export const MODEL_OF: Readonly<Record<string, string>> = {
   o200k_base: 'gpt-4o-2024-11-20',
   cl100k_base: 'gpt-4-turbo',
@@ -46,10 +46,10 @@ export const MODEL_OF: Readonly<Record<string, string>> = {
   qwen3: 'qwen3-235b',
 };
 
-/** Calls of a class that the tests learn from before they predict the rest. */
+/** The number of training calls per class. The remaining calls are predicted. */
 export const LEARNED_CALLS = 50;
 
-/** The samples of a class, every `stride`th, going round: 1 is the order of the recording. */
+/** A class's samples, taking every `stride`th with wraparound. A stride of 1 gives the recorded order. */
 export function samplesOf(corpusClass: CorpusClass, stride = 1): Sample[] {
   const samples = CORPUS.samples.filter((sample) => sample.class === corpusClass);
   return samples.flatMap((_, i) => samples[(i * stride) % samples.length] ?? []);

@@ -1,4 +1,4 @@
-// How good the input estimates are on counts of real tokenizers: 50 calls are learned from, the rest are predicted.
+// The accuracy of input estimates against real tokenizers. Trains on 50 calls and predicts the rest.
 
 import { describe, expect, test } from 'vitest';
 import { Estimator } from '../../../core/estimate/estimator.ts';
@@ -16,7 +16,7 @@ import {
   toUsage,
 } from './recorded-corpus.ts';
 
-/** Orders of a class, see `samplesOf`. */
+/** Sample orderings; see `samplesOf`. */
 const STRIDES = [1, 7, 11, 13, 17, 19, 23, 29, 31, 37];
 
 type Split = { readonly learned: readonly Sample[]; readonly rest: readonly Sample[] };
@@ -54,7 +54,7 @@ function interleave(lists: readonly (readonly Sample[])[]): Sample[] {
 describe('the corpus', () => {
   test.each(
     CLASSES,
-  )('has at least 80 %s requests, all different, and 30 that are not learned from', (name) => {
+  )("has at least 80 distinct %s requests, and 30 that are held out", (name) => {
     const samples = samplesOf(name);
     expect(samples.length).toBeGreaterThanOrEqual(80);
     expect(new Set(samples.map(({ messages }) => JSON.stringify(messages))).size).toBe(samples.length);
@@ -78,7 +78,7 @@ describe.each(CORPUS.tokenizers)('after 50 calls of one class, counted by %s', (
       learn(estimator, learned, tokenizer);
       const result = score(estimator, rest, tokenizer);
       expect(median(result.errors), `stride ${stride}`).toBeLessThanOrEqual(0.15);
-      // Covering by charging half as much again would be no estimate.
+      // The estimator must not achieve coverage simply by overcharging by 50 %.
       expect(median(result.excess), `stride ${stride}`).toBeLessThanOrEqual(1.4);
       covered.push(result.covered / rest.length);
     }
@@ -87,8 +87,8 @@ describe.each(CORPUS.tokenizers)('after 50 calls of one class, counted by %s', (
   });
 });
 
-// One weight for what lies above 0x7F serves Chinese, Japanese and Korean alike, and the ASCII between them has the
-// weight of English: with prose in the same family, Gemini's vocabulary stays at 17 %.
+// Chinese, Japanese and Korean share one weight for bytes above 0x7F, and embedded ASCII uses the English weight. With
+// prose in the same family, the error for Gemini's vocabulary therefore stays at 17 %.
 const MIXED_CJK_ERROR: Readonly<Record<string, number>> = {
   o200k_base: 0.08,
   cl100k_base: 0.1,

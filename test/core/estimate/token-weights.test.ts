@@ -34,7 +34,7 @@ function actualOf(vector: FeatureVector): number {
 }
 
 describe('the weights', () => {
-  test('find those of a linear tokenizer: within 10 % after 200 calls of any mix', () => {
+  test("converge to a linear tokenizer's within 10 % after 200 calls of any mix", () => {
     fc.assert(
       fc.property(fc.array(vectors, { minLength: 200, maxLength: 200 }), (calls) => {
         const weights = new TokenWeights();
@@ -49,7 +49,7 @@ describe('the weights', () => {
   test.each([
     ['one class of text', [4_000, 0], 0.93],
     ['two classes of one share each', [2_000, 1_760], 0.87],
-  ])('a first call of %s corrects the error by what its uncertainty is worth', (_name, bytes, corrected) => {
+  ])("a first call of %s corrects the error in proportion to its uncertainty", (_name, bytes, corrected) => {
     const weights = new TokenWeights();
     // A variance of 0.4 in each weight against 0.03 between calls: 0.4 / 0.43, and 0.2 / 0.23.
     const vector = Float64Array.from([...bytes, 0, 0, 0, 0, 0, 0]);
@@ -58,7 +58,7 @@ describe('the weights', () => {
     expect(Math.log(dot(weights.values, vector) / before) / Math.log(1.1)).toBeCloseTo(corrected, 2);
   });
 
-  test('follow a model that begins to count half as much again, within 30 calls', () => {
+  test("adapt within 30 calls when a model starts counting 1.5 times as many tokens", () => {
     const weights = new TokenWeights();
     const vector = Float64Array.from([4_000, 0, 0, 0, 1, 2, 0, 0]);
     for (let i = 0; i < 500; i++) weights.learn(vector, 1_000);
@@ -66,7 +66,7 @@ describe('the weights', () => {
     expect(dot(weights.values, vector) / 1_500).toBeGreaterThan(0.93);
   });
 
-  test('one absurd call among a hundred honest ones moves the prediction by less than a tenth', () => {
+  test("one outlier in a hundred calls moves the prediction by less than a tenth", () => {
     const weights = new TokenWeights();
     const vector = Float64Array.from([4_000, 0, 0, 0, 1, 2, 0, 0]);
     for (let i = 0; i < 100; i++) weights.learn(vector, 1_000);
@@ -74,7 +74,7 @@ describe('the weights', () => {
     expect(dot(weights.values, vector) / 1_000).toBeLessThan(1.1);
   });
 
-  test('a hundred calls of JSON do not disturb what was learned of prose', () => {
+  test("a hundred JSON calls do not affect the estimates for prose", () => {
     const weights = new TokenWeights();
     const prose = Float64Array.from([4_000, 0, 0, 0, 1, 1, 0, 0]);
     const json = Float64Array.from([100, 4_000, 500, 0, 1, 1, 0, 0]);
@@ -118,7 +118,7 @@ describe('the weights', () => {
 });
 
 describe('readFeatures', () => {
-  test('puts each feature where its rule stands', () => {
+  test("stores each feature at its rule's index", () => {
     const features = {
       proseBytes: 1,
       codeBytes: 2,
@@ -134,7 +134,7 @@ describe('readFeatures', () => {
     expect([...vector]).toEqual(WEIGHT_RULES.map(({ feature }) => named[feature]));
   });
 
-  test('takes a body that was not scanned for code', () => {
+  test("treats an unscanned body as code", () => {
     const vector = createFeatureVector();
     readFeatures(undefined, 1_000, vector);
     expect([...vector]).toEqual([0, 1_000, 0, 0, 1, 1, 0, 0]);

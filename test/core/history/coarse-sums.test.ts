@@ -25,8 +25,8 @@ const sums = fc.array(
 const many = (count: number, make: (at: number) => Partial<HourSum>): HourSum[] =>
   Array.from({ length: count }, (_, at) => sumOf(make(at)));
 
-describe('sums that are made to fit', () => {
-  it('fit, and have the same totals in each hour', () => {
+describe("coarsened totals", () => {
+  it("fit the size limit and preserve hourly totals", () => {
     fc.assert(
       fc.property(sums, fc.integer({ min: 2, max: 100 }), (all, rows) => {
         const kept = coarsen(all, { rows, joinsHours: false });
@@ -36,7 +36,7 @@ describe('sums that are made to fit', () => {
     );
   });
 
-  it('have the same totals in each namespace, where each has room for a row', () => {
+  it("preserve namespace totals if there is room for one row each", () => {
     fc.assert(
       fc.property(sums, fc.integer({ min: 3, max: 100 }), (all, rows) => {
         const kept = coarsen(all, { rows, joinsHours: true });
@@ -45,7 +45,7 @@ describe('sums that are made to fit', () => {
     );
   });
 
-  it('give up sessions first, then hours, then models, and agents last', () => {
+  it('drop sessions first, then hours, then models, and agents last', () => {
     const all = many(16, (at) => ({
       session: `s${at & 1}`,
       hourMs: START_MS + (at & 2) * HOUR_MS,
@@ -78,7 +78,7 @@ describe('sums that are made to fit', () => {
     ]);
   });
 
-  it('take nothing from a namespace for one that makes up names and amounts', () => {
+  it("are unaffected in one namespace when another floods names and amounts", () => {
     const own = many(10, (at) => ({ session: `s${at}` }));
     const flood = many(500, (at) => ({ namespace: 'flood', agent: `a${at}`, spendMicros: 10 ** 9 }));
     const kept = coarsen([...flood, ...own], { rows: 20, joinsHours: false });

@@ -29,7 +29,7 @@ function keyName(rule: LimitRule, call: Call): string {
 const anyUser = { agent: fc.nat({ max: 3 }), user: fc.nat({ max: 3 }), verified: fc.boolean() };
 
 function callOf({ agent, user, verified }: { agent: number; user: number; verified: boolean }): Call {
-  // Sessions and models follow the agent, so that keys have values that vary apart.
+  // Sessions and models follow the agent, so that keys have values that vary separately.
   return createCall({
     agent: `a${agent}`,
     agentListed: agent < 2,
@@ -63,7 +63,7 @@ class KeyWorld {
     return this.buckets.levelOf(slot);
   }
 
-  /** Charges the key's bucket if it holds the amount; the mark to close it with. */
+  /** Charges the key's bucket if it holds the amount. Returns the mark needed to close the charge. */
   take(rule: LimitRule, call: Call, amount: number, nowMs: number): { slot: Slot; mark: number } | undefined {
     const slot = this.keys.slotOf(rule, call, nowMs);
     if (this.level(slot, nowMs) < amount) return undefined;
@@ -214,7 +214,7 @@ function expectSwept(world: KeyWorld, rule: LimitRule, open: ReadonlySet<Slot>, 
 }
 
 describe('a table of keys', () => {
-  it.each(RULES)('makes no key laxer, wherever its bucket moves: $limit', (rule) => {
+  it.each(RULES)("never loosens a key's limit when its bucket moves: $limit", (rule) => {
     fc.assert(
       fc.property(anyBounds, fc.array(anyStep, { maxLength: 120 }), (bounds, steps) =>
         expectNoKeyLaxer(rule, bounds, steps),
@@ -265,7 +265,7 @@ describe('a table of keys', () => {
     expect(world.take(BY_USER, second, 6, 1_000)).toBeDefined();
   });
 
-  it('gives a verified user another bucket than an unverified caller with its name', () => {
+  it("separates a verified user's bucket from an unverified caller's with the same name", () => {
     const world = new KeyWorld({ maxBuckets: 10, maxKeysPerAgent: 10 });
     const proven = createCall({ user: 'alice', userVerified: true });
     expect(world.take(BY_USER, createCall({ user: 'alice' }), 12, 0)).toBeDefined();
@@ -374,7 +374,7 @@ describe('a table of keys', () => {
     ]);
   });
 
-  it('beyond its bound lets verified users share a bucket too, and none is laxer', () => {
+  it("puts verified users in a shared bucket when full, without loosening their limits", () => {
     const world = new KeyWorld({ maxBuckets: 5, maxKeysPerAgent: 5 });
     const proven = (n: number) => createCall({ user: `u${n}`, userVerified: true });
     for (let n = 0; n < 5; n++) expect(world.take(BY_USER, proven(n), 12, 0)).toBeDefined();
@@ -384,7 +384,7 @@ describe('a table of keys', () => {
     expect(world.take(BY_USER, createCall({ user: 'u6' }), 12, 0)).toBeDefined();
   });
 
-  it('lets a flood of agents take nothing from a limit without agents', () => {
+  it("isolates limits that are not keyed by agent from a flood of agents", () => {
     const world = new KeyWorld({ maxBuckets: 5, maxKeysPerAgent: 2 });
     const rule = BY_USER;
     for (let i = 0; i < 5; i++) world.take(rule, createCall({ user: `full${i}`, agent: `x${i}` }), 1, 0);
@@ -395,7 +395,7 @@ describe('a table of keys', () => {
     expect(admitted).toBe(SHAPE.capacity);
   });
 
-  it('scans for room at most once a second', () => {
+  it("scans for evictable keys at most once a second", () => {
     const world = new KeyWorld({ maxBuckets: 1, maxKeysPerAgent: 5 });
     const rule = BY_AGENT;
     const first = world.keys.slotOf(rule, createCall({ user: 'u1' }), 0);
@@ -413,7 +413,7 @@ describe('a new set of rules', () => {
   const bounds = { maxBuckets: 10, maxKeysPerAgent: 10 };
   const call = createCall({ user: 'u' });
 
-  it('keeps what was used when numbers are edited, in own and in overflow buckets', () => {
+  it("preserves usage in regular and overflow buckets when amounts change", () => {
     const world = new KeyWorld({ maxBuckets: 1, maxKeysPerAgent: 10 });
     const own = world.take(rule, call, 5, 0);
     const shared = world.take(rule, createCall({ user: 'v' }), 9, 0);
@@ -433,7 +433,7 @@ describe('a new set of rules', () => {
     expect(world.reshaped).toEqual([]);
   });
 
-  it('that drops a rule and brings it back finds what was used, until the bucket would be full', () => {
+  it("restores the usage of a removed and re-added rule until its bucket would have refilled", () => {
     const world = new KeyWorld(bounds);
     const taken = world.take(rule, call, 12, 0);
     world.buckets.close(taken?.slot ?? -1, taken?.mark ?? -1, 12, 12);
@@ -447,7 +447,7 @@ describe('a new set of rules', () => {
     expect(() => world.keys.slotOf(rule, call, 4_000)).toThrow('never applied');
   });
 
-  it('makes caches of slots resolve them again', () => {
+  it("invalidates cached bucket lookups", () => {
     const world = new KeyWorld(bounds);
     const before = world.keys.generation;
     world.keys.apply(RULES, 0);

@@ -1,6 +1,6 @@
-// Virtual time: what is to happen, in order.
+// An event queue in virtual time.
 
-/** Time is whole milliseconds. What is due at the same time happens in the order in which it was planned. */
+/** Time is in whole milliseconds. Simultaneous events run in the order in which they were scheduled. */
 export class Agenda {
   nowMs = 0;
   readonly #planned = new Map<number, (() => void)[]>();
@@ -21,7 +21,7 @@ export class Agenda {
     }
   }
 
-  /** A timer: `run` happens at the earliest time that it was set to since it ran last. */
+  /** Creates a timer that calls `run` at the earliest time set since it last fired. */
   createTimer(run: () => void): (atMs: number) => void {
     let nextMs = Number.POSITIVE_INFINITY;
     return (atMs) => {

@@ -1,11 +1,11 @@
 // Audits a `SharedWorld` after every step of a sidecar or an owner. It only reads, so it cannot change a run.
 //
-// It asserts each class's equation, and that the owner's account of a sidecar covers what the sidecar really has. It also
-// asserts the inequality that they add up to, against a meter that sees every call when it is allowed:
+// It asserts each class's equation, and that the owner's account of a sidecar covers what the sidecar really has. It
+// also asserts the inequality that they add up to, against a meter that sees every call when it is allowed:
 //
 //   the owner's free units + the shares of all sidecars ≤ what the limit has left
 //
-// A broken rule shows here at once, even if no call happens to spend the extra units.
+// A broken rule is detected immediately, even if no call happens to spend the extra units.
 
 import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import type { Call } from '../../../core/call/call.ts';
@@ -25,15 +25,15 @@ import type { SimulatedSidecar } from './simulated-sidecar.ts';
 type Meter = {
   left: number;
   atMs: number;
-  /** The sums of all live sidecars' shares, and of their allowances by use. */
+  /** The sums of all live sidecars' shares, and of their usage-based allowances. */
   shares: number;
   byUse: number;
   bucket: BucketShares | undefined;
-  /** By sidecar: what its calls have been charged to its own share. For a concurrency limit, those that run. */
+  /** The amount that each sidecar has charged to its own share. For a concurrency limit, only running calls count. */
   readonly charged: Map<SimulatedSidecar, number>;
 };
 
-/** A share as of its sidecar's last step. `balance` is what its equation leaves over; undefined while it has none. */
+/** A share as of its sidecar's last step. `balance` is the residual of its equation; undefined while it has none. */
 type SeenShare = {
   readonly meter: Meter;
   level: number;
@@ -55,7 +55,7 @@ export class Auditor {
   /** The equal allowance that each sidecar really has, and their sum. */
   readonly #equal = new Map<SimulatedSidecar, number>();
   #equalSum = 0;
-  /** What calls that ended in this step did not use. A full bucket drops some of it. */
+  /** Refunds from calls that ended in this step. A full bucket discards the excess. */
   #refunded = 0;
   #isEdited = false;
 
@@ -237,7 +237,7 @@ export class Auditor {
     const isCurrent =
       free?.last.atMs === nowMs || free?.last.elsewhere.inUse.every(({ allowance }) => allowance === 0);
     const spendable = meter.shares + (free !== undefined && isCurrent ? Math.max(0, free.level) : 0);
-    // A sidecar whose clock is 0.1 % fast refills as much more than the meter.
+    // A sidecar whose clock is 0.1 % fast refills 0.1 % more than the meter.
     const { calendar, capacity } = this.#rule.shape;
     const drift = calendar === undefined ? capacity / 1_000 : 0;
     assertAtMost(

@@ -77,7 +77,7 @@ const DEATHS: Faults = {
   },
 };
 
-/** Plays one to three faults at a time, and checks the books after each series. */
+/** Injects one to three faults at a time, and reconciles usage after each series. */
 function assertBooks(
   faults: Faults,
   check: (books: ReturnType<typeof booksOf>[number], story: string) => void,
@@ -130,7 +130,7 @@ describe('used = calls + write-offs', () => {
   });
 });
 
-describe('a crash of the owner costs at most five minutes of use or five calls', () => {
+describe('a crash of the owner costs at most five minutes of usage or five calls', () => {
   it.each([
     ['a steady pace', { gapMs: 500, calls: 2_400, untilMs: 20 * MINUTE_MS }, 600],
     ['the first seconds', { gapMs: 500, calls: 10, untilMs: 5_000 }, 10],

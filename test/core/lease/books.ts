@@ -1,12 +1,12 @@
-// Compares the books of a budget with a meter that sees every call.
+// Reconciles a budget's recorded usage with a meter that sees every call.
 
 import { UNKNOWN } from '../../../core/call/call.ts';
 import { allowedOf, unitsOf } from './meter.ts';
 import type { SharedWorld } from './shared-world.ts';
 
 /**
- * The books of each key. Call it when no call runs and every sidecar has reported. `unexplained` is what counts as used
- * beyond calls and write-offs. It is negative if calls have spent some of what was written off.
+ * The usage totals for each key. Call it when no call runs and every sidecar has reported. `unexplained` is what counts
+ * as used beyond calls and write-offs. It is negative if calls have spent some of what was written off.
  */
 export function booksOf(world: SharedWorld) {
   return Array.from(world.used, ([user, used]) => {

@@ -11,7 +11,7 @@ import type { DecidedCall, Wish } from './shared-world.ts';
 const CLUSTERS = 50;
 /** The mean cost of a call. */
 const CALL = 100;
-/** Up to a call for each cluster may stay unused, so 99 % needs a hundred for each. */
+/** Each cluster may leave one call's worth unused, so 99 % utilization needs a hundred calls per cluster. */
 const LIMIT = 100 * CLUSTERS * CALL;
 
 function budgetOf(budget: object, more: object = {}): LimitRule {
@@ -89,7 +89,7 @@ describe('a cluster that is cut off', () => {
     expect(calls.at(-1)?.reason).toBe('OWNER_MISSING');
   });
 
-  it('holds at most an hour of its use, or five calls', () => {
+  it("leases at most an hour of its usage, or five calls", () => {
     const world = new HubWorld({ seed: 4, rule: budgetOf({ period: 'Month' }), clusters: 2 });
     demand(world, [0], 0.05);
     world.run(10 * 60_000);
@@ -134,7 +134,7 @@ describe('budgets by team, with an override that ends', () => {
     return world;
   }
 
-  /** A grant may be on its way when a period or an override ends. It belongs to the time before. */
+  /** A grant may be in transit when a period or override ends. It counts towards the earlier interval. */
   function usedIn({ calls }: HubWorld, team: string, fromMs: number, toMs: number): number {
     const allowedMs = ({ atMs, hasAsked }: DecidedCall): number => (hasAsked ? atMs - 60 : atMs);
     return usedBy(
@@ -157,7 +157,7 @@ describe('budgets by team, with an override that ends', () => {
     world.agenda.at(world.nowMs + forMs, () => world.cut.delete(at));
   }
 
-  /** Draws one fault, or takes a backup of the hub. */
+  /** Injects a random fault, or takes a backup of the hub. */
   function strike(world: HubWorld, restored: 'hub' | 'clusters', backups: HubWorld['records'][]): void {
     const { between } = world.choices;
     const at = between(0, CLUSTERS - 1);
@@ -168,7 +168,7 @@ describe('budgets by team, with an override that ends', () => {
     else backups.push(world.records);
   }
 
-  /** Something fails every half second. The budget holds if the hub or clusters are restored, but not both. */
+  /** Injects a fault every half second. The budget holds if the hub or clusters are restored, but not both. */
   function disturb(world: HubWorld, restored: 'hub' | 'clusters', ms: number): void {
     const { pick } = world.choices;
     const backups = [world.records];
@@ -182,7 +182,7 @@ describe('budgets by team, with an override that ends', () => {
       strike(world, restored, backups);
   }
 
-  it('gives each team its own amount in each period, also in clusters that are cut off at the end', () => {
+  it("gives each team its own amount in each period, even in partitioned clusters", () => {
     const world = start(6);
     world.run(UNTIL_MS - START_MS - 1_000);
     for (const at of range(0, 10)) world.cut.add(at);
@@ -197,7 +197,7 @@ describe('budgets by team, with an override that ends', () => {
   it.each([
     'hub',
     'clusters',
-  ] as const)('exceeds none under cuts, kills, late draws and restores of the %s', (restored) => {
+  ] as const)("are never exceeded under partitions, crashes, late lease requests and restores of the %s", (restored) => {
     const world = start(1, 5);
     disturb(world, restored, 42_000);
     expectWithin(world);

@@ -1,14 +1,20 @@
-// Parties that want more of a shared rate than there is, in virtual time.
+// Simulates parties that compete for an oversubscribed shared rate, in virtual time.
 
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priority } from '../../../core/policy/policy.ts';
 import { allowedOf, excessOf } from './meter.ts';
 import { SharedWorld } from './shared-world.ts';
 
-/** A proven user, who wants so many times the limit with all of its pods together. Left out: one pod, Normal. */
+/**
+ * A verified user. `wants` is the total demand of its pods, as a multiple of the limit. Defaults to one pod at Normal
+ * priority.
+ */
 export type Party = { readonly wants: number; readonly pods?: number; readonly priority?: Priority };
 
-/** Over ten windows, after eight. `got`: of the limit. `passed`: of the calls of the party. */
+/**
+ * Measures ten windows after a warm-up of eight. `got` is a party's fraction of the limit, and `passed` the fraction of
+ * its calls allowed.
+ */
 export function contest(rule: LimitRule, parties: readonly Party[], seed = 1) {
   const pods = parties.flatMap((party, at) => Array.from({ length: party.pods ?? 1 }, () => ({ party, at })));
   const priorityOf = (at: number): Priority => pods[at]?.party.priority ?? 'Normal';

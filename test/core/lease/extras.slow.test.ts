@@ -43,7 +43,7 @@ class Person {
     for (const each of this.#acts.slice(-8)) {
       const result = world.changeBudget(each.act, false);
       if (!isDone(result)) continue;
-      // An undo counts once it is saved: its owner may die before.
+      // An undo counts only once it is persisted, because the owner may crash first.
       if (each.act.kind !== 'undo') each.units = result.units;
       else if (isSaved) each.units = -result.units;
     }
@@ -62,7 +62,7 @@ class Person {
   }
 }
 
-it('a budget with its extras is never exceeded, whatever is lost or dead and however often actions are repeated', () => {
+it("a topped-up budget is never exceeded despite lost messages, crashes and repeated actions", () => {
   fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => {
       const person = new Person(seed);
@@ -78,7 +78,7 @@ function createBusyWorld(): SharedWorld {
   return world;
 }
 
-it('sidecars that were denied go on at once, and spend all of an extra that is larger than the limit', () => {
+it("denied sidecars resume immediately and can spend a top-up larger than the limit", () => {
   const world = createBusyWorld();
   world.run(10_000);
   world.changeBudget(actOn('ann', { kind: 'add', units: 3 * LIMIT }), true);
@@ -87,7 +87,7 @@ it('sidecars that were denied go on at once, and spend all of an extra that is l
   expect(unitsOf(allowedOf(world.calls))).toBe(4 * LIMIT);
 });
 
-it('a call that is larger than the limit passes with an extra', () => {
+it('a call that is larger than the limit passes with a top-up', () => {
   const world = new SharedWorld({ seed: 1, rule: RULE, sidecars: 1 });
   const reasons = [0, LIMIT].map((units) => {
     if (units > 0) world.changeBudget(actOn('ann', { kind: 'add', units }), true);
@@ -98,7 +98,7 @@ it('a call that is larger than the limit passes with an extra', () => {
   expect(reasons).toEqual(['REQUEST_EXCEEDS_LIMIT', '']);
 });
 
-it('an undo takes back what of an extra was leased to sidecars, too', () => {
+it("an undo also revokes the part of a top-up that was leased to sidecars", () => {
   const world = createBusyWorld();
   world.run(10_000);
   const gift = actOn('ann', { kind: 'add', units: LIMIT });

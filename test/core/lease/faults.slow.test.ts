@@ -15,7 +15,7 @@ const REGRESSION_SEEDS: [number][] = [[62], [314], [366], [815], [895], [1_054],
 
 it.each(
   Object.entries(FAULTY_LIMITS),
-)('%s is never exceeded, whatever is lost, late, disconnected, restarted or dead, and serves again afterwards', (_, limit) => {
+)("%s is never exceeded under message loss, delays, partitions or crashes, and recovers", (_, limit) => {
   fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => {
       const { world, rule, story, endCalls } = runFaultyWorld(limit, seed);
@@ -46,7 +46,7 @@ it.each(
 });
 
 describe("a missing sidecar's allowance stays set aside", () => {
-  /** Two sidecars have used one key alike, and sidecar 1 has been disconnected since before the takeover. */
+  /** Two sidecars have used one key equally, and sidecar 1 has been disconnected since before the takeover. */
   function takeOver(): { world: SharedWorld; pause: (isPaused: boolean) => void } {
     const tuning = { owner: () => OWNER_TUNING, sidecar: () => ({ ...SIDECAR_TUNING, unusedMs: 20_000 }) };
     const world = new SharedWorld({ seed: 1, rule: RATE, sidecars: 2, tuning });
@@ -84,7 +84,7 @@ describe("a missing sidecar's allowance stays set aside", () => {
   });
 });
 
-/** Makes so many calls at once, and lets time pass. */
+/** Makes concurrent calls, then advances time. */
 function burst(world: SharedWorld, at: number, calls: number, ms: number): void {
   for (let call = 0; call < calls; call++) world.call(at);
   world.run(ms);
@@ -111,7 +111,7 @@ it.each([
 
 it.each([
   800, 1_600,
-])('a share falls with its allowance, since a new owner assumes no more (%i ms before)', (ms) => {
+])("a share shrinks with its allowance, which is all that a new owner assumes (%i ms before)", (ms) => {
   const world = new SharedWorld({ seed: 1, rule: RATE, sidecars: 2 });
   for (let round = 0; round < 10; round++) {
     world.call(0);
@@ -129,7 +129,8 @@ it.each([
   expect(excessOf(RATE, world.calls)).toBe(0);
 });
 
-// test/models/share.pml leaves this out: there a sidecar holds no more than its allowance can save up.
+// test/models/share.pml does not model this case: it assumes that a share never exceeds what the allowance can
+// accumulate.
 it.each([
   1, 2, 3,
 ])('calls that are larger than an allowance exceed a rate by at most one for each sidecar (seed %i)', (seed) => {

@@ -33,7 +33,7 @@ export function drain(world: SharedWorld): void {
   world.run(300);
 }
 
-/** Runs a rate or budget under random faults, then heals the world. `story` lists the faults. */
+/** Runs a rate or budget under random faults, then clears all faults. `story` lists the faults. */
 export function runFaultyWorld(
   limit: LimitRule,
   seed: number,
@@ -43,7 +43,7 @@ export function runFaultyWorld(
   const rule: LimitRule = { ...limit, per: ['user'], failureMode: 'Closed', maxWaitMs: pick([0, 0, 2_000]) };
   const sidecars = pick([2, 3, 5]);
   const world = new SharedWorld({ seed, rule, sidecars, faults: NETWORKS[between(0, 2)], ...options });
-  // Each sidecar serves one user at a time, not at all, lightly or beyond the limit.
+  // Each sidecar serves one user at a time, and is idle, lightly loaded or over the limit.
   const habits = Array.from({ length: sidecars }, () => ({ user: 'ann', percent: 0 }));
   const mostPerS = Math.max(20, (2_000 * rule.shape.limit) / rule.shape.windowMs);
   for (const [at, habit] of habits.entries())
@@ -65,7 +65,7 @@ export function runFaultyWorld(
     'owner stopped, or back': () => changeOwner(() => world.stopOwner()),
     restarted: (at) => withoutRestarts || world.restart(at),
     replaced: (at) => {
-      // What it has spent of a slow rate and not reported is lost with it: docs/kubernetes/guarantees.md.
+      // Unreported usage of a slow rate is lost with the sidecar: docs/kubernetes/guarantees.md.
       if (limit === FAULTY_LIMITS['a rate whose use is saved'] && (!hasOwner || world.deaf.has(at))) return;
       world.kill(at);
       world.bury(at);
@@ -93,8 +93,8 @@ export function runFaultyWorld(
 }
 
 /**
- * The same for a concurrency limit. `deaths` lists when each sidecar was restarted. Calls end before a new owner stops
- * waiting for a sidecar, so no exception of the guarantees applies.
+ * Like `runFaultyWorld`, for a concurrency limit. `deaths` lists when each sidecar was restarted. Calls end before a
+ * new owner stops waiting for a sidecar, so no exception of the guarantees applies.
  */
 export function runFaultySlots(seed: number, options: Pick<WorldOptions, 'transcript' | 'tuning'> = {}) {
   const { between, pick } = createChoices(seed);
@@ -137,7 +137,7 @@ export function runFaultySlots(seed: number, options: Pick<WorldOptions, 'transc
   return { world, max, deaths };
 }
 
-/** The same for a budget over four clusters. The hub or the clusters are restored, but not both. */
+/** Like `runFaultyWorld`, for a budget over four clusters. The hub or the clusters are restored, but not both. */
 export function runFaultyClusters(seed: number, options: Pick<WorldOptions, 'transcript' | 'tuning'> = {}) {
   const budget = { limit: 30_000, period: 'Hour', scope: 'AllClusters' };
   const rule = ruleOf({ unit: 'TotalTokens', reserve: 'Strict', rates: undefined, budget });

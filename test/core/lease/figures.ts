@@ -14,12 +14,12 @@ export const DAY_MS = 24 * HOUR_MS;
 /** A limit, what its calls cost, and how fast its owner is. */
 export type Limit = Pick<WorldOptions, 'rule' | 'reportMs'> & { readonly cost: (choices: Choices) => number };
 
-/** So many units a window, which the bucket holds too. */
+/** A rate of `limit` units per window, with an equal burst. */
 export function createRate(limit: number, windowMs: number, more: Partial<LimitRule> = {}): LimitRule {
   return createRule({ unit: 'TotalTokens', shape: { capacity: limit, limit, windowMs }, ...more });
 }
 
-/** So many micro-dollars a day. */
+/** A budget of `limit` micro-dollars per day. */
 export function createBudget(limit: number, more: Partial<LimitRule> = {}): LimitRule {
   const shape = {
     capacity: limit,
@@ -41,7 +41,7 @@ function logNormal({ between }: Choices, median: number, sigma: number): number 
   return Math.ceil(median * Math.exp(sigma * normal));
 }
 
-/** Around 2,500, and one call in fifty has 100,000 or the whole bucket. */
+/** Calls cost around 2,500 tokens, but one in fifty costs 100,000 or the entire bucket. */
 function tokens(limit: number): Limit {
   const cost = (choices: Choices): number =>
     choices.between(1, 50) === 1
@@ -50,7 +50,7 @@ function tokens(limit: number): Limit {
   return { rule: createRate(limit, MINUTE_MS), cost };
 }
 
-/** A call costs 4 cents on the mean. */
+/** A call costs 4 cents on average. */
 export function dollars(perDay: number): Limit {
   return { rule: createBudget(1e6 * perDay), cost: (choices) => logNormal(choices, 30_000, 0.8) };
 }
@@ -63,7 +63,7 @@ export const RATES = {
   '1M tokens/min': tokens(1e6),
 } as const satisfies Record<string, Limit>;
 
-/** So many sidecars want so many times the limit together, each alike. */
+/** Spreads a demand of `load` times the limit evenly across the sidecars. */
 export function evenly(sidecars: number, load: number): number[] {
   return Array.from({ length: sidecars }, () => load / sidecars);
 }
@@ -73,7 +73,7 @@ function meanCostOf({ cost }: Limit): number {
   return Array.from({ length: 20_000 }, () => cost(choices) / 20_000).reduce((sum, each) => sum + each);
 }
 
-/** `demand`: what calls want at each sidecar, as fractions of the limit. */
+/** `demand` is each sidecar's load as a fraction of the limit. */
 function createBusyWorld(limit: Limit, demand: readonly number[], seed: number): SharedWorld {
   const { rule, cost, reportMs } = limit;
   const world = new SharedWorld({ seed, rule, reportMs, sidecars: demand.length });
@@ -87,7 +87,10 @@ function aloneOf(calls: readonly DecidedCall[]): number {
   return calls.filter(({ hasAsked }) => !hasAsked).length / calls.length;
 }
 
-/** A rate with its owner, over twenty windows. `used`: of what one bucket allows. `alone`: decided locally. */
+/**
+ * Measures a rate over twenty windows with its owner available. `used` is relative to a single ideal bucket; `alone` is
+ * the fraction decided locally.
+ */
 export function measureConnected(limit: Limit, demand: readonly number[], seed: number) {
   const { windowMs } = limit.rule.shape;
   const world = createBusyWorld(limit, demand, seed);
@@ -108,7 +111,10 @@ export function measureConnected(limit: Limit, demand: readonly number[], seed: 
   };
 }
 
-/** A rate without an owner for sixty windows. What is used of it in the first 10 s, in the rest, and in three windows after. */
+/**
+ * Measures a rate during an owner outage of sixty windows. Returns utilization in the first 10 s, in the rest of the
+ * outage, and in the next three windows.
+ */
 export function measureOutage(limit: Limit, demand: readonly number[], seed: number) {
   const { windowMs, limit: units } = limit.rule.shape;
   const world = createBusyWorld(limit, demand, seed);
@@ -131,9 +137,9 @@ export function measureOutage(limit: Limit, demand: readonly number[], seed: num
 }
 
 /**
- * A budget of which three times as much is wanted. What is left at the end and at the first denial is in calls. `knownAfterMs`: a sidecar
- * dies when three tenths are spent, and so much later that is known. `bound` is the most that it may cost: what it used in its last
- * hour, or five calls.
+ * Measures a budget under demand of three times its size. The amounts left at the end and at the first denial are in
+ * calls. With `knownAfterMs`, a sidecar dies at 30 % usage, and its death is detected after that delay. `bound` is the
+ * maximum allowed loss: its usage in its last hour, or five calls.
  */
 export function measureBudget(limit: Limit, sidecars: number, seed: number, knownAfterMs?: number) {
   const world = createBusyWorld(limit, evenly(sidecars, 3), seed);
@@ -163,7 +169,10 @@ export function measureBudget(limit: Limit, sidecars: number, seed: number, know
   };
 }
 
-/** A budget without an owner for the hour after noon: how many calls came and passed, in all and in its first half. */
+/**
+ * Measures a budget during a one-hour owner outage from noon. Counts attempted and allowed calls, in total and in the
+ * first half.
+ */
 export function measureBudgetOutage(limit: Limit, demand: readonly number[], seed: number) {
   const world = createBusyWorld(limit, demand, seed);
   world.run(DAY_MS / 2);

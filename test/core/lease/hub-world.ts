@@ -16,17 +16,17 @@ export type HubOptions = {
   readonly clusters: number;
   /** The wall clock at the start. */
   readonly startMs?: number;
-  /** Of a thousand draws, so many arrive after their deadline. */
+  /** The number of draws per thousand that arrive after their deadline. */
   readonly late?: number;
 } & Pick<WorldOptions, 'transcript' | 'tuning'>;
 
-/** Each way between a cluster and the hub. */
+/** The one-way latency between a cluster and the hub. */
 export const LINK_MS = 200;
 const DEADLINE_MS = 2_000;
-/** A write of the hub takes effect after half of this. */
+/** The hub's write latency. A write takes effect halfway through. */
 const WRITE_MS = 20;
 
-/** It begins with a new hub, and clusters of two sidecars each. A cluster's name is its position. */
+/** Starts with a new hub and two sidecars per cluster. Clusters are named by index. */
 export class HubWorld {
   readonly agenda = new Agenda();
   readonly choices: Choices;
@@ -37,7 +37,7 @@ export class HubWorld {
   names: readonly string[];
   readonly #options: HubOptions;
   readonly #serveAt = this.agenda.createTimer(() => this.#serve());
-  /** How to answer each cluster's newest draw. */
+  /** The reply callback for each cluster's latest draw. */
   readonly #open = new Map<string, (reply: DrawReply) => void>();
   #hub: ShardOwner | undefined;
   #disk = new Disk();
@@ -89,7 +89,7 @@ export class HubWorld {
     return this.clusters[at] as SharedWorld;
   }
 
-  /** Kills the cluster's owner. The next one begins after `downMs`, without any saved use if `isRestored`. */
+  /** Kills the cluster's owner. The next one starts after `downMs`, without any saved usage if `isRestored`. */
   replaceOwner(at: number, downMs: number, isRestored = false): void {
     const cluster = this.cluster(at);
     cluster.killOwner();
@@ -147,7 +147,7 @@ export class HubWorld {
           chunk.leasedTotal,
           account.leasedTotal,
         );
-        // A new holder starts from 0, and learns the totals of earlier ones with its first answer.
+        // A new holder starts from 0, and learns the totals of earlier ones with its first reply.
         if (chunk.leasedTotal >= account.leasedBefore)
           assertAtMost(
             "chunk-ledger.ts: an account's returned ≤ its cluster's",

@@ -1,8 +1,8 @@
-// A network that loses, doubles, delays and reorders messages, in virtual time and the same for the same choices.
+// A deterministic network in virtual time that drops, duplicates, delays and reorders messages.
 
 import type { Choices } from '../../../scripts/corpus/random.ts';
 
-/** What goes wrong, in thousandths of all messages. */
+/** Fault rates per thousand messages. */
 export type Faults = { readonly lost: number; readonly doubled: number; readonly late: number };
 
 type Message = { readonly atMs: number; readonly deliver: () => void };
@@ -18,14 +18,14 @@ export class LossyNetwork {
     this.#faults = faults;
   }
 
-  /** Sends something now. */
+  /** Schedules delivery of a message sent at `nowMs`. */
   send(nowMs: number, deliver: () => void): void {
     if (this.#happens(this.#faults.lost)) return;
     this.#post(nowMs, deliver);
     if (this.#happens(this.#faults.doubled)) this.#post(nowMs, deliver);
   }
 
-  /** Delivers what has arrived by now. */
+  /** Delivers all messages that are due. */
   run(nowMs: number): void {
     const due = this.#messages.filter(({ atMs }) => atMs <= nowMs).sort((a, b) => a.atMs - b.atMs);
     this.#messages = this.#messages.filter(({ atMs }) => atMs > nowMs);

@@ -23,7 +23,7 @@ const budget = createRule({
 
 const SECONDS = 5_000;
 
-/** Units that an owner would know to be used if it took over now. */
+/** The usage that a new owner would load if it took over now. */
 function savedOf({ disk }: OneSidecar): number {
   return disk.records.reduce((sum, { used }) => sum + used, 0);
 }
@@ -39,7 +39,7 @@ it('repeats a denial until the sidecar has received it', () => {
   expect(world.pass(2_000)).toMatchObject([{ id, kind: 'refused' }]);
 });
 
-it('lets a call run for long while many others come and go', () => {
+it("keeps a long-running call open while many others complete", () => {
   const world = new OneSidecar([rate, slot]);
   world.ask(slot, { Concurrency: 1 });
   for (let i = 0; i < MAX_OPEN_REQUESTS + 100; i += 5) {
@@ -50,7 +50,7 @@ it('lets a call run for long while many others come and go', () => {
   expect(world.sessions).toBe(1);
 });
 
-it('forgets nothing of a call that used more than it reserved, however many owners die', () => {
+it("preserves usage beyond a reservation across any number of owner crashes", () => {
   const world = new OneSidecar([budget]);
   const id = world.ask(budget, { TotalTokens: 100 });
   world.pass(50);
@@ -65,7 +65,7 @@ it('forgets nothing of a call that used more than it reserved, however many owne
   expect(savedOf(world)).toBeLessThan(52_000);
 });
 
-it('acknowledges the end of a call once what it used is saved', () => {
+it("acknowledges a settlement once its usage is saved", () => {
   const world = new OneSidecar([budget]);
   const id = world.ask(budget, { TotalTokens: 100 });
   world.pass(50);
@@ -78,7 +78,7 @@ it('acknowledges the end of a call once what it used is saved', () => {
   expect(savedOf(world)).toBeGreaterThanOrEqual(50_000);
 });
 
-it('forgets no call that runs when an owner has just begun and nothing can be saved', () => {
+it("keeps track of running calls when a new owner cannot save", () => {
   const slots = createRule({ ...slot, shape: { ...slot.shape, capacity: 101 } });
   const world = new OneSidecar([slots, budget]);
   const cost = { Concurrency: 1, TotalTokens: 100 };

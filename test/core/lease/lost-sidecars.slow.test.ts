@@ -1,4 +1,4 @@
-// What a sidecar that is lost permanently costs a budget, and how long a share lasts without an owner.
+// How much budget is forfeited when a sidecar is permanently lost, and how long a share lasts without an owner.
 
 import { describe, expect, it } from 'vitest';
 import type { OwnerStart } from '../../../core/lease/owner/takeover.ts';
@@ -16,13 +16,13 @@ function connect(owner: Partial<OwnerStart> = {}): SharedWorld {
   return world;
 }
 
-/** From now on the first sidecar has this many calls, evenly spaced. */
+/** Schedules evenly spaced calls on the first sidecar. */
 function callEvery(world: SharedWorld, gapMs: number, calls: number, wish: Wish = { units: CENT }): void {
   for (let call = 0; call < calls; call++)
     world.agenda.at(world.nowMs + call * gapMs, () => world.call(0, wish));
 }
 
-/** The first sidecar falls silent, and 25 s later its death is known. Returns the cents that are written off. */
+/** The first sidecar stops responding, and 25 s later its death is detected. Returns the cents that are written off. */
 function lose(world: SharedWorld): number {
   world.kill(0);
   world.run(25_000);
@@ -31,7 +31,7 @@ function lose(world: SharedWorld): number {
   return world.lost.reduce((sum, { units }) => sum + units / CENT, 0);
 }
 
-describe('a lost sidecar costs at most an hour of its use, or five calls', () => {
+describe('a lost sidecar costs at most an hour of its usage, or five calls', () => {
   it.each([
     ['three calls in 10 s, for 20 s', { gapMs: 3_333, calls: 6, lastsMs: 20_000 }, 1_080],
     ['three calls in 10 s, for five minutes', { gapMs: 3_333, calls: 90, lastsMs: 5 * MINUTE_MS }, 1_080],
@@ -53,14 +53,14 @@ describe('a lost sidecar costs at most an hour of its use, or five calls', () =>
     expect(cents).toBeLessThanOrEqual(mostCents);
   });
 
-  it('by what its calls used, not by what they reserved', () => {
+  it("based on actual usage, not reservations", () => {
     const world = connect();
     callEvery(world, 10_000, 30, { units: 20 * CENT, used: CENT, lastsMs: 5_000 });
     world.run(5 * MINUTE_MS);
     expect(lose(world)).toBeLessThanOrEqual(360);
   });
 
-  it('also just after its owner has changed', () => {
+  it("even just after an owner change", () => {
     const world = connect();
     callEvery(world, 10_000, 40);
     world.run(5 * MINUTE_MS);
@@ -70,7 +70,7 @@ describe('a lost sidecar costs at most an hour of its use, or five calls', () =>
     expect(lose(world)).toBeLessThanOrEqual(360);
   });
 
-  it('but with large shares an eighth of the budget or more', () => {
+  it("except with large shares, when it costs at least an eighth of the budget", () => {
     const world = connect({ budgetShares: 'large' });
     callEvery(world, 3_333, 6);
     world.run(20_000);
@@ -78,7 +78,7 @@ describe('a lost sidecar costs at most an hour of its use, or five calls', () =>
   });
 });
 
-describe('a steadily busy sidecar lives through half an hour without an owner', () => {
+describe('a steadily busy sidecar survives half an hour without an owner', () => {
   it.each([
     ['a call in 2 s, for a minute', 2_000, MINUTE_MS, false],
     ['a call in 10 s, for five minutes', 10_000, 5 * MINUTE_MS, false],
@@ -116,7 +116,7 @@ it('a large share that was saved can be spent without an owner, and the rest ret
   callEvery(world, 10, 4_000, {});
   world.run(MINUTE_MS);
   expect(excessOf(rule, world.calls)).toBe(0);
-  // Each save of the share keeps a sixteenth back.
+  // Each save of the share withholds one sixteenth.
   expect(unitsOf(allowedOf(world.calls))).toBeGreaterThan(4_000 - 1_000 / 8);
 });
 
@@ -130,7 +130,7 @@ describe('a write-off', () => {
     return world;
   }
 
-  it.each([0, 2])('is what the budget lacks in the end, after %i changes of the owner', (changes) => {
+  it.each([0, 2])("equals the budget's final shortfall after %i owner changes", (changes) => {
     const world = useBudget();
     world.kill(0);
     world.run(15_000);
@@ -156,7 +156,7 @@ describe('a write-off', () => {
     expect(world.lost.filter(({ cause }) => cause === 'sidecar-lost')).toHaveLength(1);
   });
 
-  it('is only the part of a share that the next process does not continue with', () => {
+  it("covers only the part of a share that the next process does not resume", () => {
     const world = useBudget();
     world.run(40_000);
     const held = world.sidecars[0]?.shares.all[0]?.levelAt(world.nowMs) ?? 0;

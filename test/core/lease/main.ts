@@ -1,5 +1,6 @@
-// `make sim`: how well sidecars share rates and budgets (docs/kubernetes/guarantees.md). Exit code 1 where a limit was exceeded by more than is
-// promised. `node test/core/lease/main.ts TABLE` prints one table; SEEDS=10 runs more of each.
+// `make sim`: how well sidecars share rates and budgets (docs/kubernetes/guarantees.md). Exits with 1 if a limit was
+// exceeded by more than the guarantees allow. `node test/core/lease/main.ts TABLE` prints one table; SEEDS=10 runs more
+// of each.
 
 import { tableLines } from '../../../cli/terminal/table.ts';
 import {
@@ -15,7 +16,7 @@ import {
 
 const SEEDS = Array.from({ length: Number(process.env.SEEDS ?? 1) }, (_, at) => at + 1);
 
-/** The mean of each figure over all seeds, and the most that was over. */
+/** The mean of each figure over all seeds, and the maximum overshoot. */
 function meanOf<Figures extends Record<string, number> & { over: number }>(
   measure: (seed: number) => Figures,
   mostOver = 0,

@@ -1,4 +1,4 @@
-// The users of one busy agent at the owner of their limits, none of them verified.
+// How an owner handles many unverified users of one busy agent.
 
 import { expect, it } from 'vitest';
 import { toMessage } from '../../../core/denial/message.ts';
@@ -41,7 +41,7 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
     if (due !== undefined) owner.useSaved(due, nowMs);
     return [...owner.takeReplies(nowMs).values()].flatMap((reply) => client.take(reply, nowMs));
   };
-  /** One call of each of these users; `more` goes with the reports. Returns the denials, as callers read them. */
+  /** Makes one call per user, adding `more` to the reports. Returns the denials as callers see them. */
   const call = (first: number, count: number, more = {}): string[] => {
     for (let user = first; user < first + count; user++)
       client.reserve(
@@ -57,7 +57,7 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
     for (const { id } of answers) client.end(id, undefined);
     return answers.flatMap((each) => (each.kind === 'refused' ? toMessage(toWholeDenial(each, rules)) : []));
   };
-  /** Calls of so many users, with a pause after each hundred. */
+  /** Makes calls for this many users, pausing after every hundred. */
   const callAll = (users: number, pauseMs: number): void => {
     for (let first = 0; first < users; first += AT_ONCE) {
       expect(call(first, AT_ONCE)).toEqual([]);
@@ -78,13 +78,13 @@ it(`${USERS} users a day each have their own limit per hour and budget per day`,
   expect(call(0, 1)).toEqual([expect.not.stringContaining('Others share')]);
 });
 
-it('where other shards have taken all room, 1,000 users are still counted apart, and the denials of the next say that they share', () => {
+it("tracks 1,000 users separately when other shards use all capacity, then reports bucket sharing", () => {
   const { call, callAll } = createOwner([HOUR, DAY], Number.POSITIVE_INFINITY);
   callAll(1_000, 0);
   expect(call(1_000, 2)).toEqual([expect.stringContaining('Others share this limit')]);
 });
 
-it('what a sidecar may have spent of any bucket is charged to all, with little memory', () => {
+it("charges a sidecar's possible spending to all buckets with little memory", () => {
   const rule = createRate(3, 24 * HOUR_MS, PER_USER);
   const { call, callAll } = createOwner([rule]);
   callAll(15_000, 2_000);
@@ -95,7 +95,7 @@ it('what a sidecar may have spent of any bucket is charged to all, with little m
   expect(call(14_000, 1)).toHaveLength(1);
 });
 
-it('a bucket that is forgotten while a write is under way is deleted by the next one', () => {
+it("a bucket evicted during a write is deleted by the next write", () => {
   const { owner, call, callAll } = createOwner([HOUR]);
   callAll(200, HOUR_MS / 3);
   // This reports the end of the last calls.

@@ -1,4 +1,4 @@
-// What came of calls, by a meter that is independent of sidecars and owners.
+// Measures call outcomes independently of sidecars and owners.
 
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { DecidedCall } from './shared-world.ts';
@@ -13,7 +13,7 @@ export function unitsOf(calls: Calls): number {
   return calls.reduce((sum, { used }) => sum + used, 0);
 }
 
-/** One bucket for each user, which is charged the calls that `takes` selects. `left`: what it would hold then. */
+/** Replays the calls that `takes` selects against one bucket per user. `left` is the resulting level. */
 function replay(
   { shape }: LimitRule,
   calls: Calls,
@@ -38,7 +38,7 @@ export function excessOf(rule: LimitRule, calls: Calls): number {
   return excess;
 }
 
-/** Units that one bucket would have allowed from then on, had it seen every call at once. */
+/** The units that a single ideal bucket, seeing every call immediately, would have allowed since `fromMs`. */
 export function idealOf(rule: LimitRule, calls: Calls, fromMs: number): number {
   let units = 0;
   const arrivals = calls.map((call) => ({ ...call, atMs: call.cameMs })).sort((a, b) => a.atMs - b.atMs);
@@ -49,7 +49,7 @@ export function idealOf(rule: LimitRule, calls: Calls, fromMs: number): number {
   return units;
 }
 
-/** Half of all differences from max-min shares, as a fraction of what was allowed. */
+/** Half the total deviation from max-min fair shares, as a fraction of the allowed units. */
 export function unfairnessOf(calls: Calls): number {
   const sidecars = [...new Set(calls.map(({ sidecar }) => sidecar))]
     .map((at) => calls.filter(({ sidecar }) => sidecar === at))
@@ -66,7 +66,7 @@ export function unfairnessOf(calls: Calls): number {
   return off / all;
 }
 
-/** The most calls of one user that ran at once. `deaths`: when each sidecar died, which ended its calls. */
+/** The peak concurrency of any user. `deaths`: when each sidecar died, which ended its calls. */
 export function mostAtOnce(calls: Calls, deaths: readonly (readonly number[])[] = []): number {
   const changes = allowedOf(calls).flatMap(({ user, sidecar, atMs, lastsMs }) => [
     { user, atMs, by: 1 },

@@ -1,4 +1,4 @@
-// One sidecar and the owners of one shard, one after the other, where a test says what is lost and who dies when.
+// One sidecar and the successive owners of one shard. The test scripts message loss and crashes.
 
 import type { Unit } from '../../../core/call/unit.ts';
 import type { UseRecord } from '../../../core/key/durable-use.ts';
@@ -13,22 +13,22 @@ import { costOf, createCall } from '../sample-rules.ts';
 /** Longer than an owner waits before it grants anything. */
 const SETTLED_MS = 2_000;
 
-/** Answers a draw at once; undefined if the draw fails. */
+/** Replies to a draw synchronously. Returns undefined if the draw fails. */
 type Hub = (draw: Draw) => DrawReply | undefined;
 
-/** Begins with an owner that grants. */
+/** Starts with an owner that is ready to grant. */
 export class OneSidecar {
   readonly client = new ReserveClient(0);
   readonly disk = new Disk();
-  /** The owner's replies are lost. */
+  /** Whether the owner's replies are dropped. */
   isDeaf = false;
-  /** Nothing is saved. */
+  /** Whether the store is unavailable, so that nothing is saved. */
   isStoreAway = false;
-  /** The sidecar has the newest policies. */
+  /** Whether the sidecar applies policy updates. */
   appliesPolicies = true;
   /** How often the sidecar had to adopt a new session. */
   sessions = 0;
-  /** The call of the next requests. */
+  /** The call used for subsequent requests. */
   call = createCall();
   readonly #hub: Hub | undefined;
   #rules: readonly LimitRule[];
@@ -75,14 +75,14 @@ export class OneSidecar {
     );
   }
 
-  /** The policies change at the owner. */
+  /** Updates the policies on the owner. */
   change(rules: readonly LimitRule[]): void {
     this.#rules = rules;
     this.#revision += 1;
     this.#apply(this.#owner);
   }
 
-  /** The owner dies, and another one takes over. */
+  /** Kills the owner and starts its replacement. */
   replaceOwner(): void {
     this.#epoch += 1;
     this.#owner = this.#takeOver(['s'], undefined);
@@ -99,7 +99,7 @@ export class OneSidecar {
     return handedOver;
   }
 
-  /** Lets so much time pass. Returns the answers that came. */
+  /** Advances time by `ms` and returns the replies received. */
   pass(ms: number): ReserveReply[] {
     const answers: ReserveReply[] = [];
     for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; this.#nowMs += 10)
@@ -107,7 +107,7 @@ export class OneSidecar {
     return answers;
   }
 
-  /** Lets so much time pass at once. */
+  /** Advances time by `ms` in a single step. */
   skip(ms: number): void {
     this.#nowMs += ms;
     this.#owner.wake(this.#nowMs, this.#nowMs);

@@ -14,20 +14,20 @@ import {
 import { allowedOf, excessOf } from './meter.ts';
 import { SharedWorld, type Wish } from './shared-world.ts';
 
-/** Sidecars that are connected, and have had no call. */
+/** Creates connected sidecars that have not handled a call yet. */
 function connect(rule: LimitRule, sidecars = 2, budgetShares?: BudgetShares): SharedWorld {
   const world = new SharedWorld({ seed: 1, rule, sidecars, owner: { budgetShares } });
   world.run(1_000);
   return world;
 }
 
-/** How many of so many calls at once a sidecar allows. */
+/** Sends concurrent calls to a sidecar and returns how many it allows. */
 function burst(world: SharedWorld, at: number, calls: number, wish: Wish = {}): number {
   for (let i = 0; i < calls; i++) world.agenda.at(world.nowMs, () => world.call(at, wish));
   return allowedOf(world.run(3_000)).length;
 }
 
-/** The same of one call. Afterwards the sidecar holds a share. */
+/** Makes one call, so that the sidecar gets a share. */
 function useOnce(world: SharedWorld, at: number): void {
   expect(burst(world, at, 1)).toBe(1);
   world.run(10_000);
@@ -37,7 +37,7 @@ describe('without an owner', () => {
   it.each([
     'Share',
     'Closed',
-  ] as const)('every call of users that no sidecar has seen passes under a lightly used limit (%s)', (failureMode) => {
+  ] as const)("all calls from new users are allowed under a lightly used limit (%s)", (failureMode) => {
     const rule = createRate(600, MINUTE_MS, { per: ['user'], failureMode });
     const world = connect(rule);
     world.killOwner();
@@ -49,7 +49,7 @@ describe('without an owner', () => {
     expect(calls.filter(({ cameMs, atMs }) => cameMs > 20_000 && atMs > cameMs)).toEqual([]);
   });
 
-  it('the first calls of a sidecar pass that set aside much more than they use', () => {
+  it("a sidecar's first calls are allowed even if they reserve far more than they use", () => {
     const world = connect(createRate(100_000, MINUTE_MS));
     world.killOwner();
     for (let i = 0; i < 10; i++) {
@@ -59,7 +59,7 @@ describe('without an owner', () => {
     expect(allowedOf(world.calls)).toHaveLength(10);
   });
 
-  it('a sidecar has its share of a limit an hour at once, also after an hour without a call', () => {
+  it("a sidecar can use its share of an hourly limit immediately, even after an idle hour", () => {
     const world = connect(createRate(1_000, HOUR_MS));
     for (const at of [0, 1]) useOnce(world, at);
     world.run(HOUR_MS);
@@ -70,7 +70,7 @@ describe('without an owner', () => {
   it.each([
     ['Share', 1],
     ['Closed', 0],
-  ] as const)('under %s a sidecar may owe for %i call', (failureMode, calls) => {
+  ] as const)("under %s a sidecar may overdraw by %i call", (failureMode, calls) => {
     const world = connect(createRate(10, DAY_MS, { failureMode }));
     world.killOwner();
     expect(burst(world, 0, 5)).toBe(calls);
@@ -78,7 +78,7 @@ describe('without an owner', () => {
     expect(burst(world, 0, 5)).toBe(0);
   });
 
-  it('a sidecar may owe for none where more than half of the limit was in use', () => {
+  it("a sidecar may not overdraw if more than half of the limit was in use", () => {
     const world = connect(createRate(10, DAY_MS));
     expect(burst(world, 1, 6)).toBe(6);
     world.run(5_000);
@@ -94,14 +94,14 @@ describe('without an owner', () => {
     expect(world.calls).toHaveLength(10);
   });
 
-  it.each(['40 calls/s', '100 calls/min'] as const)('%s are used as before, and afterwards', (name) => {
+  it.each(['40 calls/s', '100 calls/min'] as const)("%s stay usable during and after the outage", (name) => {
     const { over, rest, after } = measureOutage(RATES[name], evenly(4, 3), 1);
     expect(over).toBe(0);
     expect(rest).toBeGreaterThan(0.97);
     expect(after).toBeGreaterThan(0.9);
   });
 
-  it('under Open a sidecar has all that was left of the limit, whatever its share', () => {
+  it("a sidecar in Open mode may use the entire remaining limit, regardless of its share", () => {
     const world = connect(createRate(400, DAY_MS, { failureMode: 'Open' }));
     useOnce(world, 0);
     world.killOwner();
@@ -116,7 +116,7 @@ describe('without an owner', () => {
     expect(world.sidecars[0]?.warnings).toEqual([]);
   });
 
-  it('users who come and go do not fill the memory of a sidecar', () => {
+  it("user churn does not exhaust a sidecar's memory", () => {
     const world = connect(createRate(60, MINUTE_MS, { per: ['user'] }));
     world.killOwner();
     let users = 0;
@@ -137,14 +137,14 @@ describe('without an owner', () => {
 });
 
 describe('the owner', () => {
-  it('sets the equal allowance of a disconnected sidecar aside, also of a key that it has never seen', () => {
+  it("reserves a disconnected sidecar's equal allowance, even for a key that it has never seen", () => {
     const world = connect(createRate(400, HOUR_MS, { per: ['user'], failureMode: 'Closed' }));
     world.cutOff(0);
     world.run(2 * HOUR_MS);
     expect([0, 1].map((at) => burst(world, at, 400, { user: 'new' }))).toEqual([100, 300]);
   });
 
-  it('charges what a sidecar has spent of more keys than a report holds, and nothing of other keys', () => {
+  it("charges a sidecar's spending on more keys than fit in a report, and no other keys", () => {
     const world = connect(createRate(40, HOUR_MS, { per: ['user'], failureMode: 'Closed' }));
     world.killOwner();
     world.run(2 * HOUR_MS);
@@ -166,7 +166,7 @@ describe('the owner', () => {
     expect(burst(world, 1, 400, { user: 'other' })).toBeGreaterThanOrEqual(400);
   });
 
-  it('hands over the use of a rate of which an allowance is set aside', () => {
+  it("hands over the usage of a rate that has a reserved allowance", () => {
     const rule = createRate(300, MINUTE_MS);
     const world = connect(rule);
     world.cutOff(0);
@@ -179,7 +179,7 @@ describe('the owner', () => {
     expect(excessOf(rule, world.calls)).toBe(0);
   });
 
-  it('goes on refilling a limit of one call a window while a sidecar is disconnected', () => {
+  it("keeps refilling a limit of one call per window while a sidecar is disconnected", () => {
     const world = connect(createRate(1, 1_000), 5);
     world.cutOff(0);
     world.keepCalling(1, 20);
@@ -193,7 +193,7 @@ describe('the owner', () => {
     expect(burst(world, 1, 400)).toBe(300);
   });
 
-  it('gives the allowance of a sidecar to others as soon as its death is known', () => {
+  it("redistributes a sidecar's allowance as soon as it is known to be dead", () => {
     const world = connect(createRate(40, 1_000));
     world.keepCalling(0, 100);
     world.run(10_000);
@@ -207,7 +207,7 @@ describe('the owner', () => {
 });
 
 describe('a new owner', () => {
-  it('leaves a sidecar that has not reported all of its allowance, for however long', () => {
+  it("reserves the full allowance of a sidecar indefinitely until it reports", () => {
     const rule = createRate(40, 1_000);
     const world = connect(rule, 5);
     world.keepCalling(0, 60);
@@ -246,7 +246,7 @@ describe('a new owner', () => {
     expect(new Set(world.run(MINUTE_MS).map(({ reason }) => reason))).toEqual(new Set(['']));
   });
 
-  it('does not save as used what it has only set aside', () => {
+  it("does not persist reserved units as used", () => {
     const world = connect(createRate(100, DAY_MS));
     for (const at of [0, 1]) useOnce(world, at);
     world.cutOff(0);
@@ -260,7 +260,7 @@ describe('a new owner', () => {
     expect(burst(world, 1, 100)).toBe(98);
   });
 
-  it('charges a new period what was spent in it without an owner', () => {
+  it("charges a new period for spending during the outage", () => {
     const world = new SharedWorld({
       seed: 1,
       rule: createBudget(400),
@@ -280,11 +280,11 @@ describe('a new owner', () => {
   });
 });
 
-describe('a sidecar that is killed and starts again without an owner', () => {
+describe("a sidecar that is killed and restarts without an owner", () => {
   it.each([
     ['a budget', createBudget(1_601), 400],
     ['a slow rate', createRate(1_600, DAY_MS, { failureMode: 'Closed' }), 400],
-  ])('goes on with what it had left of %s, but for a sixteenth each time', (_, rule, share) => {
+  ])("resumes with its remainder of %s, minus a sixteenth per restart", (_, rule, share) => {
     const world = connect(rule, 1, 'large');
     useOnce(world, 0);
     world.killOwner();
@@ -298,7 +298,7 @@ describe('a sidecar that is killed and starts again without an owner', () => {
     expect(allowed).toBeGreaterThan((13 / 16) * share);
   });
 
-  it('is not granted the call again that it may owe', () => {
+  it("is not granted its one-call overdraft again", () => {
     const world = connect(createRate(10, DAY_MS));
     world.killOwner();
     expect(burst(world, 0, 5)).toBe(1);
@@ -337,7 +337,7 @@ describe('a sidecar that is killed and starts again without an owner', () => {
 
 it.each([
   1_000, 60_000,
-])('a sidecar that is down for %i ms beside its owner loses a sixteenth of its share of a budget at most', (ms) => {
+])("a sidecar that is down for %i ms while its owner is up loses at most 1/16 of its budget share", (ms) => {
   const world = connect(createBudget(400), 2, 'large');
   useOnce(world, 0);
   world.kill(0);
@@ -349,8 +349,8 @@ it.each([
   expect(allowed).toBeGreaterThan(391);
 });
 
-describe('a change of policies', () => {
-  it('that removes a limit for a moment leaves sidecars their allowances', () => {
+describe("a policy change", () => {
+  it("that briefly removes a limit preserves sidecar allowances", () => {
     const rule = createRate(600, MINUTE_MS);
     const world = connect(rule);
     useOnce(world, 0);
@@ -364,7 +364,7 @@ describe('a change of policies', () => {
     expect(burst(world, 1, 10)).toBe(10);
   });
 
-  it('that lowers a budget and raises it again loses neither shares nor what open calls give back', () => {
+  it("that lowers and then raises a budget loses neither shares nor refunds", () => {
     const world = connect(createBudget(400));
     world.call(0, { units: 20 });
     world.run(5_000);

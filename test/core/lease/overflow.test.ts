@@ -6,7 +6,7 @@ import { SharedWorld } from './shared-world.ts';
 it.each([
   ['budget', createBudget(1_000, { per: ['user'] })],
   ['rate', createRate(1_000, 24 * HOUR_MS, { per: ['user'] })],
-])("shares of keys that meet in the owner's overflow bucket of a %s cost each other only what they use", (_, rule) => {
+])("keys that share the owner's overflow bucket of a %s affect each other only by actual usage", (_, rule) => {
   const saved = Array.from({ length: 2_048 }, (_, at) => ({
     ...({ ruleId: rule.id, kind: 'key', key: ['claimed', '', `early-${at}`], payer: 'other' } as const),
     used: 500,
@@ -28,7 +28,7 @@ it.each([
   }
   world.run(2 * MINUTE_MS);
   expect(unitsOf(allowedOf(world.calls))).toBe(1_000);
-  // A share without an answer would be reported again and again.
+  // A share that got no reply would be reported repeatedly.
   const { reports } = world;
   world.run(MINUTE_MS);
   expect(world.reports - reports).toBeLessThan(20);

@@ -1,4 +1,4 @@
-// Overrides of shared limits. The meters know what the policies said at each time, and nothing of the protocol.
+// Overrides of shared limits. The meters track policy changes but are independent of the protocol.
 
 import { describe, expect, it } from 'vitest';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -29,7 +29,7 @@ function amountsInDenials(calls: readonly DecidedCall[], team: string): number[]
   return [...new Set(denials.map(({ quota }) => quota))];
 }
 
-/** Both teams call through all sidecars. Each makes so many calls a second. */
+/** Both teams call through all sidecars. Each makes `perS` calls per second. */
 function press(world: SharedWorld, ms: number, perS: number, units = 1): DecidedCall[] {
   const endMs = world.nowMs + ms;
   for (const at of world.sidecars.keys())
@@ -69,7 +69,7 @@ describe('a shared budget', () => {
     return world;
   }
 
-  it('gives each key exactly its own amount, also from shares, and denials show it', () => {
+  it('gives each key exactly its own amount, even from shares, and denials show it', () => {
     const world = new SharedWorld({ seed: 1, rule: withOverrides(budget, [RESEARCH, 8_000]), sidecars: 3 });
     const calls = press(world, 40_000, 12, 20);
     expect([allowedBy(calls, 'research'), allowedBy(calls, 'sales')]).toEqual([8_000, 2_000]);
@@ -82,7 +82,7 @@ describe('a shared budget', () => {
   });
 
   describe.each(Object.entries(FAULTS))('if %s', (_, [strike, mend]) => {
-    it.each(['expires', 'is removed'])('allows exactly the rest once an override %s', (end) => {
+    it.each(['expires', 'is removed'])('allows exactly the remainder once an override %s', (end) => {
       const world = spend(end === 'expires' ? UNTIL_MS : HOUR_MS);
       strike(world);
       world.run(5_000);
@@ -123,7 +123,7 @@ describe('a shared budget', () => {
 });
 
 describe.each(Object.entries(FAULTS))('if %s while an override expires', (_, [strike, mend]) => {
-  it('a rate keeps to the amount of each key, and is usable up to it', () => {
+  it("a rate allows up to each key's amount and no more", () => {
     const rule = withOverrides(createRate(10, 1_000, { per, failureMode: 'Closed' }), [
       RESEARCH,
       30,
@@ -139,13 +139,13 @@ describe.each(Object.entries(FAULTS))('if %s while an override expires', (_, [st
     expect(allowedBy(press(world, 20_000, 40), 'research')).toBeGreaterThan(0.8 * 600);
     const after = press(world, 20_000, 40).filter(({ cameMs }) => cameMs >= UNTIL_MS);
     expect(allowedBy(after, 'research')).toBeLessThanOrEqual(210);
-    // With a sidecar cut off, three quarters of so small a rate are used, with or without overrides.
+    // With a sidecar disconnected, a rate this small reaches 75 % utilization, with or without overrides.
     expect(allowedBy(after, 'research')).toBeGreaterThan(0.7 * 200);
     expect(amountsInDenials(after, 'research')).toEqual([10]);
     mend(world);
   });
 
-  it.each([1, 4])('a `max` of %i holds again, and the higher one could be used before', (max) => {
+  it.each([1, 4])("a `max` of %i applies again, after the higher one was usable", (max) => {
     const slots = createRule({ unit: 'Concurrency', per, shape: { capacity: max, limit: 0, windowMs: 0 } });
     const world = new SharedWorld({
       seed: 1,
@@ -230,7 +230,7 @@ it('what a lost sidecar may have spent costs each key in proportion to its amoun
   expect([allowedBy(calls, 'research'), allowedBy(calls, 'sales')]).toEqual([9_000, 900]);
 });
 
-/** From `atMs` on, the user has this multiple of the written amount. */
+/** From `atMs` on, the user has this multiple of the configured amount. */
 type Change = { readonly atMs: number; readonly user: string; readonly factor: number };
 
 /** One user's units beyond the limit at the worst moment. A lower amount leaves a rate at most its burst. */
@@ -269,7 +269,7 @@ function excessOf(rule: LimitRule, changes: readonly Change[], calls: readonly D
 }
 
 describe.each(Object.entries(FAULTY_LIMITS))('%s', (_, limit) => {
-  it.each([2, 4])('is never exceeded while overrides change and everything fails: seed %i', (seed) => {
+  it.each([2, 4])("is never exceeded under override changes and random faults: seed %i", (seed) => {
     const { between, pick } = createChoices(1_000 + seed);
     let changes: Change[] = [];
     const meddle = (each: SharedWorld): void => {

@@ -1,4 +1,4 @@
-// Asserts the equations with which the files of core/lease/owner/ open. It only reads, so it cannot change a run.
+// Asserts the equations in the header comments of core/lease/owner/. It only reads, so it cannot change a run.
 
 import type { Slot } from '../../../core/bucket/bucket-shape.ts';
 import type { BucketTable } from '../../../core/bucket/bucket-table.ts';
@@ -32,7 +32,7 @@ export function assertOwnerEquations({ accounts }: ShardOwner): void {
   assertChunks(buckets);
 }
 
-/** By bucket: the units of grants in transit, or for a concurrency limit the slots of granted calls. */
+/** For each bucket, the units of grants in transit, or for a concurrency limit the slots of granted calls. */
 function grantedUnits({ sessions, decider }: ShardOwner['accounts']): ReadonlyMap<Slot, number> {
   const { buckets } = decider.ownerBuckets.tables;
   const units = new Map<Slot, number>();
@@ -78,7 +78,7 @@ function assertFreeUnits(bucket: BucketShares, buckets: BucketTable, granted: nu
     inUse.reduce((sum, each) => sum + each.refilled(last.limit, last.atMs), 0),
   ];
   const outside = leased + missingHeld + oldLeases.burst + Math.floor(refilled) + granted;
-  // The bucket's room is its capacity, less its level and what is withheld.
+  // The bucket's free space is its capacity, minus its level and what is withheld.
   assertEqual(
     'free-units.ts: burst - level - room = leased + refilled + granted',
     buckets.withheld[slot] as number,

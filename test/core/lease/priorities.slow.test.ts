@@ -1,4 +1,4 @@
-// Who gets how much of a shared rate that is full.
+// How a saturated shared rate is divided among callers.
 
 import { describe, expect, it } from 'vitest';
 import { Parties } from '../../../core/lease/owner/parties.ts';
@@ -19,7 +19,7 @@ describe.each([
   ['Deny', 0],
   ['Hold', 2_000],
 ])('under %s', (_, maxWaitMs) => {
-  /** A hundred sidecars take turns only where the limit is large. */
+  /** A hundred sidecars take turns only if the limit is large. */
   const got = (limit: number, parties: readonly Party[]) => {
     const result = contest(createRate(limit, 1_000, { maxWaitMs }), parties);
     expect(result.over).toBe(0);
@@ -30,7 +30,7 @@ describe.each([
   it.each([
     [1, 100],
     [100, 300],
-  ])('Critical keeps 95 percent of its calls beside %i Background pods, which get the rest', (pods, limit) => {
+  ])('Critical keeps 95 percent of its calls alongside %i Background pods, which get the rest', (pods, limit) => {
     const result = got(limit, [
       { wants: 0.6, priority: 'Critical' },
       { wants: 3, priority: 'Background', pods },
@@ -39,7 +39,7 @@ describe.each([
     expect(result.got[1]).toBeGreaterThan(0.3);
   });
 
-  it('each priority gets its weight of the limit, within three hundredths of it', () => {
+  it("each priority gets its weighted share, within 3 percent of the limit", () => {
     const result = got(
       100,
       CLASSES.map((priority) => ({ wants: 0.8, priority })),
@@ -48,14 +48,14 @@ describe.each([
       expect(Math.abs((result.got[at] ?? 0) - WEIGHTS[priority] / 31)).toBeLessThan(0.03);
   });
 
-  it('a user who wants ten times as much as another gets at most 1.05 times its half', () => {
+  it("a user with ten times another's demand gets at most 1.05 times its fair half", () => {
     expect(got(100, [{ wants: 6 }, { wants: 0.6 }]).got[0]).toBeLessThanOrEqual(0.525);
   });
 
   it.each([
     [10, 100],
     [100, 300],
-  ])('a user with %i pods beside one with one pod gets, of %i calls a second, at most 1.05 times its half', (pods, limit) => {
+  ])("a user with %i pods against one pod gets at most 1.05 times half of %i calls a second", (pods, limit) => {
     expect(got(limit, [{ wants: 3, pods }, { wants: 1 }]).got[0]).toBeLessThanOrEqual(0.525);
   });
 });
@@ -72,8 +72,8 @@ it('a thousand agents at 200 sidecars that announce a deadline and start in the 
   expect(allowedOf(calls)).toHaveLength(1_000);
 });
 
-describe('a sidecar counts', () => {
-  /** Each sidecar has had so much, for calls of these proven users. */
+describe("for fairness, a sidecar is counted", () => {
+  /** Each argument gives the units that a sidecar received and the verified users that it served. */
   const countedOf = (...sidecars: readonly (readonly [units: number, ...users: string[]])[]): number[] => {
     const parties = new Parties({
       tuning: OWNER_TUNING.parties,
@@ -85,21 +85,21 @@ describe('a sidecar counts', () => {
     return sidecars.map((_, at) => Math.round(parties.countedUnits(`${at}`, 0)));
   };
 
-  it('for itself where all are of one party, or each of its own', () => {
+  it("individually if all sidecars share one party or each has its own", () => {
     expect(countedOf([400, 'a'], [100, 'a'])).toEqual([400, 100]);
     expect(countedOf([400, 'a'], [100, 'b'])).toEqual([400, 100]);
   });
 
-  it('as its party, unless it had far less than the busy ones of it', () => {
+  it("with its party, unless it received far less than the party's busy sidecars", () => {
     expect(countedOf([400, 'a'], [390, 'a'], [10, 'a'], [800, 'b'])).toEqual([800, 800, 0, 800]);
   });
 
-  it('as its agent where it serves several users', () => {
+  it("by its agent if it serves several users", () => {
     expect(countedOf([400, 'a', 'b'], [400, 'c', 'd'], [800, 'a'])).toEqual([800, 800, 800]);
   });
 });
 
-describe('shares are called back', () => {
+describe("shares are recalled", () => {
   const holding = [16, 1, 4].map((weight) => ({ weight, leased: 10 }));
 
   it.each([

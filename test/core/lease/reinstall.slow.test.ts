@@ -1,4 +1,5 @@
-// The control plane is installed again. Old sidecars reach it late, since they must get its new CA first; a new one is there at once.
+// The control plane is reinstalled. A new sidecar connects immediately, but old ones reconnect late because they need
+// the new CA first.
 
 import { describe, expect, it } from 'vitest';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -11,11 +12,11 @@ const OLD = [0, 1, 2];
 const NEW = 3;
 
 type Reinstall = {
-  /** `killOwner`: etcd stopped first, as that of the chart does. */
+  /** `killOwner` simulates etcd stopping first, as the chart's etcd does. */
   readonly end?: 'killOwner' | 'stopOwner';
-  /** From the start of the new sidecar until the first old one is back. */
+  /** The time from the new sidecar's start until the first old one reconnects. */
   readonly backMs: number;
-  /** Calls of each sidecar. */
+  /** Calls per second for each sidecar. */
   readonly perS?: number;
   readonly rule?: LimitRule;
 };
@@ -43,25 +44,25 @@ function reinstall({ end = 'killOwner', backMs, perS = 1, rule = RULE }: Reinsta
 const waitsOf = (calls: readonly DecidedCall[]): number[] =>
   calls.filter(({ sidecar }) => sidecar === NEW).map(({ atMs, cameMs }) => atMs - cameMs);
 
-describe('a new sidecar at a new owner to which the old ones have not reported', () => {
+describe("a new sidecar at a new owner, before old sidecars have reported", () => {
   it.each<Reinstall>([
     { backMs: 600 },
     { backMs: 5_000 },
     { backMs: 70_000 },
     { backMs: 600, end: 'stopOwner' },
     { backMs: 12_000, end: 'stopOwner' },
-  ])('is denied nothing of a lightly used limit: %j', (given) => {
+  ])("gets no denials under a lightly used limit: %j", (given) => {
     const calls = reinstall(given);
     expect(waitsOf(calls).length).toBeGreaterThan(35);
     expect(calls.filter(({ reason }) => reason !== '')).toEqual([]);
   });
 
-  it('is not held under failureMode Open, where a sidecar that gives up would allow the call alone', () => {
+  it("is not held under failureMode Open, which would allow the call locally anyway", () => {
     const calls = reinstall({ backMs: 5_000, rule: { ...RULE, failureMode: 'Open' } });
     expect(Math.max(...waitsOf(calls))).toBeLessThan(2_000);
   });
 
-  it('gets no more than a full limit has, is denied for that limit, and waits 15 s at most', () => {
+  it("cannot exceed a saturated limit, is denied by it, and waits at most 15 s", () => {
     const calls = reinstall({ backMs: 20_000, perS: 4 });
     expect(excessOf(RULE, calls)).toBe(0);
     const reasons = calls.filter(({ sidecar }) => sidecar === NEW).map(({ reason }) => reason);
@@ -69,7 +70,7 @@ describe('a new sidecar at a new owner to which the old ones have not reported',
     expect(Math.max(...waitsOf(calls))).toBeLessThan(16_000);
   });
 
-  it('does not wait for a limit that only records', () => {
+  it("does not wait for a limit in Shadow mode", () => {
     const calls = reinstall({ backMs: 12_000, rule: { ...RULE, shadow: true } });
     expect(Math.max(...waitsOf(calls))).toBeLessThan(1_000);
   });

@@ -1,5 +1,5 @@
-// Sidecars and owners of one shard in virtual time, with a meter that knows nothing of either: it sees every call at the moment
-// at which its sidecar lets it go.
+// Sidecars and owners of one shard in virtual time, with an independent meter that records each call when its sidecar
+// forwards it.
 
 import { type CallCost, NOTHING } from '../../../core/call/cost.ts';
 import { createCostVector, UNIT_INDEX } from '../../../core/call/unit.ts';
@@ -17,7 +17,7 @@ export type MeteredCall = {
   readonly atMs: number;
   readonly reserved: number;
   readonly sidecar: number;
-  /** Undefined while it runs. */
+  /** When the call ended, or undefined while it is running. */
   endedMs: number | undefined;
   used: number;
 };
@@ -27,33 +27,33 @@ export type WorldOptions = {
   readonly rules: readonly LimitRule[];
   readonly sidecars: number;
   readonly faults: Faults;
-  /** Calls a second of all sidecars together, and the most that one reserves. */
+  /** The total calls per second across sidecars, and the maximum reservation per call. */
   readonly callsPerS: number;
   readonly maxTokens: number;
   readonly maxHoldMs: number;
-  /** An owner dies so often; Infinity for never. */
+  /** The interval between owner crashes, or Infinity for none. */
   readonly crashEveryMs: number;
 };
 
 const STEP_MS = 5;
 
-/** From the death of an owner until its claim is over and another one has taken over. */
+/** The time from an owner's crash until its claim has expired and a successor has taken over. */
 const TAKEOVER_MS = 5_000;
 
 type SimulatedSidecar = {
   client: ReserveClient;
-  /** Its clock: not that of others, and not as fast. */
+  /** Each clock has its own offset and drift. */
   readonly offsetMs: number;
   readonly rate: number;
   readonly waiting: Map<number, number>;
   readonly running: { readonly id: number; readonly call: MeteredCall; readonly endsMs: number }[];
 };
 
-/** One run. */
+/** One simulation run. */
 export class ReserveWorld {
   readonly calls: MeteredCall[] = [];
   refused = 0;
-  /** Of calls that were open when an owner died: what they had reserved. */
+  /** The units reserved by calls that were in flight when an owner crashed. */
   reservedAtCrashes = 0;
   crashes = 0;
   messages = 0;
@@ -82,7 +82,7 @@ export class ReserveWorld {
     this.#crashMs = options.crashEveryMs;
   }
 
-  /** Lets so much time pass. */
+  /** Advances time by `ms`. */
   run(ms: number): void {
     for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; this.#nowMs += STEP_MS) {
       if (this.#nowMs >= this.#crashMs) this.#crash();
@@ -154,7 +154,7 @@ export class ReserveWorld {
     assertOwnerEquations(owner);
     const due = owner.takeDueUse();
     if (due !== undefined) {
-      // A write whose result is lost may have happened.
+      // A write may succeed even if its acknowledgement is lost.
       this.#network.send(this.#nowMs, () => this.#disk.save(due));
       this.#network.send(this.#nowMs + 25, () => {
         if (this.#owner === owner) this.#saved(owner, due);

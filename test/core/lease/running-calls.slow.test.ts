@@ -1,4 +1,4 @@
-// The books of a budget while calls run across a change of owner, the end of a period or a restore.
+// Budget accounting while calls run across a change of owner, the end of a period or a restore.
 
 import { describe, expect, it } from 'vitest';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -90,7 +90,7 @@ it('refunds stay in a share while its owner is gone, and so are not written off'
   expect(books?.writtenOff).toBeLessThan(1e6);
 });
 
-it('a loss is not listed under the next period if its write has waited until then', () => {
+it("a write-off is not attributed to the next period if its write is delayed until then", () => {
   const world = startWorld(createBudget(100_000), { untilMidnightMs: 60_000 });
   world.writeMs = 120_000;
   world.call(0, { units: 1_000 });
@@ -113,7 +113,7 @@ describe('a call from before midnight', () => {
     expect(booksOf(world)).toMatchObject([{ used: 1, writtenOff: 0 }]);
   });
 
-  it('is not written off of the new day with its sidecar', () => {
+  it("is not written off against the new day when its sidecar is lost", () => {
     const world = startWorld(createBudget(100_000), { untilMidnightMs: 60_000 });
     for (let call = 0; call < 13; call++) {
       world.call(0, { units: 1_000, lastsMs: call < 10 ? 0 : 100_000 });

@@ -1,4 +1,5 @@
-// Sidecars, the owner of one limit and a network between them, in virtual time. Every call is written down as its sidecar decides it.
+// Sidecars, the owner of one limit and a network between them, in virtual time. Every call is recorded as its sidecar
+// decides it.
 
 import type { BudgetAction, BudgetResult } from '../../../core/budgets/budget-action.ts';
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
@@ -29,40 +30,43 @@ export type WorldOptions = {
   readonly seed: number;
   readonly rule: LimitRule;
   readonly sidecars: number;
-  /** Left out: messages arrive in order, as on a stream. They take 1 to 50 ms, late ones up to 3 s. */
+  /** By default, messages arrive in order, as on a stream. They take 1 to 50 ms, late ones up to 3 s. */
   readonly faults?: Faults | undefined;
-  /** How the first owner begins. */
+  /** The initial state of the first owner. */
   readonly owner?: Partial<OwnerStart>;
-  /** The owner reads one report after the other, and takes so long for each. Left out: no time. */
+  /** The time that the owner takes for each report, which it processes sequentially. Defaults to 0. */
   readonly reportMs?: number | undefined;
-  /** How long a write of the usage takes. Left out: no time. */
+  /** The latency of a usage write. Defaults to 0. */
   readonly writeMs?: number | undefined;
-  /** The priority that each sidecar reports; the policies allow all of them. Left out: Normal. */
+  /** The priority that each sidecar reports; the policies allow all of them. Defaults to Normal. */
   readonly priorityOf?: (at: number) => Priority;
-  /** For one of several clusters: their common time, and what else its owner sends. */
+  /** For multi-cluster simulations: the shared clock, and a hook that sends the owner's other messages. */
   readonly cluster?: { readonly agenda: Agenda; readonly serve: (owner: ShardOwner) => void };
   /** Gives the tuning of each new owner and each new sidecar. Default: the real ones. */
   readonly tuning?: { owner(): OwnerTuning; sidecar(): SidecarTuning } | undefined;
   readonly transcript?: Transcript | undefined;
 };
 
-/** One call: `units` are reserved, and it ends after `lastsMs` with `used`. One unit, and over at once, unless it says otherwise. */
+/**
+ * A call that reserves `units` and ends after `lastsMs` with a usage of `used`. By default it costs one unit and ends
+ * immediately.
+ */
 export type Wish = {
   readonly user?: string;
-  /** Left out: each sidecar has an agent of its own. */
+  /** The caller. By default, each sidecar has its own agent. */
   readonly by?: Partial<Call>;
-  /** Its client announces a deadline. */
+  /** Whether the client announces a deadline. */
   readonly prefersHold?: boolean;
   readonly units?: number;
   readonly used?: number;
   readonly lastsMs?: number;
-  /** Its estimate for limits that are not strict. Left out: `units`. */
+  /** The estimate for non-strict limits. Defaults to `units`. */
   readonly learned?: number;
-  /** A second after it is allowed, it reports that it has used this much. */
+  /** The usage that the call reports one second after it is allowed. */
   readonly usedSoFar?: number;
 };
 
-/** What became of one. `reason`: '' where it was allowed. */
+/** The outcome of a call. `reason` is '' if it was allowed. */
 export type DecidedCall = {
   readonly sidecar: number;
   readonly user: string;
@@ -82,18 +86,18 @@ const PRIORITY_RULES = (Object.keys(WEIGHTS) as Priority[]).map((priority) => ({
   selector: [{ operator: 'Exists', key: priority }] as const,
 }));
 
-/** It begins with an owner, and with sidecars that connect to it. */
+/** Starts with an owner and sidecars that connect to it. */
 export class SharedWorld {
   readonly agenda: Agenda;
   readonly auditor: Auditor;
   readonly choices: Choices;
-  /** In the order of their decisions. */
+  /** All calls, in decision order. */
   readonly calls: DecidedCall[] = [];
   readonly sidecars: SimulatedSidecar[] = [];
-  /** Sidecars whose messages are lost: those that they send, and those to them. */
+  /** Sidecars whose outgoing (`mute`) or incoming (`deaf`) messages are dropped. */
   readonly mute = new Set<number>();
   readonly deaf = new Set<number>();
-  /** Sidecars of an earlier version, which do not know that slots can be leased. */
+  /** Sidecars of an earlier version, which do not support leased slots. */
   readonly old = new Set<number>();
   /** What owners have written off. */
   readonly lost: KeyLoss[] = [];
@@ -103,14 +107,14 @@ export class SharedWorld {
   ownerClockAheadMs = 0;
   readonly #faults: Faults | undefined;
   readonly #reportMs: number;
-  /** The write that is running. It takes effect when it ends, or when its owner does. */
+  /** The write in progress. It takes effect when it completes or its owner stops. */
   #writing: DueUse | undefined;
   readonly #priorityOf: WorldOptions['priorityOf'];
   /** What owners have saved, by bucket. */
   readonly #saved = new Map<string, UseRecord>();
   /** Processes that are not known to be dead, and where they run. */
   readonly #register = new Map<string, number>();
-  /** When the last message arrives, by way. */
+  /** The arrival time of the last message in each direction of each link. */
   readonly #arrivesMs = new Map<number, number>();
   readonly #cluster: WorldOptions['cluster'];
   readonly #tuning: WorldOptions['tuning'];
@@ -150,7 +154,7 @@ export class SharedWorld {
     return this.agenda.nowMs;
   }
 
-  /** What views show as used of each key of a budget. Leases count as left. */
+  /** The usage that views show for each key of a budget. Leased units count as remaining. */
   get used(): ReadonlyMap<string, number> {
     const standings = this.#owner?.standingsByKey(this.#rule, this.nowMs) ?? [];
     const { capacity } = this.#rule.shape;
@@ -211,7 +215,7 @@ export class SharedWorld {
     });
   }
 
-  /** From now on calls come at random times, so many a second, but for those that `wish` leaves out. */
+  /** Starts making `perS` calls per second at random times. Skips a call if `wish` returns undefined. */
   keepCalling(at: number, perS: number, wish: () => Wish | undefined = () => ({})): void {
     const next = (afterMs: number): void => {
       const atMs = afterMs - (1_000 * Math.log(this.choices.between(1, 1e9) / 1e9)) / perS;
@@ -224,7 +228,7 @@ export class SharedWorld {
     if (perS > 0) next(this.nowMs);
   }
 
-  /** No message reaches the sidecar, and none of it arrives, until `heal`. */
+  /** Drops all messages to and from the sidecar until `heal`. */
   cutOff(at: number): void {
     this.#transcript?.add(this.nowMs, `sidecar ${at} is disconnected`);
     this.mute.add(at);
@@ -242,18 +246,18 @@ export class SharedWorld {
     this.auditor.afterSidecar(this.#sidecar(at), this.nowMs);
   }
 
-  /** Its death becomes known. */
+  /** Reports the sidecar as dead. */
   bury(at: number): void {
     this.#bury(this.#sidecar(at).instance, 'permanent');
   }
 
-  /** It is killed, and begins with what it has kept. */
+  /** Kills the sidecar and restarts it from its persisted state. */
   restart(at: number): void {
     this.kill(at);
     this.start(at, this.#sidecar(at).kept);
   }
 
-  /** A new process runs there. Once it reports, the owner knows that all earlier ones are dead. */
+  /** Starts a new sidecar process. Once it reports, the owner knows that all earlier ones are dead. */
   start(at: number, saved: SavedShares | undefined): void {
     const instance = `${this.#processes++}`;
     if (saved !== undefined && this.#rule.shape.calendar === undefined)
@@ -297,7 +301,7 @@ export class SharedWorld {
     for (const sidecar of this.sidecars) sidecar.disconnect();
   }
 
-  /** It shuts down gracefully: the next one knows what was used. */
+  /** Shuts down the owner gracefully, handing over its usage to the next one. */
   stopOwner(): void {
     this.#endWrite();
     this.#listLosses();
@@ -307,7 +311,7 @@ export class SharedWorld {
     this.killOwner();
   }
 
-  /** The store loses all use. Kill the owner first. */
+  /** Deletes all usage from the store. Kill the owner first. */
   forgetUse(): void {
     this.auditor.except('etcd was emptied');
     this.#saved.clear();
@@ -329,7 +333,7 @@ export class SharedWorld {
     };
   }
 
-  /** The owner has got something that did not come from a sidecar. */
+  /** Wakes the owner after input that did not come from a sidecar. */
   wakeOwner(): void {
     this.#owner?.wake(this.nowMs, this.nowMs + this.ownerClockAheadMs);
     this.#serveAt(this.nowMs);
@@ -361,14 +365,14 @@ export class SharedWorld {
     this.#serveAt(this.nowMs);
   }
 
-  /** It is saved as soon as the world runs on. */
+  /** The change is persisted as soon as the simulation continues. */
   changeBudget(act: BudgetAction, mayWait: boolean): BudgetResult {
     this.auditor.edited();
     this.#serveAt(this.nowMs);
     return this.#owner?.changeBudget(act, mayWait, this.nowMs) ?? { outcome: 'pending' };
   }
 
-  /** The limit gets other numbers, or is removed: at its owner, and at these sidecars. */
+  /** Changes or removes the limit on its owner and on the given sidecars. */
   edit(rule: LimitRule | undefined, followers: readonly number[]): void {
     const rules = rule === undefined ? [] : [rule];
     this.auditor.edited();
@@ -458,7 +462,7 @@ export class SharedWorld {
       this.#send(at, 'down', () => sidecar.take(readReply(toReplyMessage(reply))));
   }
 
-  /** The write takes effect at once, and its result comes later. */
+  /** The write takes effect immediately and is acknowledged later. */
   #saveSlots(owner: ShardOwner): void {
     const shares = owner.takeHeldShares(this.nowMs);
     this.#savedSlots = shares.filter(isOfSlots);

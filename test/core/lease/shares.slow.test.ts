@@ -19,7 +19,7 @@ describe.each([
   ['100 calls/min', { alone: 0.8, lightAlone: 0.98, unfair: 0.01, reportsPerS: 0.55 }],
   ['1M tokens/min', { alone: 0.8, lightAlone: 0.95, unfair: 0.01, reportsPerS: 0.85 }],
 ] as const)('ten sidecars under %s', (name, target) => {
-  it('use all of it fairly, with few messages, when they want three times as much', () => {
+  it("share the full limit fairly, with few messages, at three times the demand", () => {
     const { over, used, alone, unfair, reportsPerS } = measureConnected(RATES[name], evenly(10, 3), 1);
     expect(over).toBe(0);
     expect(used).toBeGreaterThan(0.98);
@@ -28,27 +28,27 @@ describe.each([
     expect(reportsPerS).toBeLessThan(target.reportsPerS);
   });
 
-  it('decide nearly all by themselves while little is used', () => {
+  it("decide almost all calls locally under light load", () => {
     const { passed, alone } = measureConnected(RATES[name], evenly(10, 0.3), 1);
     expect(passed).toBe(1);
     expect(alone).toBeGreaterThan(target.lightAlone);
   });
 });
 
-it('of 40 calls a second, who wants 180 gets what three others leave who want 7', () => {
+it("at 40 calls a second, a sidecar that wants 180 gets what three that want 7 leave unused", () => {
   const { used, unfair } = measureConnected(RATES['40 calls/s'], [4.5, 0.175, 0.175, 0.175], 1);
   expect(used).toBeGreaterThan(0.98);
   expect(unfair).toBeLessThan(0.02);
 });
 
-it('a bucket that takes no whole number of milliseconds to fill is shared like any other', () => {
+it("shares a bucket whose fill time is not a whole number of milliseconds", () => {
   const rule = createRule({ shape: { capacity: 10, limit: 3, windowMs: 1_000 } });
   const { over, used } = measureConnected({ rule, cost: () => 1 }, evenly(3, 3), 1);
   expect(over).toBe(0);
   expect(used).toBeGreaterThan(0.9);
 });
 
-it('many sidecars without calls report once in 10 s, also under a limit a second', () => {
+it("idle sidecars report every 10 s, even under a per-second limit", () => {
   const world = new SharedWorld({ seed: 1, rule: RATES['40 calls/s'].rule, sidecars: 50 });
   world.run(25_000);
   const before = world.reports;
@@ -64,7 +64,7 @@ it('no call is denied under a budget before it is nearly used up', () => {
 });
 
 describe('settling', () => {
-  it('gives back no more than the bucket would still hold', () => {
+  it('refunds no more than the bucket would still hold', () => {
     const rule = createRate(100, 10_000);
     const world = new SharedWorld({ seed: 1, rule, sidecars: 1 });
     world.run(1_000);
@@ -78,7 +78,7 @@ describe('settling', () => {
     expect(excessOf(rule, world.calls)).toBe(0);
   });
 
-  it.each(['its owner', 'no owner'])('never forgives what a call cost beyond its share, with %s', (owner) => {
+  it.each(['its owner', 'no owner'])("always charges a call's cost beyond its share, with %s", (owner) => {
     const world = new SharedWorld({ seed: 1, rule: createBudget(6_400), sidecars: 2 });
     world.run(1_000);
     world.call(0, { units: 10 });
@@ -98,11 +98,11 @@ describe('settling', () => {
 describe.each([
   ['a rate', (limit: number) => createRate(limit, HOUR_MS)],
   ['a budget', createBudget],
-])('a sidecar that holds much of %s and does not apply the new policies', (_, create) => {
+])("a sidecar on stale policies with a large share of %s", (_, create) => {
   it.each([
     ['lowered', create(10), 10],
     ['removed', undefined, 0],
-  ])('has given it back 1.5 s after the limit is %s', (_how, rule, most) => {
+  ])("returns the share within 1.5 s after the limit is %s", (_how, rule, most) => {
     const owner = { budgetShares: 'large' } as const;
     const world = new SharedWorld({ seed: 1, rule: create(10_000), sidecars: 1, owner });
     world.run(1_000);
@@ -139,7 +139,7 @@ it.each([
 it.each([
   ['was lowered', (world: SharedWorld) => world.edit(createBudget(4_000), [1, 2])],
   ['was overrun by a call', (world: SharedWorld) => world.call(2, { used: 20_000 })],
-])('what a disconnected sidecar holds of a budget that %s is no share for others', (_, useUp) => {
+])("a disconnected sidecar's share of a budget that %s is not leased to others", (_, useUp) => {
   const world = new SharedWorld({ seed: 1, rule: createBudget(10_000), sidecars: 3 });
   world.run(1_000);
   for (const at of [0, 1, 2]) world.call(at, { used: 1_500 });

@@ -1,5 +1,5 @@
-// One process of a sidecar in virtual time: its real decider, shard client and waiting calls, with a
-// clock that is a little wrong.
+// One process of a sidecar in virtual time: its real decider, shard client and waiting calls, with a slightly drifting
+// clock.
 
 import type { CostVector } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
@@ -26,19 +26,19 @@ import { ShardClient } from '../../../sidecar/control/reserve/shard-client.ts';
 import { createCall } from '../sample-rules.ts';
 import type { Agenda } from './agenda.ts';
 
-/** Days are simulated: a sidecar without a call for so long looks at its shares less often. */
+/** Simulations span days, so a sidecar that has been idle this long checks its shares less often. */
 const QUIET_MS = 20_000;
 const QUIET_TICK_MS = 200;
 
 export type SidecarStart = {
   readonly agenda: Agenda;
-  /** Another one for each process. */
+  /** Unique to each process. */
   readonly instance: string;
   readonly rule: LimitRule;
   readonly priorities: Priorities;
-  /** Its milliseconds in one true one. */
+  /** The speed of its clock relative to true time. */
   readonly clockRate: number;
-  /** Of an earlier process. */
+  /** Shares persisted by the previous process. */
   readonly kept: SavedShares | undefined;
   readonly tuning?: SidecarTuning | undefined;
   /** Called after everything that the sidecar does. */
@@ -66,10 +66,10 @@ type OpenCall = {
 
 export class SimulatedSidecar {
   readonly instance: string;
-  /** What is in its state folder, and how often that was written. */
+  /** The contents of the state folder, and the number of writes to it. */
   kept: SavedShares | undefined;
   writes = 0;
-  /** Bands of `warnAt` that it has warned of. */
+  /** The `warnAt` thresholds that have triggered a warning. */
   readonly warnings: number[] = [];
   isDead = false;
   readonly shares: ShareHolder;
@@ -119,7 +119,7 @@ export class SimulatedSidecar {
     );
   }
 
-  /** It has a new stream to an owner. */
+  /** Opens a new stream to an owner. */
   connect(): void {
     this.#shardClient.connect(
       { isFull: false, send: ({ message }) => this.#start.send(readReport(message?.value as ShardReport)) },

@@ -1,4 +1,4 @@
-// Concurrency limits whose slots are leased. The meter counts the calls that run, and knows nothing of the protocol.
+// Concurrency limits whose slots are leased. The meter counts the calls that run, and is independent of the protocol.
 
 import { describe, expect, it } from 'vitest';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -9,7 +9,7 @@ import { SharedWorld, type Wish, type WorldOptions } from './shared-world.ts';
 
 const LONG = { lastsMs: 10 * HOUR_MS };
 
-/** Each sidecar has made one call, and holds what it gets for that. */
+/** Creates sidecars that have each made one call and received a lease. */
 function connect(rule: LimitRule, sidecars = 2, more: Partial<WorldOptions> = {}): SharedWorld {
   const world = new SharedWorld({ seed: 1, rule, sidecars, ...more });
   for (let at = 0; at < sidecars; at++) world.call(at);
@@ -17,7 +17,7 @@ function connect(rule: LimitRule, sidecars = 2, more: Partial<WorldOptions> = {}
   return world;
 }
 
-/** How many of so many calls, long ones by default, are allowed within `ms`. */
+/** Makes calls (long-running by default) and returns how many are allowed within `ms`. */
 function fill(
   world: SharedWorld,
   at: number,
@@ -35,7 +35,7 @@ describe('under a lightly used limit', () => {
     { max: 40, sidecars: 1, perS: 3 },
     { max: 40, sidecars: 4, perS: 1 },
     { max: 400, sidecars: 3, perS: 30 },
-  ])('99 % of the calls pass at once through an outage and a takeover: %j', ({ max, sidecars, perS }) => {
+  ])('99 % of the calls pass immediately through an outage and a takeover: %j', ({ max, sidecars, perS }) => {
     const world = connect(createSlots(max), sidecars);
     world.call(0, LONG);
     for (let at = 0; at < sidecars; at++) world.keepCalling(at, perS, () => ({ lastsMs: 500 }));
@@ -49,7 +49,7 @@ describe('under a lightly used limit', () => {
     expect(atOnce.length / calls.length).toBeGreaterThanOrEqual(0.99);
   });
 
-  it('a sidecar whose only call was an hour ago has slots in an outage, beside a busy one', () => {
+  it("a sidecar idle for an hour still has slots in an outage, alongside a busy one", () => {
     const world = connect(createSlots(40));
     world.keepCalling(1, 0.05);
     world.run(HOUR_MS);
@@ -58,7 +58,7 @@ describe('under a lightly used limit', () => {
     expect(fill(world, 0, 8, { ms: 0 })).toBe(8);
   });
 
-  it('a call that finds its share in use waits for a call to end, in an outage too', () => {
+  it("a call waits for a free slot when its share is in use, even in an outage", () => {
     const world = connect(createSlots(4));
     world.killOwner();
     world.run(5_000);
@@ -70,7 +70,7 @@ describe('under a lightly used limit', () => {
     ['max is twice the number of sidecars', createSlots(6), {}, 3],
     ['max is less than that', createSlots(5), {}, 0],
     ['the setting is off', createSlots(40), { concurrencyShares: 'off' }, 0],
-  ] as const)('if %s, so many of three sidecars pass in an outage', (_, rule, owner, passed) => {
+  ] as const)("if %s, the expected number of three sidecars allow calls in an outage", (_, rule, owner, passed) => {
     const world = connect(rule, 3, { owner });
     world.killOwner();
     expect([0, 1, 2].reduce((sum, at) => sum + fill(world, at, 1), 0)).toBe(passed);
@@ -100,7 +100,7 @@ describe('idle slots', () => {
     expect(fill(world, 1, 5)).toBe(2);
   });
 
-  it('do not let a low priority pass a high one under a full limit', () => {
+  it('do not let a low priority overtake a high one under a full limit', () => {
     const passedOf = (concurrencyShares: 'on' | 'off') => {
       const world = connect(createSlots(8, { maxWaitMs: 5_000 }), 2, {
         owner: { concurrencyShares },
@@ -116,8 +116,8 @@ describe('idle slots', () => {
   });
 });
 
-describe('the slots of a sidecar that is cut off', () => {
-  it('stay set aside by each new owner, and only those, until it is known to be dead', () => {
+describe("the slots of a partitioned sidecar", () => {
+  it("are the only ones that each new owner reserves, until the sidecar is known to be dead", () => {
     const world = connect(createSlots(40));
     world.cutOff(0);
     for (let owners = 0; owners < 2; owners++) {
@@ -151,7 +151,7 @@ describe('an owner of an earlier version', () => {
     expect(fill(world, 1, 30)).toBe(3);
   });
 
-  it('is followed by one that counts each of those calls once', () => {
+  it("hands over to an owner that counts each call on a leased slot once", () => {
     const world = connect(createSlots(20));
     fill(world, 0, 3);
     for (const concurrencyShares of ['off', 'on'] as const) {
@@ -207,14 +207,14 @@ describe('an edit', () => {
   });
 });
 
-it('a listed agent loses no slots to an unlisted one of its name that holds idle ones', () => {
+it("a listed agent loses no slots to an idle unlisted agent with the same name", () => {
   const world = new SharedWorld({ seed: 1, rule: createSlots(20, { per: ['agent'] }), sidecars: 2 });
   world.call(0, { by: { agent: 'coder', agentListed: false } });
   world.run(3_000);
   expect(fill(world, 1, 30, { by: { agent: 'coder', agentListed: true } })).toBe(20);
 });
 
-it('pods that come and go leave no slot behind, across changes of the owner', () => {
+it("pod churn leaks no slots across owner changes", () => {
   const world = connect(createSlots(40), 1);
   const pods = 20;
   for (let at = 1; at <= pods; at++) {
@@ -232,7 +232,7 @@ it('pods that come and go leave no slot behind, across changes of the owner', ()
   expect(fill(world, 0, 50)).toBe(40);
 });
 
-it('more keys than a report has room for are reserved at the owner, and get shares once others are idle', () => {
+it("keys that do not fit in a report are reserved at the owner, and get shares once others are idle", () => {
   const world = connect(createSlots(4, { per: ['user'] }), 1);
   for (let user = 0; user < 200; user++) world.call(0, { user: `user-${user}` });
   expect(allowedOf(world.run(3 * MINUTE_MS))).toHaveLength(200);

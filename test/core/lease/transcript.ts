@@ -1,5 +1,5 @@
-// Records everything that a simulation's parties tell each other, save and decide, one line for each event.
-// Messages are written with their protobuf names, so a refactoring of core/lease/ leaves a transcript unchanged.
+// Records everything that a simulation's parties send, save and decide, one line for each event. Messages are written
+// with their protobuf names, so a refactoring of core/lease/ leaves a transcript unchanged.
 
 import { createHash } from 'node:crypto';
 import { toJson } from '@bufbuild/protobuf';
@@ -40,7 +40,7 @@ export class Transcript {
   }
 }
 
-/** The order of an object's keys is not behaviour. */
+/** Sorts object keys, because their order is not significant. */
 function withSortedKeys(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
   return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));

@@ -1,4 +1,4 @@
-// No tuning value is needed to keep a limit. Each owner and each sidecar of a run gets values of its own, as after an
+// Limits must hold for any tuning values. Each owner and each sidecar of a run gets values of its own, as after an
 // upgrade, and the simulation asserts its equations after every step.
 
 import fc from 'fast-check';
@@ -65,7 +65,7 @@ describe('under any tuning and any faults', () => {
     });
   });
 
-  it('a crowded rate, which is served in rounds, is not exceeded', () => {
+  it('a contended rate, which is served in rounds, is not exceeded', () => {
     forRandomTunings((seed, tuning) => {
       const rule = createRate(300, 1_000, { failureMode: 'Closed' });
       const world = new SharedWorld({

@@ -1,4 +1,4 @@
-// What goes wrong, and what changes, while sidecars take turns.
+// Faults and changes while sidecars take turns.
 
 import { expect, it } from 'vitest';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -17,7 +17,7 @@ function createCrowd(rule: LimitRule, faults?: WorldOptions['faults']) {
   return { world, crowd };
 }
 
-it('the limit holds while messages are lost and sidecars and the owner die, and is used again afterwards', () => {
+it("the limit is enforced through message loss and crashes, and is usable afterwards", () => {
   const rule = createRate(300, 1_000, { failureMode: 'Closed' });
   const { world } = createCrowd(rule, { lost: 20, doubled: 20, late: 10 });
   const [cutOff, killed] = [CROWD.slice(0, 8), CROWD.slice(8, 12)];
@@ -35,17 +35,17 @@ it('the limit holds while messages are lost and sidecars and the owner die, and 
   expect(excessOf(rule, world.calls)).toBe(0);
   expect(allowed.length).toBeGreaterThan(0.8 * 900);
   expect(new Set(allowed.map(({ sidecar }) => sidecar)).size).toBe(CROWD.length);
-  // Without turns they are ten a second.
+  // Without turns, there would be ten reports per second.
   expect((world.reports - reports) / 3 / CROWD.length).toBeLessThan(6);
 });
 
-it('a crowd gets all of a slow rate but what refills in a minute', () => {
+it("many sidecars can use all of a slow rate except one minute's refill", () => {
   const { world } = createCrowd(createRate(2_000, HOUR_MS));
   world.run(1_500);
   expect(allowedOf(world.calls).length).toBeGreaterThan(1_950);
 });
 
-it('who has had large calls does not wait for its turn beside a full bucket', () => {
+it("a sidecar that made large calls does not wait for its turn while the bucket is full", () => {
   const { world, crowd } = createCrowd(createRate(300, 1_000, { maxWaitMs: 2_000 }));
   world.keepCalling(0, 5, () => ({ units: crowd.isCalling ? 60 : 1 }));
   world.run(2_500);
@@ -56,7 +56,7 @@ it('who has had large calls does not wait for its turn beside a full bucket', ()
   expect(allowedOf(calls)).toHaveLength(calls.length);
 });
 
-it('turns end although one sidecar stays busy: what it holds is called back for a large call of another', () => {
+it("a busy sidecar's turn ends and its share is recalled for another sidecar's large call", () => {
   const { world, crowd } = createCrowd(createRate(300, 1_000));
   crowd.isCalling = false;
   world.keepCalling(1, 100);

@@ -1,9 +1,9 @@
-// The forecast against months whose end is known.
+// Checks the forecast against months with known totals.
 
 import { expect, it } from 'vitest';
 import { forecastRest, type PastDay } from '../../../core/page/forecast.ts';
 
-/** What day `at` costs, beside its noise and its weekend. Each is made again for each month. */
+/** The cost of day `at`, excluding noise and weekend effects. Each generator is recreated for each month. */
 const KINDS: Readonly<Record<string, (normal: () => number) => (at: number) => number>> = {
   steady: () => () => 1,
   'growing by 1.5 % a day': () => (at) => 1.015 ** at,
@@ -31,7 +31,7 @@ function createNormal(seed: number): () => number {
 
 const daysOf = (...spent: number[]): PastDay[] => spent.map((each) => ({ spent: each, isWeekend: false }));
 
-it('at least 65 % of replayed months end in the range', () => {
+it('at least 65 % of replayed months end within the forecast range', () => {
   const shares = Object.entries(KINDS).map(([name, createLevel], kind) => {
     const normal = createNormal(kind + 1);
     let inRange = 0;
@@ -56,11 +56,11 @@ it('at least 65 % of replayed months end in the range', () => {
   const share = shares.reduce((sum, each) => sum + each) / shares.length;
   process.stdout.write(`months in the range, of all: ${(100 * share).toFixed(1)} %\n`);
   expect(share).toBeGreaterThanOrEqual(0.65);
-  // A range that holds every month says nothing.
+  // A range wide enough to cover every month would be useless.
   expect(share).toBeLessThan(0.95);
 });
 
-it('there is none before three full days, and the first day of use is not one', () => {
+it("makes no forecast before three full days, excluding the first day of usage", () => {
   const coming = [{ share: 1, isWeekend: true }];
   expect([daysOf(0, 0, 0, 0, 0), daysOf(0, 0, 5, 9, 9)].map((past) => forecastRest(past, coming))).toEqual([
     null,
@@ -69,7 +69,7 @@ it('there is none before three full days, and the first day of use is not one', 
   expect(forecastRest(daysOf(0, 1, 90, 90, 90), coming)?.mid).toEqual([expect.closeTo(90, -1)]);
 });
 
-it('a day costs what one of its kind did, today what is left of it, and the same input gives the same range', () => {
+it("samples days of the same kind, prorates today, and is deterministic", () => {
   const past = Array.from({ length: 30 }, (_, at) => ({
     isWeekend: at % 7 > 4,
     spent: at % 7 > 4 ? 0 : 1_000,

@@ -1,4 +1,4 @@
-// What a page is made from, at 14:30 UTC on Monday, 14 December 2026.
+// Sample data for the web UI, at 14:30 UTC on Monday, 14 December 2026.
 
 import type { Approval } from '../../../core/approvals/approval.ts';
 import type { Violation } from '../../../core/denial/denial.ts';
@@ -26,7 +26,7 @@ export function stateOf(given: Partial<PageState> = {}): PageState {
   };
 }
 
-/** It was last allowed two minutes ago. */
+/** An agent whose last call was allowed two minutes ago. */
 export function agentOf(agent: string, given: Partial<AgentActivity> = {}): AgentActivity {
   return {
     namespace: 'a',
@@ -72,7 +72,7 @@ export const VIOLATION: Violation = {
   requested: USD,
 };
 
-/** A minute ago, by that budget, until midnight. */
+/** A denial by that budget one minute ago, lasting until midnight. */
 export function denialOf(given: Partial<LimitedDecision> = {}): LimitedDecision {
   return {
     id: 'd1',
@@ -91,7 +91,7 @@ export function denialOf(given: Partial<LimitedDecision> = {}): LimitedDecision 
   };
 }
 
-/** For $5 more of that budget. */
+/** A request to add $5 to that budget. */
 export function requestOf(agent: string, given: Partial<Approval> = {}): Approval {
   const { namespace = 'a' } = given;
   const rule = `RateLimitPolicy/${namespace}/team/day/USD/agent/Day`;
@@ -117,7 +117,7 @@ export function requestOf(agent: string, given: Partial<Approval> = {}): Approva
   };
 }
 
-/** At 13:40, with no end. */
+/** A stop issued at 13:40, with no expiry. */
 export function stopOf(target: StopTarget, given: Partial<StopAction> = {}): StopAction {
   return {
     kind: 'stop',

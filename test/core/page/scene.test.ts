@@ -144,11 +144,11 @@ it.each<[Partial<PageState>, string]>([
     },
     `${LOOP}. It goes on at 15:05, or now if you resume it.`,
   ],
-])('a sentence says what happened, then the way out (%#)', (state, sentence) => {
+])("each message states what happened and then how to resolve it (%#)", (state, sentence) => {
   expect(look(state).blocked).toMatchObject([{ sentence, count: 1, agents: [{ name: 'x' }] }]);
 });
 
-describe('nobody is blocked', () => {
+describe("no agent is shown as blocked", () => {
   it.each<[string, Partial<PageState>]>([
     ['by a forbidden tool', denied({ reason: 'TOOL_RESTRICTED' })],
     ['by a call that is too large', denied({ reason: 'REQUEST_EXCEEDS_LIMIT' })],
@@ -175,7 +175,7 @@ describe('nobody is blocked', () => {
     expect([blocked, headline.blocked, scene.stateOf('a', 'x')]).toEqual([[], 0, 'running']);
   });
 
-  it('by the stop of another key than its call had', () => {
+  it("by a stop on a different key", () => {
     const { blocked } = look({
       ...denied({ reason: 'STOPPED', keys: { 'label:team': 'sales' } }),
       stops: ['sales', 'legal'].map((team) => stopOf({ key: `label:team=${team}` }, { reason: '' })),
@@ -186,7 +186,7 @@ describe('nobody is blocked', () => {
     });
   });
 
-  it('by the stop of a tool, which can be lifted all the same', () => {
+  it("by a stop on a tool, although it can still be lifted", () => {
     const { blocked, headline } = look({
       ...denied({ reason: 'STOPPED' }),
       stops: [stopOf({ tool: 'Bash' })],
@@ -195,13 +195,13 @@ describe('nobody is blocked', () => {
   });
 });
 
-it('a denial lasts where too little was given, where another agent got it, and behind a forbidden tool', () => {
+it("a denial persists after an insufficient top-up, another agent's top-up, or a forbidden tool call", () => {
   const decisions = [denialOf({ reason: 'TOOL_RESTRICTED' }), denialOf()];
   const limits = [budgetOf('y', '30.00', { extra: '30.00' }), budgetOf('x', '0.60', { extra: '0.50' })];
   expect(look({ agents: [agentOf('x', { decisions })], limits }).headline.blocked).toBe(1);
 });
 
-it('agents with one cause are one line: questions first, then the soonest end, and each agent counts once', () => {
+it("groups agents by cause, counts each once, and sorts approvals first, then by soonest end", () => {
   const decisions = [denialOf()];
   const { blocked, headline } = look({
     agents: ['d1', 'd2', 'd3', 'd4', 'q1', 's'].map((name) => agentOf(name, { decisions })),
@@ -222,14 +222,14 @@ it('agents with one cause are one line: questions first, then the soonest end, a
   expect([blocked[1]?.agents.length, headline]).toEqual([3, { blocked: 7, asking: 2 }]);
 });
 
-it('a stop of a policy is one line, in whatever number of parts it comes', () => {
+it("shows a policy's stop as one line, however many parts it has", () => {
   const stops = ['x', 'y'].map((agent) => ({ ...stopOf({ namespace: 'a', agent }), by: POLICY }));
   expect(look({ agents: [agentOf('x'), agentOf('y')], stops }).blocked).toMatchObject([
     { count: 2, mayAct: false },
   ]);
 });
 
-it('agents that share the budget of a request wait for it too', () => {
+it("agents that share a budget all wait for its approval request", () => {
   const decisions = [
     denialOf({ reason: 'APPROVAL_PENDING', detail: 'the approval request ab12. After a yes' }),
   ];
@@ -251,7 +251,7 @@ it('an agent that nothing blocks is held, running or idle', () => {
   ]);
 });
 
-describe('used up about', () => {
+describe("the projected exhaustion time", () => {
   /** $5 is left. */
   const spending = (dollarsPerMinute: number, agent = 'x', given: Partial<KeyView> = {}) =>
     budgetOf(agent, '5.00', { ...given, stepsPerMinute: dollarsPerMinute * USD });
@@ -259,7 +259,7 @@ describe('used up about', () => {
   const outlookOf = (state: Partial<PageState>) =>
     look(state).scene.limits.all.map(({ row }) => (row.isBlocking ? 'blocks' : row.usedUpAt?.slice(11, 16)));
 
-  it('extends the pace, if that ends within the period', () => {
+  it("extrapolates the spending rate if the budget runs out within the period", () => {
     const limits = [spending(1), spending(0.1, 'y'), spending(0.001, 'z'), budgetOf('old replica', '5.00')];
     expect(outlookOf({ limits })).toEqual(['14:35', '15:20', undefined, undefined]);
     expect(look({ limits }).next).toMatchObject({ name: 'x' });
@@ -311,7 +311,7 @@ it.each<[string, KeyView[], number | null]>([
   expect(look({ limits }, { spent: 40 * USD }).month.budget).toBe(dollars && dollars * USD);
 });
 
-it('amounts and times read as people write them', () => {
+it("formats amounts and times for humans", () => {
   const amounts = [
     describeAmount('USD', 1_234_567_890),
     describeAmount('USD', 1_500),

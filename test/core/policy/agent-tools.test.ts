@@ -7,7 +7,10 @@ function none(limit: object): object {
   return { limits: [{ name: 'none', unit: 'Requests', rates: [{ limit: 0, window: '1h' }], ...limit }] };
 }
 
-/** Does it deny Bash inside the agent? It denies one that arrives, and answers are read only where it does. */
+/**
+ * Whether the spec denies Bash inside the agent. Also asserts that it denies a direct Bash call, and that responses are
+ * inspected only if the result is true.
+ */
 function holds(spec: object): boolean {
   const allows = allowsUnder(spec);
   expect(allows(arriving('Bash'))).toBe(false);
@@ -26,7 +29,7 @@ describe('a tool inside the agent', () => {
     { restrictedCalls: [{ tools: ['Bash'], when }] },
     none({ match: { tools: ['Bash'] } }),
     none({ unit: 'ToolCalls', match: { tools: ['Bash'] } }),
-  ])('is under a rule that names it, without a warning: %j', (spec) => {
+  ])("is governed by a rule that names it, without a warning: %j", (spec) => {
     expect(holds(spec)).toBe(true);
     expect(warnAboutTools(policyWith(spec))).toEqual([]);
     expect(fieldsForToolServers(policyWith(spec))).toEqual([]);
@@ -40,7 +43,7 @@ describe('a tool inside the agent', () => {
     none({ per: ['tool'] }),
     none({ match: { kinds: ['Tool'] } }),
     none({ match: { tools: ['*'] } }),
-  ])('is under a rule for all tools only with governAgentTools: All, which is said until the policy chooses: %j', (spec) => {
+  ])("is governed by a rule for all tools only with governAgentTools: All, with a warning if unset: %j", (spec) => {
     expect([holds(spec), holds({ ...spec, governAgentTools: 'All' })]).toEqual([false, true]);
     expect(warnAboutTools(policyWith(spec))).toEqual([
       expect.stringContaining('with governAgentTools: All it would'),
@@ -48,11 +51,11 @@ describe('a tool inside the agent', () => {
     expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
   });
 
-  it.each([none({}), none({ unit: 'Sessions' }), AT_ONCE])('is never under %j', (spec) => {
+  it.each([none({}), none({ unit: 'Sessions' }), AT_ONCE])("is never governed by %j", (spec) => {
     expect(holds({ ...spec, governAgentTools: 'All' })).toBe(false);
   });
 
-  it('is said to be out of reach of a concurrency limit that names it', () => {
+  it("triggers a warning that a concurrency limit cannot govern it", () => {
     expect(warnAboutTools(policyWith(AT_ONCE))).toEqual([
       expect.stringMatching(/Concurrency cannot see.*match\.upstreams/),
     ]);
@@ -61,7 +64,7 @@ describe('a tool inside the agent', () => {
     expect(fieldsForToolServers(policyWith(AT_ONCE))).toEqual(['spec.limits[0]']);
   });
 
-  it.each(['call.tool == "Bash"', 'has(call.args.to)'])('is said to be out of reach of %s alone', (when) => {
+  it.each(['call.tool == "Bash"', 'has(call.args.to)'])("triggers a warning that %s alone cannot govern it", (when) => {
     const spec = { ...none({ match: { when } }), governAgentTools: 'All' };
     expect(allowsUnder(spec)(fromModel('Bash', { to: 'a' }))).toBe(true);
     expect(warnAboutTools(policyWith(spec))).toEqual([expect.stringContaining('name them in match.tools')]);
@@ -71,7 +74,7 @@ describe('a tool inside the agent', () => {
   it.each([
     'ToolCalls',
     'Requests',
-  ])('is said to be out of reach of %s at the upstream of a server', (unit) => {
+  ])("triggers a warning that %s on a server's upstream cannot govern it", (unit) => {
     const spec = none({ unit, match: AT_MAIL });
     expect([arriving('Bash'), fromModel('Bash')].map(allowsUnder(spec))).toEqual([false, true]);
     expect(warnAboutTools(policyWith(spec))).toEqual([
@@ -80,7 +83,7 @@ describe('a tool inside the agent', () => {
     expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
   });
 
-  it('is not under * because of a name beside it, or because another policy says All', () => {
+  it("does not match * because of another listed name or another policy's All", () => {
     const allows = allowsUnder(
       { restrictedTools: ['*', 'a'] },
       { restrictedTools: ['b'], governAgentTools: 'All' },
@@ -89,20 +92,20 @@ describe('a tool inside the agent', () => {
   });
 });
 
-describe('a glob that is written as another kind of pattern', () => {
+describe("a glob written in another pattern syntax", () => {
   it.each([
     ['restrictedTools', { restrictedTools: ['a', 'delete_.*'] }, '"delete_*"'],
     ['allowedTools', { allowedTools: ['.*read.+'] }, '"*read*"'],
     ['restrictedCalls[0].tools', { restrictedCalls: [{ tools: ['a,b'], when }] }, '"a", "b"'],
     ['limits[0].match.tools', none({ match: { tools: ['a.*,b,'] } }), '"a*", "b"'],
     ['longRunning[0].tools', { longRunning: [{ tools: ['build.*'] }] }, '"build*"'],
-  ])('is warned of in %s, with what to write', (field, spec, meant) => {
+  ])("triggers a warning with a fix in %s", (field, spec, meant) => {
     const warnings = warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }));
     expect(warnings).toEqual([expect.stringContaining(`spec.${field} has`)]);
     expect(warnings[0]).toContain(`write ${meant}`);
   });
 
-  it('is none with a dot that is meant', () => {
+  it("is not suspected for a literal dot", () => {
     const spec = { restrictedTools: ['files.delete', 'github.?*'] };
     expect(warnAboutTools(policyWith(spec))).toEqual([]);
     expect(allowsUnder(spec)(arriving('github.merge'))).toBe(false);

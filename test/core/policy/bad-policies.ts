@@ -297,7 +297,7 @@ const KEY_ROWS: readonly BadPolicy[] = [
   ['clusters ask no person', everywhere({}, { onLimit: { action: 'Ask' } }), 'spec.limits[0].onLimit.action', '"Ask"', 'flyball budget add at the hub'],
 ];
 
-/** All rows. */
+/** All invalid policy cases. */
 export const BAD_POLICIES: readonly BadPolicy[] = [
   ...DOCUMENT_ROWS,
   ...SPEC_ROWS,

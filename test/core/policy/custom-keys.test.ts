@@ -19,8 +19,8 @@ function ruleOf(limit: Record<string, unknown>) {
   return policy.limits.flatMap((each) => toRules(policy, each, 1, true))[0];
 }
 
-describe('custom parts', () => {
-  it('name the same buckets in any order', () => {
+describe("custom key parts", () => {
+  it('identify the same buckets in any order', () => {
     const per = ['tag:a', 'label:example.com/team', 'user', 'claim:b'];
     expect(ruleOf({ per })?.per).toEqual(['user', 'claim:b', 'label:example.com/team', 'tag:a']);
     expect(ruleOf({ per: per.toReversed() })?.id).toBe(ruleOf({ per })?.id);
@@ -45,7 +45,7 @@ describe('custom parts', () => {
     ['has another', { 'label:team': 'legal' }, false],
     ['has none', { 'label:team': UNKNOWN }, false],
     ['began before a policy named the part', undefined, true],
-  ])('an expression is right for a call that %s', (_, keys, holds) => {
+  ])("an expression evaluates correctly for a call that %s", (_, keys, holds) => {
     expect(compileWhen('call.keys["label:team"] == "sales"')(createCall({ keys }))).toBe(holds);
   });
 

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { UNITS } from '../../../core/call/unit.ts';
 import { didYouMean, editDistance } from '../../../core/policy/did-you-mean.ts';
 
-/** The recurrence of the restricted Damerau-Levenshtein distance, word for word. */
+/** A direct implementation of the restricted Damerau-Levenshtein recurrence. */
 function referenceDistance(a: string, b: string): number {
   if (a === '' || b === '') return a.length + b.length;
   const [lastA, lastB] = [a.at(-1), b.at(-1)];
@@ -37,7 +37,7 @@ describe('didYouMean', () => {
     ['concurency', 'Concurrency'],
     ['usd', 'USD'],
     ['US', 'USD'],
-  ])('takes %s for %s', (word, meant) => {
+  ])("corrects %s to %s", (word, meant) => {
     expect(didYouMean(word, UNITS)).toBe(meant);
   });
 
@@ -47,7 +47,7 @@ describe('didYouMean', () => {
     'Minutes',
     'x',
     'x'.repeat(1_000_000),
-  ])('has no guess for a word that is near none: %.20s', (word) => {
+  ])("suggests nothing when no candidate is close: %.20s", (word) => {
     expect(didYouMean(word, UNITS)).toBeUndefined();
   });
 
@@ -56,7 +56,7 @@ describe('didYouMean', () => {
     expect(didYouMean('cat', ['bat', 'hat'])).toBe('bat');
   });
 
-  it('counts no more edits than it is allowed', () => {
+  it("respects the maximum edit distance", () => {
     expect(didYouMean('warn', ['warnAt'], 1)).toBeUndefined();
     expect(didYouMean('warn', ['warnAt'])).toBe('warnAt');
   });

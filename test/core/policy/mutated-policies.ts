@@ -1,12 +1,12 @@
-// Random policies that somebody has edited badly: of about the right shape, and mostly invalid.
+// Randomly mutated policies: roughly the right shape, but mostly invalid.
 
 import fc from 'fast-check';
 import { writtenPolicies } from './written-policies.ts';
 
-/** JSON has no undefined: absent fields are absent. */
+/** Drops undefined fields, as JSON does. */
 export const toJson = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
-/** Values that stand in wrong places of mutated documents: some of them right elsewhere. */
+/** Values to insert into mutated documents. Some would be valid in another field. */
 const strays = fc.oneof(
   fc.constantFrom<unknown>(
     null,

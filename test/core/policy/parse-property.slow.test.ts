@@ -10,19 +10,19 @@ import { canCount, matches, units, writtenPolicies } from './written-policies.ts
 
 const schema = JSON.parse(renderJsonSchema());
 
-/** Our words, not those of the schema library, and no longer than promised. */
+/** Whether the message is ours rather than the schema library's, and within the length limit. */
 function isExplained({ path, value, message }: PolicyProblem): boolean {
   return (
     value.length <= 80 &&
     !path.includes('undefined') &&
     /^(must|is|has|needs|goes|does)/.test(message) &&
-    // What is wrong within an expression is reported in the words of its language.
+    // Errors in an expression use the expression language's own wording.
     (path.endsWith('.when') || !/Invalid|Too |Unrecognized|expected|undefined|\[object/.test(message))
   );
 }
 
 describe('parsePolicy', () => {
-  it('returns what a valid policy means, whichever way it is written', () => {
+  it("returns the same result for equivalent spellings of a valid policy", () => {
     fc.assert(
       fc.property(writtenPolicies, fc.boolean(), ({ raw, meant }, asJson) => {
         const parsed = parsePolicy(asJson ? toJson(raw) : raw);
@@ -32,7 +32,7 @@ describe('parsePolicy', () => {
     );
   });
 
-  it('rejects a match exactly when no call can count', () => {
+  it("rejects a match only when no call can satisfy it", () => {
     fc.assert(
       fc.property(units, matches, (unit, match) => {
         const bound = unit === 'Concurrency' ? { rates: undefined, max: 5 } : {};
@@ -43,7 +43,7 @@ describe('parsePolicy', () => {
     );
   });
 
-  it('explains every mutated policy in our words, or finds it valid', () => {
+  it("either accepts a mutated policy or reports one of its own error messages", () => {
     let invalid = 0;
     fc.assert(
       fc.property(mutants, (document) => {
@@ -77,7 +77,7 @@ describe('parsePolicy', () => {
     expect(rejectedBySchema).toBeGreaterThan(100);
   });
 
-  it('reports an unknown field exactly once and exactly where it stands', () => {
+  it("reports an unknown field once, at its exact path", () => {
     fc.assert(
       fc.property(writtenPolicies, fc.nat(), ({ raw }, at) => {
         const document = toJson(raw);
@@ -85,7 +85,7 @@ describe('parsePolicy', () => {
           .map(({ parent, key }) => parent[key])
           .filter((value) => typeof value === 'object' && value !== null && !Array.isArray(value));
         const map = maps[at % maps.length];
-        // Labels have free keys, so nothing is unknown there.
+        // Labels allow arbitrary keys, so no field there is unknown.
         const isLabels = placesIn(document).some(
           ({ parent, key }) => key === 'matchLabels' && parent.matchLabels === map,
         );

@@ -40,7 +40,7 @@ describe('parsePolicy rejects a document that breaks a rule:', () => {
     expect(problemsOf(parsed)[0]?.message).toContain('has rates and budget and max: keep exactly one');
   });
 
-  it('fields within fields have their form too', () => {
+  it("nested fields are validated too", () => {
     const parsed = parsePolicy(
       withSpec({
         limits: [
@@ -92,7 +92,7 @@ describe('parsePolicy rejects a document that breaks a rule:', () => {
 });
 
 describe('parsePolicy reports every problem at once', () => {
-  it('in the order of the document, cross-field rules beside wrong fields of the same limit', () => {
+  it("in document order, with a limit's cross-field errors next to its field errors", () => {
     const parsed = parsePolicy({
       apiVersion: 'v1',
       kind: 'RateLimitPolicy',
@@ -317,7 +317,7 @@ describe('parsePolicy accepts', () => {
     expect(parsePolicy(withTop({ metadata, status: { conditions: [] } })).kind).toBe('valid');
   });
 
-  it('per in any order and returns the canonical one, and warnAt ascending', () => {
+  it("`per` and `warnAt` in any order, and normalizes them", () => {
     const [limit] = validPolicy(withLimit({ per: ['model', 'user', 'agent'], warnAt: [95, 50] })).limits;
     expect(limit).toMatchObject({ per: ['agent', 'user', 'model'], warnAt: [50, 95] });
   });
@@ -330,11 +330,11 @@ describe('parsePolicy accepts', () => {
     ['dollars of calls of both kinds', { unit: 'USD', match: { kinds: ['HTTP', 'LLM'] } }],
     ['tokens of one model', { unit: 'TotalTokens', match: { kinds: ['LLM'], models: ['x'] } }],
     ['no warning beside limit 0', { rates: [{ limit: 0, window: '1m' }], warnAt: [] }],
-  ])('what has an effect: %s', (_, changes) => {
+  ])("a setting that has an effect: %s", (_, changes) => {
     expect(validPolicy(withLimit(changes)).limits).toHaveLength(1);
   });
 
-  it("a limit's own mode and reserve before the defaults", () => {
+  it("a limit's own mode and reserve, which override the defaults", () => {
     const limits = [
       writtenLimit({ name: 'a' }),
       writtenLimit({ name: 'b', mode: 'Enforce' }),
@@ -360,7 +360,7 @@ describe('parsePolicy warns', () => {
     return parsed.kind === 'valid' ? parsed.warnings : [];
   };
 
-  it('of a burst below half a second of the rate, and not of one at it', () => {
+  it("only about a burst below half a second of the rate", () => {
     const rates = [
       { limit: 120, window: '1m', burst: 1 },
       { limit: 1201, window: '10m', burst: 1 },
@@ -370,7 +370,7 @@ describe('parsePolicy warns', () => {
     ]);
   });
 
-  it('of a limit that callers can multiply, and not where another one bounds it', () => {
+  it("about a limit that callers can multiply, unless another limit bounds it", () => {
     const perUser = writtenLimit({ name: 'users', per: ['user'] });
     expect(warningsOf(withSpec({ limits: [perUser] }))).toEqual([
       expect.stringContaining('spec.limits[0].per counts each user apart'),
@@ -379,7 +379,7 @@ describe('parsePolicy warns', () => {
     expect(warningsOf(withSpec({ limits: [perUser, perAgent] }))).toEqual([]);
   });
 
-  it('of no tools where a policy says nothing about them', () => {
+  it("about tools only if the policy mentions them", () => {
     const limits = [writtenLimit({ match: { models: ['m'], when: 'call.model != "x"' } })];
     expect(warningsOf(withSpec({ limits }))).toEqual([]);
   });
@@ -403,12 +403,12 @@ describe('parsePolicies', () => {
     });
   });
 
-  it('reports the repetition beside the other problems of a document', () => {
+  it("reports a duplicate along with the document's other problems", () => {
     const [, second] = parsePolicies([named('a'), { ...named('a'), spec: {} }]);
     expect(placesOf(second)).toEqual(['metadata.name', 'spec']);
   });
 
-  it('lets a policy of the cluster have the name of a policy of a namespace', () => {
+  it("allows a cluster policy and a namespaced policy to share a name", () => {
     const cluster = withTop({ kind: 'ClusterRateLimitPolicy', metadata: { name: 'a' } });
     const [, second] = parsePolicies([named('a'), cluster]);
     expect(placesOf(second)).toEqual([]);

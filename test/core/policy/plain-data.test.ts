@@ -17,7 +17,7 @@ function nested(depth: number): unknown {
 }
 
 describe('copyPlainData', () => {
-  it('copies JSON as it is, drops undefined fields and signs of zero', () => {
+  it("copies JSON, drops undefined fields and normalizes negative zero", () => {
     const document = { a: [1, 'x', null, true, { b: undefined, c: -0 }], d: {} };
     expect(copyPlainData(document)).toStrictEqual({
       kind: 'copied',
@@ -26,7 +26,7 @@ describe('copyPlainData', () => {
     });
   });
 
-  it('shares nothing with the document', () => {
+  it("shares no references with the document", () => {
     const document = { list: [{ a: 1 }] };
     const copy = copyPlainData(document);
     document.list.push({ a: 2 });
@@ -34,20 +34,20 @@ describe('copyPlainData', () => {
     expect(copy.kind === 'copied' ? copy.data : undefined).not.toHaveProperty('list[1]');
   });
 
-  it(`takes ${MAX_VALUES} values and rejects one more`, () => {
+  it(`accepts ${MAX_VALUES} values and rejects one more`, () => {
     const list = Array(MAX_VALUES - 1).fill(0);
     expect(copyPlainData(list).kind).toBe('copied');
     expect(copyPlainData([...list, 0]).kind).toBe('rejected');
   });
 
-  it(`takes ${MAX_DEPTH} levels and names the place where a deeper one was left out`, () => {
+  it(`accepts ${MAX_DEPTH} levels and reports the path of deeper ones`, () => {
     const levels = (copy: PlainCopy) =>
       copy.kind === 'copied' ? copy.findings.map(({ path }) => path.length) : [];
     expect(levels(copyPlainData(nested(MAX_DEPTH)))).toEqual([]);
     expect(levels(copyPlainData(nested(MAX_DEPTH + 1)))).toEqual([MAX_DEPTH]);
   });
 
-  it('reads no value of a map that has more fields than it may keep', () => {
+  it("reads no values from a map with too many fields", () => {
     let reads = 0;
     const wide = new Proxy(
       { ...Array(MAX_VALUES + 1).fill(0) },
@@ -62,7 +62,7 @@ describe('copyPlainData', () => {
     expect(reads).toBe(0);
   });
 
-  it('reads no more of a list than it may keep', () => {
+  it("stops reading a list at the size limit", () => {
     let reads = 0;
     const endless = new Proxy([], {
       get: (_, key) => {
@@ -76,7 +76,7 @@ describe('copyPlainData', () => {
   });
 });
 
-describe('a hostile document is a problem, not an exception:', () => {
+describe("reports a hostile document without throwing:", () => {
   it('one that contains itself', () => {
     const cyclic: Record<string, unknown> = { kind: 'RateLimitPolicy' };
     cyclic.spec = cyclic;

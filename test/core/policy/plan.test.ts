@@ -73,7 +73,7 @@ describe('a plan', () => {
     }
   });
 
-  it('makes a gauge of a maximum, and does not hold calls if the action is Deny', () => {
+  it("turns a max into a gauge, and does not hold calls if the action is Deny", () => {
     const limit: Limit = {
       ...LIMIT,
       unit: 'Concurrency',
@@ -108,11 +108,11 @@ describe('a plan', () => {
     ['what happens at the limit', { onLimit: { kind: 'Deny' } }],
     ['reserve', { reserve: 'Learned' }],
     ['tokens from caches', { countsCacheReads: true }],
-  ])('keeps the identity when somebody edits the %s', (_, edit) => {
+  ])("keeps bucket identity after an edit of the %s", (_, edit) => {
     expect(idsOf([POLICY])).toContain(idsOf([{ ...POLICY, limits: [{ ...LIMIT, ...edit }] }])[0]);
   });
 
-  it('lets a limit’s own mode win over its policy’s, which stands for the tools', () => {
+  it("lets a limit's mode override the policy's, which still applies to tools", () => {
     const shadow: Policy = { ...POLICY, mode: 'Shadow', restrictedTools: ['rm'], allowedTools: ['ls'] };
     const { rules, tools } = planPolicySet([shadow], ANY, 1);
     expect(rules.map((rule) => rule.shadow)).toEqual([false, false]);
@@ -133,7 +133,7 @@ describe('a plan', () => {
     ]);
   });
 
-  it('says nothing about tools where the policy does not', () => {
+  it("has no tool rules if the policy has none", () => {
     expect(planPolicySet([POLICY], ANY, 1).tools).toEqual([]);
     expect(planPolicySet([{ ...POLICY, allowedTools: [] }], ANY, 1).tools).toMatchObject([{ allowed: [] }]);
   });
@@ -151,7 +151,7 @@ describe('a plan', () => {
     expect(selects(policy, { labels: { app: 'a' }, namespaceLabels: { team: '' } }, 'process')).toBe(true);
   });
 
-  it('governs the namespace of the policy where many follow it, and whoever is there where one does', () => {
+  it("governs only the policy's namespace in a multi-namespace setup, and any caller otherwise", () => {
     const rulesFor = (namespace: string, reach: Reach) => {
       const namespaceLabels = { [NAMESPACE_NAME_LABEL]: namespace };
       return planPolicySet([POLICY], { labels: {}, namespaceLabels }, 1, reach).rules.length;

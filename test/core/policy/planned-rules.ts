@@ -1,10 +1,10 @@
-// Rules as the plan makes them of a limit that somebody wrote.
+// Compiles written limits to rules.
 
 import { parsePolicy } from '../../../core/policy/parse.ts';
 import { type LimitRule, planPolicySet } from '../../../core/policy/plan.ts';
 import { withLimit } from './policies.ts';
 
-/** The only rule of this limit; what is not said is as in `writtenLimit`. */
+/** The single rule of this limit. Defaults come from `writtenLimit`. */
 export function ruleOf(limit: Readonly<Record<string, unknown>>): LimitRule {
   const parsed = parsePolicy(withLimit(limit));
   if (parsed.kind === 'invalid') throw new Error(parsed.problems.map(({ message }) => message).join());
@@ -13,7 +13,7 @@ export function ruleOf(limit: Readonly<Record<string, unknown>>): LimitRule {
   return rule;
 }
 
-/** A strict limit of so much in a second, which denies at once. */
+/** A strict limit of `limit` per second that denies immediately. */
 export function strictRule(unit: string, limit: number, rate: object = {}): LimitRule {
   return ruleOf({
     unit,

@@ -1,4 +1,4 @@
-// Policies as written, for the tests of the parser: a smallest valid one, and ways to change one thing in it.
+// Policy fixtures for parser tests: a minimal valid policy, and helpers that change one part of it.
 
 import type { ParsedPolicy, PolicyProblem } from '../../../core/policy/policy.ts';
 
@@ -12,7 +12,7 @@ export function withSpec(spec: Record<string, unknown>): Record<string, unknown>
   };
 }
 
-/** A valid limit but for `changes`; a field changed to undefined is absent. */
+/** A valid limit with `changes` applied. A field set to undefined is omitted. */
 export function writtenLimit(changes: Record<string, unknown>): Record<string, unknown> {
   return { name: 'calls', unit: 'Requests', rates: [{ limit: 5, window: '1m' }], ...changes };
 }
@@ -22,7 +22,7 @@ export function withLimit(changes: Record<string, unknown>): Record<string, unkn
   return withSpec({ limits: [writtenLimit(changes)] });
 }
 
-/** A document whose only rate is valid but for `changes`. */
+/** A document with one valid rate, with `changes` applied. */
 export function withRate(changes: Record<string, unknown>): Record<string, unknown> {
   return withLimit({ rates: [{ limit: 5, window: '1m', ...changes }] });
 }
@@ -32,7 +32,7 @@ export function withDollars(limit: unknown, burst?: unknown): Record<string, unk
   return withLimit({ unit: 'USD', rates: [{ limit, burst, window: '1h' }] });
 }
 
-/** A document valid but for these fields at the top. */
+/** A valid document with these top-level fields overridden. */
 export function withTop(changes: Record<string, unknown>): Record<string, unknown> {
   return { ...withSpec({}), ...changes };
 }

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { highestIn, isPriority, type PriorityRule, weightUnder } from '../../../core/policy/priority.ts';
 
-it('only the names of priorities are priorities', () => {
+it("accepts only known priority names", () => {
   expect(['Low', 'low', 'toString', ['Low'], undefined].filter(isPriority)).toEqual(['Low']);
 });
 
@@ -10,7 +10,7 @@ it('an agent has one weight under limits of its namespace and another under thos
   expect(['team', undefined].map((namespace) => weightUnder(priorities, { namespace }))).toEqual([16, 2]);
 });
 
-it('an owner believes no more of a sidecar than a policy without selectors gives to all', () => {
+it("an owner caps a sidecar's priority at what a policy without selectors grants", () => {
   const rule: PriorityRule = { namespace: undefined, selector: [], namespaceSelector: [], priority: 'Low' };
   expect(highestIn('team', [rule])).toEqual({ namespace: 'Low', cluster: 'Low' });
 });

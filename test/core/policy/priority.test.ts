@@ -7,7 +7,7 @@ import { NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
 
 const FRAUD = { selector: { matchLabels: { app: 'fraud' } } };
 
-/** Without a namespace one of the cluster. */
+/** Returns a cluster policy if `namespace` is undefined. */
 function policyOf(namespace: string | undefined, priority: string, more: object = {}): Policy {
   const parsed = parsePolicy({
     apiVersion: 'flyball.dev/v1alpha1',
@@ -42,7 +42,7 @@ describe('the priority of an agent, under limits of its namespace and of the clu
   });
 });
 
-describe('the most that an owner believes of a sidecar', () => {
+describe("the highest priority that an owner accepts from a sidecar", () => {
   it.each([
     ['is Normal where only some are lowered', [team('Low', FRAUD)], 'Normal', 'Normal'],
     ['is what some agent may have', [team('Critical', FRAUD), all('High', FRAUD)], 'Critical', 'High'],

@@ -18,12 +18,12 @@ describe('formatPath', () => {
 });
 
 describe('shortJson', () => {
-  it('is JSON where that fits', () => {
+  it("returns the full JSON if it fits", () => {
     const fits = fc.jsonValue().filter((value) => JSON.stringify(value).length <= 80);
     fc.assert(fc.property(fits, (value) => shortJson(value) === JSON.stringify(value)));
   });
 
-  it('is the beginning of JSON and an ellipsis, 80 characters in all, where that does not fit', () => {
+  it("truncates longer JSON to 80 characters, including an ellipsis", () => {
     const pair = fc.tuple(
       fc.jsonValue(),
       fc.string({ unit: fc.constantFrom('a', '"', 'é'), minLength: 80, maxLength: 200 }),
@@ -36,7 +36,7 @@ describe('shortJson', () => {
     );
   });
 
-  it('takes a value that is nested deeper than any stack', () => {
+  it("handles deeply nested values without a stack overflow", () => {
     let list: unknown = 1;
     let map: unknown = 1;
     for (let depth = 0; depth < 100_000; depth++) [list, map] = [[list], { a: map }];
@@ -44,7 +44,7 @@ describe('shortJson', () => {
     expect(shortJson(map)).toBe(`${'{"a":'.repeat(16).slice(0, 79)}…`);
   });
 
-  it('never ends in half a character', () => {
+  it("never splits a surrogate pair", () => {
     for (const padding of ['', 'x']) {
       const short = shortJson(padding + '😀'.repeat(100));
       expect(short.endsWith('😀…')).toBe(true);
@@ -55,7 +55,7 @@ describe('shortJson', () => {
 describe('toProblems', () => {
   const data = { a: { x: 1, list: ['p', 'q'] }, b: 2 };
 
-  it('sorts by the place in the document, missing fields before those that are there', () => {
+  it("sorts by document position, with missing fields first", () => {
     const paths = [['b'], ['a', 'list', 1], ['a', 'x'], ['a', 'list', 0], ['a', 'gone'], ['a'], []];
     const problems = toProblems(
       paths.map((path) => invalid(path, 'is wrong')),

@@ -70,7 +70,7 @@ const NOTES = new Set([
   'patternErrorMessage',
 ]);
 
-/** Whether `value` (JSON) fits `schema`. Throws on a keyword that it does not know, so that none is passed over. */
+/** Whether `value` (JSON) fits `schema`. Throws on an unknown keyword, so that none is silently ignored. */
 export function fitsSchema(schema: Schema, value: unknown): boolean {
   return Object.entries(schema).every(([keyword, argument]) => {
     if (NOTES.has(keyword)) return true;

@@ -4,7 +4,7 @@ import type { RawPolicy } from '../../../core/policy/description.ts';
 import { parsePolicy } from '../../../core/policy/parse.ts';
 import { placesOf } from './policies.ts';
 
-/** Every field of the language, spelled as a person spells it. */
+/** Every field of the policy language, as a user would write it. */
 const WHOLE = `
 apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
@@ -62,7 +62,7 @@ spec:
   anomaly: {action: Alert}
 `;
 
-describe('the whole language', () => {
+describe("a policy that uses every language feature", () => {
   it('is valid', () => {
     const parsed = parsePolicy(parse(WHOLE));
     expect(placesOf(parsed)).toEqual([]);

@@ -1,4 +1,4 @@
-// Random valid policies as people may write them, each with the policy that it means, computed on the way.
+// Generates valid policy documents, each with its expected parsed policy.
 
 import fc from 'fast-check';
 import { KEY_PARTS } from '../../../core/call/call.ts';
@@ -6,7 +6,7 @@ import type { Unit } from '../../../core/call/unit.ts';
 import type { Bound, FailureMode, Limit, Mode, Policy, Rate } from '../../../core/policy/policy.ts';
 import type { Requirement, Selector } from '../../../core/policy/value/selector.ts';
 
-/** What is written, and what it means. */
+/** A raw value and its expected parsed form. */
 type Written<T> = { readonly raw: unknown; readonly meant: T };
 
 export type WrittenPolicy = { readonly raw: Readonly<Record<string, unknown>>; readonly meant: Policy };
@@ -51,7 +51,7 @@ function optional<T>(value: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> {
   return fc.option(value, { nil: undefined });
 }
 
-/** A strict rate; `isLogged` says of which limits the calls are logged one by one. */
+/** A strict rate. `isLogged` selects the limits that track individual calls. */
 function strictRateOf(
   amount: fc.Arbitrary<Written<number>>,
   isLogged: (limit: number) => boolean,
@@ -102,7 +102,7 @@ function amountOf(unit: Unit): fc.Arbitrary<Written<number>> {
     return quantity
       .map(({ raw, meant }) => ({ raw, meant: 1_000 * meant }))
       .filter(({ meant }) => meant <= 1e15);
-  // Few enough to be logged, often.
+  // Often small enough for calls to be tracked individually.
   return isCounted(unit)
     ? fc.oneof(
         quantity,
@@ -162,7 +162,10 @@ type MatchFields = {
   readonly models?: unknown;
 };
 
-/** Only model calls have models, tokens and dollars, and only other calls name tools: what asks for both counts nothing. */
+/**
+ * Only model calls have models, tokens and dollars, and only other calls name tools, so a match that requires both
+ * counts nothing.
+ */
 export function canCount(unit: Unit, { kinds, tools, models }: MatchFields): boolean {
   const isMetered = unit === 'USD' || unit.endsWith('Tokens');
   const isOfTools = unit === 'ToolCalls';
@@ -173,7 +176,7 @@ export function canCount(unit: Unit, { kinds, tools, models }: MatchFields): boo
   );
 }
 
-/** Any match, also one that can count nothing. */
+/** Any match, including one that can count nothing. */
 export const matches = fc.record({
   kinds: optional(
     fc.uniqueArray(fc.constantFrom('LLM' as const, 'HTTP' as const, 'Tool' as const), { minLength: 1 }),
@@ -233,7 +236,7 @@ const labelKeys = fc.stringMatching(/^[a-z]([a-z0-9.-]{0,8}[a-z0-9])?$/);
 const labelValues = fc.stringMatching(/^([A-Za-z0-9][A-Za-z0-9_.-]{0,8}[A-Za-z0-9])?$/);
 const labels = fc.dictionary(labelKeys, labelValues, { maxKeys: 4, noNullPrototype: true });
 
-/** Objects as a reader of YAML makes them. */
+/** Plain objects, as a YAML parser creates them. */
 const PLAIN = { noNullPrototype: true };
 
 const expressions: fc.Arbitrary<Requirement> = fc.oneof(
@@ -351,7 +354,7 @@ function meantPolicy(written: Fields): Policy {
   };
 }
 
-/** The fields that are there. */
+/** Keeps only the defined fields. */
 function present(fields: Readonly<Record<string, unknown>>): Limit['match'] {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }

@@ -14,7 +14,7 @@ const bill = (model: string, usage: Partial<Usage>, table = LIST): number | unde
   billMicros({ ...NONE, ...usage }, () => priceOf(table, model));
 const own = (m: unknown) => bookOf({ m });
 
-describe('tokens of audio and images', () => {
+describe("audio and image tokens", () => {
   const spoken = {
     inputTokens: 300,
     cacheReadTokens: 1_000,
@@ -22,11 +22,11 @@ describe('tokens of audio and images', () => {
     media: { audio: { inputTokens: 200, cacheReadTokens: 500, outputTokens: 100 } },
   };
 
-  test('cost the price of their medium, and the rest that of text', () => {
+  test("use their modality's price, while other tokens use the text price", () => {
     expect(bill('gpt-realtime', spoken)).toBe(100 * 4 + 200 * 32 + 1_000 * 0.4 + 50 * 16 + 100 * 64);
   });
 
-  test('cost as much as text under an entry without their price', () => {
+  test("fall back to the text price if they have none", () => {
     expect(bill('m', spoken, own({ inputPerMTok: '1', outputPerMTok: '2' }))).toBe(1_300 + 300);
   });
 
@@ -67,7 +67,7 @@ describe('tokens of audio and images', () => {
   });
 });
 
-describe('what is sold by the unit', () => {
+describe("per-unit pricing", () => {
   test.each([
     ['tts-1', { unit: 'character', count: 1_000 }, 15_000],
     ['whisper-1', { unit: 'audioMs', count: 60_000 }, 6_000],
@@ -78,7 +78,7 @@ describe('what is sold by the unit', () => {
     expect(bill(model, { sold })).toBe(micros);
   });
 
-  test('says nothing about the price of tokens', () => {
+  test("does not imply a token price", () => {
     expect(bill('whisper-1', { inputTokens: 1 })).toBeUndefined();
   });
 

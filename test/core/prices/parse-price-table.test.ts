@@ -78,7 +78,7 @@ describe('a valid price table', () => {
     });
   });
 
-  test('takes the input price where a cache price is absent, and knows no maximum where none is given', () => {
+  test("defaults cache prices to the input price and leaves a missing maximum undefined", () => {
     const parsed = parsePriceTable(tableOf({ inputPerMTok: '2', outputPerMTok: '8' }));
     expect(parsed.kind === 'valid' && parsed.table.models.get('m')).toEqual({
       inputMicrosPerMTok: 2_000_000,
@@ -96,7 +96,7 @@ describe('a valid price table', () => {
     });
   });
 
-  test('gives a model the prices of another one by its name', () => {
+  test("lets a model alias another model's prices", () => {
     const price = { inputPerMTok: '2', outputPerMTok: '8' };
     const parsed = parsePriceTable({ date: DATE, models: { 'my-*': 'm', m: price } });
     expect(parsed.kind === 'valid' && parsed.table.prefixes[0]?.[1]).toMatchObject({
@@ -176,11 +176,11 @@ describe('a price table with problems', () => {
     ['a star within a name', { date: DATE, models: { 'a*b': good } }, ['models["a*b"]']],
     ['a name with a space', { date: DATE, models: { 'a b': good } }, ['models["a b"]']],
     ['an empty name', { date: DATE, models: { '': good } }, ['models[""]']],
-  ])('%s: says where', (_name, raw, paths) => {
+  ])("%s: reports the location", (_name, raw, paths) => {
     expect(pathsOf(raw)).toEqual(paths);
   });
 
-  test('names every problem at once, with its value and a fix', () => {
+  test('reports every problem at once, with its value and a fix', () => {
     const parsed = parsePriceTable({ date: 'today', models: { a: { inputPerMTok: 1 }, b: good } });
     expect(parsed.kind === 'invalid' && parsed.problems).toEqual([
       { path: 'date', value: '"today"', message: 'must be the day of the prices, like "2025-11-30"' },
@@ -199,7 +199,7 @@ describe('a price table with problems', () => {
     ]);
   });
 
-  test('is never an exception, and values are cut short', () => {
+  test("never throws, and truncates long values", () => {
     fc.assert(
       fc.property(fc.anything(), (raw) => {
         const parsed = parsePriceTable(raw);

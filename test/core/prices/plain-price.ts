@@ -1,6 +1,6 @@
 import { FREE, type Price } from '../../../core/prices/price.ts';
 
-/** Dollars per million tokens: input 2, read from a cache 1, written to one 3, output 10. Nothing costs extra. */
+/** Dollars per million tokens: input 2, cache read 1, cache write 3, output 10. There are no surcharges. */
 export const PLAIN_PRICE: Price = {
   ...FREE,
   inputMicrosPerMTok: 2_000_000,

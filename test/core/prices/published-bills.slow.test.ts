@@ -100,7 +100,7 @@ function stepsOf(model: PublishedModel): readonly Kind[] {
     ]);
 }
 
-/** The standard tier, and each tier that has begun. */
+/** The standard tier, and each tier that is already in effect. */
 function tiersOf(model: PublishedModel, wallMs: number): readonly Record<string, string>[] {
   const begun = (model.price_variants ?? []).filter(
     ({ when, constraint }) =>
@@ -150,7 +150,7 @@ const BILLS = [...PROVIDERS, ...OF_CATALOG].flatMap((provider) =>
 );
 const DIFFERENT = BILLS.filter(({ ours = -9, theirs }) => !(Math.abs(ours - theirs) <= 0.005 * theirs + 1));
 
-test('every bill is that of genai-prices within 0.5 %, but for the corrections', () => {
+test("every cost matches genai-prices within 0.5 %, except for known corrections", () => {
   expect(BILLS.length).toBeGreaterThan(10_000);
   expect(DIFFERENT.filter(({ bill }) => !CORRECTIONS.some(([bills]) => bills.test(bill)))).toEqual([]);
 });

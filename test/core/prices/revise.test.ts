@@ -55,7 +55,7 @@ describe('a published file', () => {
     expect([revise(providers).changes, revise({ units: {}, providers }).changes]).toEqual([[], []]);
   });
 
-  test('changes a price, adds a model, and names both', () => {
+  test('changes a price, adds a model, and reports both', () => {
     const prices = [{ prices: costing(4) }, { constraint: { start_date: '2027-02-01' }, prices: costing(6) }];
     const { changes, dollars, book } = revise(
       fileWith({ prices }, publishedModel('claude-sonnet-9', costing(2))),
@@ -72,7 +72,7 @@ describe('a published file', () => {
     expect(inputDollars(book.find(SONNET)?.at(Date.parse('2027-02-01')))).toBe(6);
   });
 
-  test('calls off an announced rise if it has new models, which shows that it is newer', () => {
+  test("cancels an announced price increase if its new models show that it is newer", () => {
     const file = publishedFile('google', (models) => [
       publishedModel('gemini-3.9-flash', costing(1)),
       ...withoutRise(models),
@@ -80,7 +80,7 @@ describe('a published file', () => {
     expect(inputDollars(revise(file).book.find('gemini-3.8-flash')?.at(NEW_YEAR_MS))).toBe(0.75);
   });
 
-  test('gives a seller an entry of its own, though that has no price of searches', () => {
+  test("gives a seller its own entry even without a search price", () => {
     const entry = publishedModel('gpt-5.4', { input_mtok: 2.75, output_mtok: 16.5, cache_read_mtok: 0.275 });
     const { book } = revise(publishedFile('azure', (models) => [entry, ...models]));
     expect(inputDollars(priceOf(book, 'gpt-5.4', 'azure'))).toBe(2.75);
@@ -153,7 +153,7 @@ describe('a model keeps its price, with a warning,', () => {
     expect(dollars(SONNET)).toBe(3);
   });
 
-  test('if a cheap new entry takes its name, also through the next update', () => {
+  test("if a cheap new entry shadows its name, even after the next update", () => {
     const file = fileWith({}, { id: 'house', match: { starts_with: SONNET }, prices: costing(0.01) });
     const first = revise(file);
     expect(first.changes).toContainEqual(
@@ -162,13 +162,13 @@ describe('a model keeps its price, with a warning,', () => {
     expect([first.dollars(SONNET), revise(file, first.data).dollars(SONNET)]).toEqual([3, 3]);
   });
 
-  test("if a seller's new entry would hide that of its maker", () => {
+  test("if a seller's new entry would shadow the vendor's", () => {
     const file = publishedFile('azure', (models) => [publishedModel('gpt-5.4', costing(0.0025)), ...models]);
     const { book, changes } = revise(file);
     expect([changes[0]?.kind, inputDollars(priceOf(book, 'gpt-5.4', 'azure'))]).toEqual(['refused', 2.5]);
   });
 
-  test('if its announced rise is missing', () => {
+  test('if its announced price increase is missing', () => {
     const { book, changes } = revise(publishedFile('google', withoutRise));
     const dollars = inputDollars(book.find('gemini-3.8-flash')?.at(NEW_YEAR_MS));
     expect([changes[0]?.kind, dollars]).toEqual(['refused', 1.5]);
@@ -188,7 +188,7 @@ test.each([
   ['claude-opus-9', { input_mtok: 5 }],
   ['claude-nova-1', {}],
   ['claude-opus-9', costing(750_000)],
-])('the new model %s at %j, far from its family, is left to the guess', (name, prices) => {
+])("the new model %s at %j, an outlier in its family, keeps its guessed price", (name, prices) => {
   const { changes, dollars } = revise(fileWith({}, publishedModel(name, prices)));
   expect([changes[0]?.kind, dollars(name)]).toEqual(['refused', undefined]);
 });
@@ -222,6 +222,6 @@ test.each<[string, unknown, string]>([
     publishedFile('openai', (models) => models.map((model) => ({ ...model, price_variants: [] }))),
     'older than the prices in use',
   ],
-])('a file that %s is refused as a whole', (_what, file, problem) => {
+])("a file that %s is rejected entirely", (_what, file, problem) => {
   expect(run(file)).toEqual({ kind: 'refused', problem: expect.stringContaining(problem) });
 });

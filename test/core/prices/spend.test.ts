@@ -12,7 +12,7 @@ const ESTIMATE: TokenEstimate = {
   outputBounded: true,
 };
 
-test('learned and typical calls spend the plain price, strict the dearest input price, known the cheapest', () => {
+test("learned and typical use the base input price, strict the highest, and known the lowest", () => {
   expect(spendOf(PLAIN_PRICE, ESTIMATE)).toEqual({
     learned: 100 * 2 + 20 * 10,
     strict: 150 * 3 + 500 * 10,
@@ -22,11 +22,11 @@ test('learned and typical calls spend the plain price, strict the dearest input 
   });
 });
 
-test('an output cap that is a guess is not known', () => {
+test("a guessed output cap does not count as known", () => {
   expect(spendOf(PLAIN_PRICE, { ...ESTIMATE, outputBounded: false }).knownStrict).toBe(10);
 });
 
-test('no price of caches makes the strict spend less than the plain one, or the known more', () => {
+test("cache prices never put strict spend below the base spend, or known spend above it", () => {
   const odd = {
     ...PLAIN_PRICE,
     cachedInputMicrosPerMTok: 5_000_000,
@@ -38,12 +38,12 @@ test('no price of caches makes the strict spend less than the plain one, or the 
   expect(knownLearned).toBe(10 * 2);
 });
 
-test('strict takes input at the price of a cache that keeps it for an hour', () => {
+test("strict prices input at the one-hour cache write rate", () => {
   const price = { ...PLAIN_PRICE, hourCacheWriteMicrosPerMTok: 4_000_000 };
   expect(spendOf(price, ESTIMATE).strict).toBe(150 * 4 + 500 * 10);
 });
 
-test('a prompt that is long by its estimate is expected to cost what long ones do', () => {
+test("a prompt estimated to be long uses long-context pricing", () => {
   const step = {
     ...PLAIN_PRICE,
     aboveInputTokens: 99,
@@ -54,7 +54,7 @@ test('a prompt that is long by its estimate is expected to cost what long ones d
   expect([learned, knownLearned]).toEqual([100 * 4 + 20 * 15, 10]);
 });
 
-test('a tier is expected to cost what it does, but a dear one is known to be had only under a strict limit', () => {
+test("estimates use the tier's price, but a premium tier counts as known only under a strict limit", () => {
   const price = {
     ...PLAIN_PRICE,
     tiers: new Map([

@@ -77,7 +77,7 @@ it.each([
   ['bedrock-runtime.xx-new-9.amazonaws.com', { name: 'bedrock', isGoverned: true }],
   ['api.elevenlabs.io', { name: 'elevenlabs', isGoverned: false }],
   ['us-south.ml.cloud.ibm.com', { name: 'watsonx', isGoverned: false }],
-])('knows the provider at %s', (host, expected) => {
+])('recognizes the provider at %s', (host, expected) => {
   expect(providerAtHost(host)).toMatchObject(expected);
 });
 
@@ -87,11 +87,11 @@ it.each([
   'api.deepseek.com.evil.test',
   'deepseek.com',
   'storage.googleapis.com',
-])('does not take a connection to %s for a model call', (host) => {
+])("does not treat a connection to %s as a model call", (host) => {
   expect(providerAtHost(host)).toBeUndefined();
 });
 
-it("recognizes a provider's key, but not a credential that other services take too", () => {
+it("recognizes a provider's key, but not a credential that other services also accept", () => {
   expect(['DEEPSEEK_API_KEY', 'ZAI_API_KEY', 'MY_OPENAI_KEY'].filter(isProviderVariable)).toHaveLength(3);
   expect(
     ['GITHUB_TOKEN', 'HF_TOKEN', 'CLOUDFLARE_API_TOKEN', 'DATABRICKS_HOST'].filter(isProviderVariable),

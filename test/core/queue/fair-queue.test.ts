@@ -14,7 +14,7 @@ const caller = (party: string, more: Partial<Caller> = {}): Caller => ({
   ...more,
 });
 
-/** A queue of calls, each known by its number. */
+/** A queue of calls, each identified by its number. */
 class Line {
   readonly calls = new FairQueue<number>();
   readonly #joined: { readonly by: Caller; readonly seat: QueuePosition<number> }[] = [];
@@ -33,7 +33,7 @@ class Line {
     }
   }
 
-  /** Whose calls were served, in order. */
+  /** Serves `count` calls and returns their callers in order. */
   serve(count: number): Caller[] {
     return Array.from({ length: count }, () => {
       const head = this.#joined[this.calls.head ?? -1];
@@ -58,21 +58,21 @@ describe('a fair queue', () => {
     expect(countBy(line.serve(50), 'party')).toEqual({ light: 10, heavy: 40 });
   });
 
-  it.each(['user', 'session'] as const)('gives a party nothing for a hundred names of a %s', (part) => {
+  it.each(['user', 'session'] as const)("gives a party no advantage for using a hundred %s names", (part) => {
     const line = new Line();
     for (let i = 0; i < 100; i++) line.join(caller('many', { [part]: `${i}` }));
     line.join(caller('one'), 100);
     expect(countBy(line.serve(40), 'party')).toEqual({ many: 20, one: 20 });
   });
 
-  it('gives a user nothing for a hundred sessions', () => {
+  it("gives a user no advantage for opening a hundred sessions", () => {
     const line = new Line();
     for (let i = 0; i < 100; i++) line.join(caller('p', { user: 'many', session: `${i}` }));
     line.join(caller('p', { user: 'one' }), 100);
     expect(countBy(line.serve(40), 'user')).toEqual({ many: 20, one: 20 });
   });
 
-  it('remembers what a party had although it has one call at a time, each in a new session', () => {
+  it("tracks a party's usage across sequential calls in new sessions", () => {
     const line = new Line();
     line.join(caller('heavy', { weight: 4 }), 100);
     const served: Caller[] = [];
@@ -86,7 +86,7 @@ describe('a fair queue', () => {
   it.each([
     ['party', 16, 16 / 116],
     ['session', 1, 1 / 101],
-  ] as const)('gives its share to a %s beside ever new ones with one call each', (part, weight, share) => {
+  ] as const)("gives a %s its fair share against a stream of new one-call competitors", (part, weight, share) => {
     const line = new Line();
     const steady = caller('p', { weight });
     let names = 0;
@@ -102,7 +102,7 @@ describe('a fair queue', () => {
     expect(served / 3_000 / share).toBeLessThan(1.2);
   });
 
-  it('knows how much goes before a new call, within a call for each party', () => {
+  it("estimates the cost ahead of a new call, to within one call per party", () => {
     const anyCaller = fc.nat({ max: 4 }).map((at) => caller(`p${at}`, { weight: 2 ** at }));
     const anyBatches = fc.array(fc.tuple(anyCaller, fc.integer({ min: 1, max: 40 }), fc.nat({ max: 20 })), {
       maxLength: 8,
@@ -124,7 +124,7 @@ describe('a fair queue', () => {
     );
   });
 
-  it('counts other users and sessions of a party before a new call, and what other parties get meanwhile', () => {
+  it("counts a party's other users and sessions, and other parties' turns, ahead of a new call", () => {
     const line = new Line();
     line.join(caller('p'), 3);
     line.join(caller('p', { session: 'other' }), 50);
@@ -145,7 +145,7 @@ describe('a fair queue', () => {
 });
 
 describe('a tree of tags', () => {
-  it('knows the first, all up to a point and the sum beyond it, as a list does', () => {
+  it("matches a reference list for the minimum, prefix queries and suffix sums", () => {
     const small = fc.nat({ max: 20 });
     const anyTags = fc.array(fc.record({ at: small, weight: small, extra: small, stays: fc.boolean() }), {
       maxLength: 50,

@@ -7,7 +7,7 @@ class Line {
   readonly calls = new FairQueue<number>();
   readonly #joined: { readonly party: string; readonly seat: QueuePosition<number> }[] = [];
 
-  /** A call for each letter. Returns the number of the last. */
+  /** Enqueues one call per letter. Returns the last call's number. */
   join(parties: string, more: Partial<Joining> = {}): number {
     for (const party of parties) {
       const order = this.#joined.length;
@@ -17,7 +17,7 @@ class Line {
     return this.#joined.length - 1;
   }
 
-  /** Returns its party. */
+  /** Removes a call and returns its party. */
   leave(call: number | undefined, wasServed: boolean): string {
     const joined = this.#joined[call ?? -1];
     if (joined === undefined) throw new Error('nobody waits');
@@ -31,7 +31,7 @@ class Line {
 }
 
 describe('in a fair queue', () => {
-  it('the amount is that of the calls that wait, and without any there is no head', () => {
+  it("the total is the cost of the waiting calls, and an empty queue has no head", () => {
     const line = new Line();
     line.join('abc', { amount: 7 });
     line.serve(1);
@@ -47,7 +47,7 @@ describe('in a fair queue', () => {
     expect(line.calls.head).toBe(returning);
   });
 
-  it.each(['new', 'back'])('a party that is %s gets nothing for the time in which it was away', (how) => {
+  it.each(['new', 'back'])("a party that is %s gets no credit for idle time", (how) => {
     const line = new Line();
     line.join(how === 'new' ? 'aaaaaaaa' : 'baaaaaaaa');
     line.serve(line.calls.length - 3);
@@ -55,7 +55,7 @@ describe('in a fair queue', () => {
     expect(line.serve()).toBe('bababa');
   });
 
-  it('a call that gives up costs its party nothing', () => {
+  it("a cancelled call costs its party nothing", () => {
     const line = new Line();
     line.leave(line.join('a', { amount: 100 }), false);
     line.join('aabb');
@@ -65,7 +65,7 @@ describe('in a fair queue', () => {
   it.each([
     true,
     false,
-  ])('a call that leaves out of turn sets no other call back (served: %s)', (wasServed) => {
+  ])("a call that leaves out of turn delays no other call (served: %s)", (wasServed) => {
     const line = new Line();
     line.join('a', { amount: 100 });
     line.serve();
@@ -77,7 +77,7 @@ describe('in a fair queue', () => {
 });
 
 describe('a new party', () => {
-  /** Party `a` has two calls, and behind them so many others have one each. */
+  /** A queue with two calls from party `a`, followed by one each from `others` other parties. */
   function crowded(others: number): Line {
     const line = new Line();
     line.join('aa');
@@ -88,21 +88,21 @@ describe('a new party', () => {
   it.each([
     [31, 'na'],
     [32, 'an'],
-  ])('goes before second calls only among few: after a round of %i others, %s', (others, order) => {
+  ])("precedes others' second calls only if there are few parties: after a round of %i others, %s", (others, order) => {
     const line = crowded(others);
     line.serve(1 + others);
     line.join('n');
     expect(line.serve()).toBe(order);
   });
 
-  it('among many has its first call in the round that has just begun', () => {
+  it("joins the current round when there are many parties", () => {
     const line = crowded(32);
     line.serve(1);
     line.join('n');
     expect(line.serve()).toBe(`${'.'.repeat(32)}na`);
   });
 
-  it('among many keeps its position when it adds a call', () => {
+  it("keeps its position among many parties when it adds a call", () => {
     const line = crowded(32);
     line.serve(1);
     const { head } = line.calls;
@@ -122,7 +122,7 @@ describe('a fair queue remembers', () => {
     expect(resting).toEqual([0, 3, 0]);
   });
 
-  it('a bounded number of them, and forgets half at a time', () => {
+  it("a bounded number of idle subjects, and evicts half at a time", () => {
     const line = new Line();
     const subjectOf = (session: number) => ({ party: 'a', user: 'u', session: `${session}` });
     const pass = (session: number) => line.leave(line.join('a', { subject: subjectOf(session) }), true);

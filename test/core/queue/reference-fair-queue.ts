@@ -10,8 +10,8 @@ type Join = {
 };
 
 /**
- * Start-time fair queueing as the paper has it, for the sessions of one user in one queue: tags are worked out again from the whole history each
- * time, and the next call is found by looking at all of them.
+ * A direct implementation of start-time fair queueing from the paper, for one user's sessions in one queue. It
+ * recomputes tags from the full history, and finds the next call by a linear scan.
  */
 export class ReferenceFairQueue {
   readonly #joins: Join[] = [];
@@ -25,7 +25,7 @@ export class ReferenceFairQueue {
     return this.#waiting().map(({ join }) => join.held);
   }
 
-  /** It was served. */
+  /** Removes a call that was served. */
   leave(held: HeldCall): void {
     const waiting = this.#waiting();
     const at = waiting.findIndex(({ join }) => join.held === held);
@@ -36,7 +36,7 @@ export class ReferenceFairQueue {
     this.#endIfEmpty();
   }
 
-  /** It was not served: it has never been there. */
+  /** Removes an unserved call as if it had never been queued. */
   abandon(held: HeldCall): void {
     const at = this.#joins.findIndex((join) => join.held === held);
     if (at < 0) throw new Error('unknown call');
@@ -44,14 +44,14 @@ export class ReferenceFairQueue {
     this.#endIfEmpty();
   }
 
-  /** The queue is empty: the next call starts a new one. */
+  /** Resets the queue if it is empty. */
   #endIfEmpty(): void {
     if (this.#waiting().length > 0) return;
     this.#joins.length = 0;
     this.#virtualTime = 0;
   }
 
-  /** Who waits, in order; among equal start tags the older one, for sorting is stable. */
+  /** The waiting calls in order. The sort is stable, so the older call wins a tie on start tags. */
   #waiting(): { readonly join: Join; readonly start: number }[] {
     const finish = new Map<string, number>();
     const tagged = this.#joins.map((join) => {

@@ -19,15 +19,15 @@ function want(callerHash: number, amount: number, emptyAtMs: number): RetryReque
 
 const [A, B, C, D] = [1, 2, 3, 4];
 
-describe('a queue of promises', () => {
-  it('gives the first caller the time at which the bucket holds its cost, and the next ones the refill after that', () => {
+describe("the retry queue", () => {
+  it("schedules the first caller for when its cost fits, and later callers at the refill rate", () => {
     const line = new RetryQueue();
     expect(line.promise(0, want(A, 5, 0), 0)).toBe(5_000);
     expect(line.promise(0, want(B, 5, 0), 0)).toBe(5_000 + 5_500);
     expect(line.promise(1, want(C, 5, 0), 0)).toBe(5_000);
   });
 
-  it('spreads callers by their number, upward and by at most a tenth of their position', () => {
+  it("adds positive per-caller jitter of at most a tenth of the caller's position", () => {
     const dues = [0, 2 ** 31, 2 ** 32 - 1].map((hash) => new RetryQueue().promise(0, want(hash, 5, 0), 0));
     expect(dues).toEqual([5_000, 5_250, 5_499]);
     expect(new RetryQueue().promise(0, { ...want(2 ** 32 - 1, 5, 0), msPerUnit: 1e9 }, 0)).toBe(
@@ -35,7 +35,7 @@ describe('a queue of promises', () => {
     );
   });
 
-  it('previews the time that a promise would have, and promises nothing', () => {
+  it("previews a retry time without reserving it", () => {
     const line = new RetryQueue();
     expect([line.preview(0, want(A, 2, 0), 0), line.size]).toEqual([2_000, 0]);
     line.promise(0, want(A, 2, 0), 0);
@@ -59,24 +59,24 @@ describe('a queue of promises', () => {
     const line = new RetryQueue();
     line.promise(0, want(A, 2, 0), 0);
     line.promise(0, want(B, 5, 0), 0);
-    // A call without a promise took what A counted on: B, not delayed yet, comes at 7,500. The bucket holds
-    // enough at 4,000, and must do so for certain.
+    // A call without a promise took A's units. B has not been deferred yet, and retries at 7,500. The bucket has enough
+    // at 4,000, and the wait must guarantee that.
     expect(line.promise(0, want(A, 2, 2_000), 2_000)).toBe(4_001);
   });
 
-  it('sends a caller that was put off to the end where no gap is wide enough', () => {
+  it("moves a postponed caller to the end if no gap is wide enough", () => {
     const line = new RetryQueue();
     line.promise(0, want(A, 5, 0), 0);
     line.promise(0, want(B, 2, 0), 0);
     expect(line.promise(0, want(A, 5, 5_000), 5_000)).toBe(7_000 + 5_500);
   });
 
-  it('never puts off a caller a second time for another one', () => {
+  it("never postpones a caller twice for another caller", () => {
     const line = new RetryQueue();
     line.promise(0, want(A, 5, 0), 0);
     expect(line.promise(0, want(B, 2, 0), 0)).toBe(7_200);
     expect(line.promise(0, want(A, 5, 5_000), 5_000)).toBe(12_500);
-    // B fits before A, but then A, who was put off before, would find too little at 12,500.
+    // B fits before A, but then A, which was already deferred, would find too little at 12,500.
     expect(line.promise(0, want(B, 2, 7_200), 7_200)).toBe(12_200 + 2_200);
   });
 
@@ -94,7 +94,7 @@ describe('a queue of promises', () => {
     expect(line.promise(0, wantOne(B, 2.9), 4)).toBe(8);
   });
 
-  it('forgets a caller that did not come, and one that was served', () => {
+  it("removes callers that were served or never retried", () => {
     const line = new RetryQueue();
     line.promise(0, want(A, 5, 0), 0);
     line.promise(0, want(B, 5, 0), 0);
@@ -107,8 +107,8 @@ describe('a queue of promises', () => {
   });
 });
 
-describe('a queue of promises at a bucket whose units come back one by one', () => {
-  /** A bucket of 2 that is used up: its units come back at 10,000 and 14,000, and are used for 10 s each time. */
+describe("the retry queue of a bucket that frees units one at a time", () => {
+  /** An exhausted bucket of 2. Its units are freed at 10,000 and 14,000, and each call occupies one for 10 s. */
   const room: WindowRoom = {
     nowMs: 5_000,
     capacity: 2,
@@ -123,17 +123,17 @@ describe('a queue of promises at a bucket whose units come back one by one', () 
     return { callerHash, amount: 1, leastMs: earliestMs, earliestMs, room, msPerUnit: 5_000 };
   };
 
-  it('gives each caller the time when the next unit comes back, and later ones when theirs do, up to a tenth late', () => {
+  it("schedules each caller for when its unit is freed, with up to a tenth of jitter", () => {
     const line = new RetryQueue();
     expect([A, B, C, D].map((hash) => line.promise(0, wantOne(hash), 5_000))).toEqual([
       10_000, 14_000, 20_500, 24_500,
     ]);
   });
 
-  it('lets a caller that was put off go before those who were not', () => {
+  it("gives a postponed caller priority over the others", () => {
     const line = new RetryQueue();
     for (const hash of [A, B, C]) line.promise(0, wantOne(hash), 5_000);
-    // A call without a promise took the unit that A came for, and it is in use until 20,000.
+    // A call without a promise took the unit promised to A, and it is in use until 20,000.
     const taken = {
       ...room,
       nowMs: 10_000,
@@ -144,7 +144,7 @@ describe('a queue of promises at a bucket whose units come back one by one', () 
     };
     expect(line.promise(0, { ...wantOne(A, 14_000), room: taken }, 10_000)).toBe(14_000);
     line.keep(0, A, 14_000);
-    // B was to come then too. It is put off once, behind A, and goes before C.
+    // B was due at the same time. It is deferred once, to after A and before C.
     const later = {
       ...taken,
       nowMs: 14_000,
@@ -158,10 +158,10 @@ describe('a queue of promises at a bucket whose units come back one by one', () 
 });
 
 describe('a flood of denied callers', () => {
-  /** Callers of number 0 and below come without jitter; each is another one. */
+  /** Caller numbers of 0 and below get no jitter. Each number is a distinct caller. */
   const newCall = (n: number, amount: number, emptyAtMs: number) => want(-n * 2 ** 32, amount, emptyAtMs);
 
-  it('gets the time after all promises, however often it retries', () => {
+  it("is scheduled after all existing retries, however often it retries", () => {
     // A bucket that refills one unit a millisecond and holds ten: all promises become due during the flood.
     const SMALL_MS = 10;
     const smallWant = (n: number, amount: number, emptyAtMs: number) => {
@@ -201,7 +201,7 @@ describe('a flood of denied callers', () => {
     );
   });
 
-  it('is remembered in bounds over all buckets, and leaves every bucket a few positions', () => {
+  it("uses bounded memory across buckets and leaves each bucket a few positions", () => {
     const line = new RetryQueue();
     const slots = MAX_ALL_PROMISES / MAX_PROMISES + 10;
     for (let slot = 0; slot < slots; slot++) {

@@ -22,7 +22,9 @@ type Turn = {
   readonly usage?: Partial<Usage>;
 };
 
-/** Plays one conversation. By default a prompt has 100,000 tokens, and misses the cache 10 s after the one before. */
+/**
+ * Simulates one conversation. By default a prompt has 100,000 tokens, and misses the cache 10 s after the one before.
+ */
 function play(turns: readonly Turn[], rule = new CacheMisses()) {
   let sentMs = 0;
   return turns.map(
@@ -63,7 +65,7 @@ it('the third miss reports all three, and each later one its own loss', () => {
   ]);
 });
 
-it('people are notified again whenever the loss has grown tenfold', () => {
+it("notifies again whenever the loss grows tenfold", () => {
   const news = play(times(400, () => ({}))).filter((loss) => loss?.isNews);
   expect(news.map((loss) => loss?.calls)).toEqual([3, 30, 300]);
 });

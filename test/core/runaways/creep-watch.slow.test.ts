@@ -7,10 +7,13 @@ import { createCall } from '../sample-rules.ts';
 
 const DAYS = 35;
 const SEEDS = Array.from({ length: 14 }, (_, at) => at + 1);
-/** What changes does so on this day. */
+/** The day on which the traffic changes. */
 const CHANGE = 10;
 
-/** So many users make so many calls a day together, at the rate of this moment. `day` has fractions, and is 0 on a Monday at midnight. */
+/**
+ * A group of users and their combined daily call rate at a given time. `day` is fractional, and 0 is midnight on a
+ * Monday.
+ */
 type Crowd = { readonly users: number; perDay(day: number, sinceChange: number): number };
 
 const steady = (users: number, calls: number): Crowd => ({ users, perDay: () => calls });
@@ -25,7 +28,7 @@ const growing = (users: number, factor: number): Crowd => ({
 const isDaytime = (day: number): boolean => day % 1 >= 0.375 && day % 1 < 0.75;
 const OFFICE: Crowd = { users: 200, perDay: (day) => (isDaytime(day) && day % 7 < 5 ? 3_000 : 50) };
 
-/** The days after the change on which people are notified. The seeds begin at each half day of the week. */
+/** The days after the change on which notices are sent. The seeds begin at each half day of the week. */
 function play(crowds: readonly Crowd[], seed: number): number[] {
   let state = seed;
   const random = (): number => {
@@ -40,7 +43,7 @@ function play(crowds: readonly Crowd[], seed: number): number[] {
   const notified: number[] = [];
   for (let hour = 0; hour < 24 * DAYS; hour += 1) {
     const since = hour / 24 - CHANGE;
-    // Whole hours are busier or quieter than chance alone makes them.
+    // Vary the load from hour to hour beyond the random arrival noise.
     const mood = 0.5 + random();
     for (const [at, { users, perDay }] of crowds.entries()) {
       const rate = (mood * perDay(seed / 2 + hour / 24, since)) / 24;
@@ -57,13 +60,13 @@ function toolCall(tool: string, user: string): Call {
   return createCall({ kind: 'Tool', tool, user });
 }
 
-describe('people are notified', () => {
+describe("a creep notice is sent", () => {
   it.each<[string, number, Crowd[]]>([
     ['200 users who each call 10 % more a day', 11, [growing(200, 1.1)]],
     ['500 new users with two calls a day each', 3, [steady(200, 1_000), later(500, 1_000)]],
     ['a trickle day and night beside an office', 7, [OFFICE, later(500, 1_500)]],
     ['a crowd beside a user who always was heavy', 2, [steady(1, 3_000), steady(50, 300), later(500, 600)]],
-  ])('of %s within %d days', (_, days, crowds) => {
+  ])("for %s within %d days", (_, days, crowds) => {
     for (const seed of SEEDS) {
       const [first] = play(crowds, seed);
       expect(first).toBeGreaterThan(0);
@@ -71,7 +74,7 @@ describe('people are notified', () => {
     }
   });
 
-  it('once of a new level that lasts', () => {
+  it("once for a sustained new level", () => {
     expect(play([steady(200, 1_000), later(500, 2_000)], 1)).toHaveLength(1);
   });
 });
@@ -89,7 +92,7 @@ it.each<[string, Crowd[]]>([
   ['one user who becomes heavy', [steady(200, 500), later(1, 3_000)]],
   ['two who do beside four others', [steady(4, 1_000), later(2, 3_000)]],
   ['a tool that everybody begins to use', [later(200, 1_000)]],
-])('there is no notice of %s', (_, crowds) => {
+])("sends no notice for %s", (_, crowds) => {
   expect(SEEDS.flatMap((seed) => play(crowds, seed))).toEqual([]);
 });
 
@@ -108,7 +111,7 @@ describe('after four quiet days', () => {
     ['agents and sessions of one user', false, (name) => ({ agent: name, session: name })],
     ['users of another tool', false, (user) => ({ user, tool: 'mail' })],
     ['users of another upstream', false, (user) => ({ user, upstream: 'other' })],
-  ])('300 %s are a creep: %s', (_, expected, vary) => {
+  ])("300 %s count as usage creep: %s", (_, expected, vary) => {
     expect(isNotified(learn(), (name) => ({ ...toolCall('search', 'ann'), ...vary(name) }))).toBe(expected);
   });
 

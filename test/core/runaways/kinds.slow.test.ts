@@ -28,7 +28,7 @@ it('the same failing edit with other calls between is slowed within 15 calls and
 it.each([
   'slowed',
   'stopped',
-] as const)('agents that begin agents are %s within 20 calls and a dollar', (until) => {
+] as const)('agents that spawn agents are %s within 20 calls and a dollar', (until) => {
   const wastes = play(RUNAWAYS['agents begin agents'], until);
   expect(
     percentile(
@@ -49,11 +49,11 @@ it('a model that ignores the waits of a denied tool is slowed within 20 calls, s
   expect(Math.max(...wasted('ignores the wait for a tool', 'stopped'))).toBeLessThanOrEqual(40);
 });
 
-it('of retries without a wait 10 reach the provider, and the 11th is denied', () => {
+it("allows 10 retries without backoff and denies the 11th", () => {
   expect(new Set(wasted('retries without a wait', 'slowed'))).toEqual(new Set([11]));
 });
 
-it('one agent that begins hundreds is stopped at the 40th', () => {
+it("an agent that spawns hundreds of subagents is stopped at the 40th", () => {
   expect(new Set(wasted('one agent begins hundreds', 'stopped', 'agents'))).toEqual(new Set([40]));
 });
 

@@ -9,7 +9,7 @@ import { withSpec } from '../policy/policies.ts';
 describe('the action for runaways', () => {
   const acting = (action: string, more: object = {}) => ({ anomaly: { action }, ...more });
 
-  /** Its name is its place in the list. */
+  /** The policy is named after its index. */
   function toPolicy(spec: Record<string, unknown>, at: number): Policy {
     const parsed = parsePolicy({ ...withSpec(spec), metadata: { name: `p${at}`, namespace: 'agents' } });
     if (parsed.kind !== 'valid') throw new Error(JSON.stringify(parsed.problems));
@@ -31,7 +31,7 @@ describe('the action for runaways', () => {
     expect(planOf(specs)).toEqual({ action, policy: { namespace: 'agents', name, revision: 7 } });
   });
 
-  it('is none where no policy that selects the agent has one, also in Shadow', () => {
+  it("is unset if no policy that selects the agent sets one, even in Shadow mode", () => {
     const ofOthers = acting('Quarantine', { selector: { matchLabels: { app: 'other' } } });
     expect(planOf([{}, { mode: 'Shadow' }, ofOthers])).toBeUndefined();
   });
@@ -40,7 +40,7 @@ describe('the action for runaways', () => {
 describe('a quarantine', () => {
   const quarantine = { runaway: '0000000a', policy: 'p', reason: 'x'.repeat(MAX_REASON_LENGTH + 1) };
 
-  it('names its subject by eight hexadecimal digits, whatever its sign', () => {
+  it("formats its subject as eight hex digits, even for a negative hash", () => {
     expect([10, -1].map(toRunawayId)).toEqual(['0000000a', 'ffffffff']);
     expect(['0000000a', '0000000a0', 'a', '0000000g'].filter((id) => RUNAWAY_ID.test(id))).toEqual([
       '0000000a',
@@ -50,7 +50,7 @@ describe('a quarantine', () => {
   it.each([
     [undefined, { runaway: '0000000a' }],
     ['team', { namespace: 'team', runaway: '0000000a' }],
-  ])('in the namespace %s stops that runaway alone, for ten minutes', (namespace, target) => {
+  ])("in namespace %s stops only that runaway, for ten minutes", (namespace, target) => {
     expect(toQuarantineAction(quarantine, namespace, 5_000)).toStrictEqual({
       kind: 'stop',
       target,

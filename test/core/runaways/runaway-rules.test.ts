@@ -11,7 +11,7 @@ function turn(length: number, ...texts: string[]): HashedCall {
   return { ...CALL, turn: { length, news } };
 }
 
-/** The first letter of each act; a dot for none. */
+/** The first letter of each action, or a dot for none. */
 function acts(
   calls: readonly HashedCall[],
   { rules = new RunawayRules(), mayStop = true, nowMs = 0 } = {},
@@ -19,33 +19,33 @@ function acts(
   return calls.map((call) => rules.judge(call, nowMs, mayStop)?.act[0] ?? '.').join('');
 }
 
-describe('nothing new', () => {
+describe("the no-progress rule", () => {
   const loop = (calls: number): HashedCall[] => range(calls).map((length) => turn(length, 'same'));
 
-  it('notes from 4 calls, holds from 8, stops at 16, and counts from 0 after that', () => {
+  it("adds a note from 4 calls, holds from 8, stops at 16, then resets", () => {
     expect(acts(loop(21))).toBe('....nnnnhhhhhhhhs...n');
   });
 
-  it('counts a failure at another line half', () => {
+  it("gives half weight to a failure on a different line", () => {
     const moving = range(33).map((length) => turn(length, `bash: line ${length}: javac: command not found`));
     expect(acts(moving)).toBe(`${'.'.repeat(8)}${'n'.repeat(8)}${'h'.repeat(16)}s`);
   });
 
-  it('notes 16 failures in a row, however they differ', () => {
+  it("adds a note after 16 consecutive failures, even if they differ", () => {
     const failing = range(20).map((length) => turn(length, `Error: ${'x'.repeat(length)}`));
     expect(acts(failing)).toBe(`${'.'.repeat(15)}n....`);
   });
 
-  it('goes on holding where it may not stop', () => {
+  it("keeps holding calls if it is not allowed to stop the agent", () => {
     expect(acts(loop(19), { mayStop: false })).toBe('....nnnnhhhhhhhhhhh');
   });
 
-  it('notes every 8th call whose result is only like earlier ones, and does no more', () => {
+  it("only adds a note to every 8th call when results are merely similar", () => {
     const failing = range(25).map((length) => turn(length, `${100 - length} failed`));
     expect(acts(failing)).toBe('........n.......n.......n');
   });
 
-  it('does not tell such an agent that it has nothing new', () => {
+  it("does not tell an agent with merely similar results that it has nothing new", () => {
     const rules = new RunawayRules();
     const verdict = range(9)
       .map((length) => rules.judge(turn(length, `${length} failed`), 0, true))
@@ -55,7 +55,7 @@ describe('nothing new', () => {
     );
   });
 
-  it('notes a failure that comes back between new results, unless its call succeeds in between', () => {
+  it("adds a note for a failure that recurs between new results, unless the call succeeds in between", () => {
     const between = (call: string): HashedCall[] =>
       range(36).map((length) => {
         const news = [fingerprintOf({ call, text: `done ${length}`, isFailure: false })];
@@ -65,16 +65,16 @@ describe('nothing new', () => {
     expect(acts(between('look'))).toBe('.'.repeat(36));
   });
 
-  it('counts from 0 after a result that is only like earlier ones', () => {
+  it("resets its count after a merely similar result", () => {
     const failing = range(24).map((length) => turn(length, `${Math.ceil(length / 6)} failed`));
     expect(acts(failing)).toMatch(/^[.n]+$/);
   });
 
-  it('ends with one new result among known ones', () => {
+  it("resets on one new result among repeated ones", () => {
     expect(acts([...loop(9), turn(10, 'new', 'same'), turn(11, 'same')])).toBe('....nnnnh..');
   });
 
-  it('takes a log that grows between a fixed head and a fixed reminder for news', () => {
+  it("treats a log that grows between a fixed header and reminder as progress", () => {
     const log = (lines: number): string =>
       `${'head '.repeat(60)}${'-'.repeat(80 * lines)}${' reminder'.repeat(40)}`;
     expect(acts(range(20).map((length) => turn(length, log(length))))).toMatch(/^\.+$/);
@@ -85,24 +85,24 @@ describe('nothing new', () => {
     expect([acts(cycle(16)).at(-1), acts(cycle(17)).at(-1)]).toEqual(['s', '.']);
   });
 
-  it('does not count a call that is sent again', () => {
+  it("does not count a retried call", () => {
     expect(acts([turn(1, 'same'), ...range(20).map(() => turn(2, 'same'))])).toBe('.'.repeat(21));
   });
 
-  it('reports how long ago a call that is sent again came first', () => {
+  it("reports the time since a retried call was first sent", () => {
     const rules = new RunawayRules();
     acts(loop(9), { rules, nowMs: 1_000 });
     expect(rules.judge(turn(9, 'same'), 31_000, true)).toMatchObject({ act: 'hold', waitedMs: 30_000 });
     expect(rules.judge(turn(10, 'same'), 32_000, true)).toMatchObject({ act: 'hold', waitedMs: 0 });
   });
 
-  it('takes runs of the same task for no loop, one after the other or side by side', () => {
+  it("does not treat sequential or concurrent runs of one task as a loop", () => {
     const run = range(12).map((length) => turn(length, 'x'.repeat(length)));
     expect(acts([...run, ...run, ...run])).toMatch(/^\.+$/);
     expect(acts(run.flatMap((call) => range(20).map(() => call)))).toMatch(/^\.+$/);
   });
 
-  it('is not reset by other conversations, until it is forgotten for them', () => {
+  it("is not reset by other conversations until they evict it", () => {
     const actBehind = (others: number): string => {
       const between = range(others).map((at) => ({ ...turn(1, 'title'), conversation: at + 1 }));
       return acts([...loop(8), ...between, turn(9, 'same')]).slice(-1);
@@ -111,7 +111,7 @@ describe('nothing new', () => {
   });
 });
 
-describe('hammering', () => {
+describe("retry storm detection", () => {
   function fail(
     rules: RunawayRules,
     timesMs: readonly number[],
@@ -131,17 +131,17 @@ describe('hammering', () => {
     [500, 5_000, 5_000],
     [529, 86_400_000, 600_000],
     [400, undefined, 0],
-  ])('ten answers %i with a wait of %s pause for %i ms', (status, retryAfterMs, pauseMs) => {
+  ])("ten %i responses with a wait of %s cause a pause of %i ms", (status, retryAfterMs, pauseMs) => {
     expect(pauseAt(fail(new RunawayRules(), range(10), status, retryAfterMs), 10)).toBe(pauseMs);
   });
 
-  it('needs them within a minute', () => {
+  it("requires ten errors within a minute", () => {
     const pauseAfter = (lastMs: number): number =>
       pauseAt(fail(new RunawayRules(), [...range(9), lastMs]), lastMs);
     expect([pauseAfter(60_001), pauseAfter(60_002)]).toEqual([30_000, 0]);
   });
 
-  it('needs ten in a row, and spares other models', () => {
+  it("requires ten consecutive errors and does not affect other models", () => {
     const rules = fail(fail(fail(new RunawayRules(), range(9)), [10], 200), range(9));
     expect(pauseAt(rules, 10)).toBe(0);
     expect(pauseAt(fail(rules, [10]), 10, { ...CALL, target: 2 })).toBe(0);
@@ -158,7 +158,7 @@ describe('hammering', () => {
   });
 });
 
-describe('explosion', () => {
+describe("subagent explosion detection", () => {
   const FAMILY = 99;
   const of = (agent: number, parent = 0): HashedCall => ({
     ...CALL,
@@ -173,7 +173,7 @@ describe('explosion', () => {
     expect(acts([of(101, 1), of(2)], { ...how, nowMs: 600_000 })).toBe('..');
   });
 
-  it('has a quarantine that holds for the same agents, and counts from 0 after it', () => {
+  it("quarantines nested and new agents, then resets its count", () => {
     const rules = new RunawayRules();
     expect(acts([of(1), ...nested(8)], { rules })).toBe('........s');
     const isMeant = (call: HashedCall): boolean => rules.subjectsOf(call).includes(FAMILY);
@@ -207,7 +207,7 @@ describe('explosion', () => {
       false,
       'a began 8 agents in 10 minutes. With Throttle each call of new ones would wait a minute until T.',
     ],
-  ] as const)('says what follows: %s, nested %s, enforced %s', (act, isNested, isEnforced, said) => {
+  ] as const)("reports the consequence: %s, nested %s, enforced %s", (act, isNested, isEnforced, said) => {
     const verdict = {
       rule: 'explosion',
       act,

@@ -9,7 +9,7 @@ const CALL: HashedCall = { conversation: 1, target: 1, turn: undefined, lineage:
 const FAMILY = 99;
 const range = (length: number): number[] => Array.from({ length }, (_, at) => at + 1);
 
-/** It brings the same result each time, but for `change`. */
+/** A turn that has the same result each time, unless `change` overrides it. */
 function turn(length: number, change: Partial<NewItem> = {}): HashedCall {
   return {
     ...CALL,
@@ -22,7 +22,7 @@ const by = (agent: number, call = CALL): HashedCall => ({
   lineage: { family: FAMILY, agent, parent: 0 },
 });
 
-/** The first letter of each act, a capital if people are notified; a dot for none. */
+/** The first letter of each action, capitalized if a notice is sent, or a dot for none. */
 function acts(rules: RunawayRules, calls: readonly HashedCall[], nowMs = 0, mayStop = true): string {
   const verdicts = calls.map((call) => rules.judge(call, nowMs, mayStop));
   return verdicts.map((each) => (each?.isFirst ? each.act.toUpperCase() : each?.act)?.[0] ?? '.').join('');
@@ -36,7 +36,7 @@ describe('a loop', () => {
     expect(acts(new RunawayRules(), loop(26))).toBe('....nnnnHhhhhhhhS...nnnnHh');
   });
 
-  it('has its calls and what they cost, without those that brought news', () => {
+  it("reports its calls and their cost, excluding calls that made progress", () => {
     const rules = new RunawayRules();
     rules.spent(CALL, 1);
     for (const call of loop(16)) {
@@ -48,11 +48,11 @@ describe('a loop', () => {
     expect(verdict && toFinding(verdict, 'a')).toBe('a learned nothing new in 16 calls, which cost $1.50');
   });
 
-  it('has a quarantine that holds for its conversation', () => {
+  it("is quarantined by conversation", () => {
     expect(new RunawayRules().subjectsOf(CALL)).toEqual([CALL.conversation]);
   });
 
-  it('is none where calls add no result or message', () => {
+  it("is not detected if calls add no result or message", () => {
     const calls = range(5).map((length) => ({ ...CALL, turn: { length, news: [] } }));
     expect(acts(new RunawayRules(), calls)).toBe('.....');
   });
@@ -62,18 +62,18 @@ describe('a loop', () => {
     ['the same failure for other items', () => ({ failure: 9, wording: 1 }), '......'],
     ['other failures', (at) => ({ failure: at, wording: at }), '......'],
     ['no failure', (at) => ({ wording: at }), '......'],
-  ])('of ever other calls is one only with a reworded failure: %s', (_, change, letters) => {
+  ])("of differing calls is detected only with a reworded failure: %s", (_, change, letters) => {
     const calls = range(6).map((at) => turn(at, { same: at, ...change(at) }));
     expect(acts(new RunawayRules(), calls)).toBe(letters);
   });
 
-  it('finds a known result among others that are like it', () => {
+  it("is detected when a repeated result appears among similar ones", () => {
     const calls = [8, 5, 9, 5, 5, 5, 5].map((same, at) => turn(at + 1, { same }));
     expect(acts(new RunawayRules(), calls)).toBe('......n');
   });
 });
 
-describe('hammering', () => {
+describe("a retry storm", () => {
   function fail(rules: RunawayRules, count: number, nowMs: number): RunawayRules {
     for (let i = 0; i < count; i++) rules.answered(CALL, 429, undefined, nowMs);
     return rules;
@@ -88,19 +88,19 @@ describe('hammering', () => {
   });
 });
 
-describe('an explosion', () => {
+describe("a subagent explosion", () => {
   const EXPLOSION = { rule: 'explosion', subject: FAMILY, agents: 40, isNested: false };
 
   it.each([
     [600_000, { ...EXPLOSION, act: 'stop', isFirst: true, forMs: 600_000 }],
     [600_001, undefined],
-  ])('is the 40th agent within ten minutes: after %i ms', (afterMs, verdict) => {
+  ])("is detected at the 40th agent within ten minutes: after %i ms", (afterMs, verdict) => {
     const rules = new RunawayRules();
     expect(acts(rules, agents(39), 1_000)).toBe('.'.repeat(39));
     expect(rules.judge(by(40), 1_000 + afterMs, true)).toEqual(verdict);
   });
 
-  it('is reported once, and holds for the rest of its time: agents that come meanwhile do not prolong it', () => {
+  it("is reported once, and its hold is not extended by later agents", () => {
     const rules = new RunawayRules();
     expect(acts(rules, agents(41), 0, false).slice(-3)).toBe('.Hh');
     expect(acts(rules, agents(80).slice(41), 1_000, false)).toBe('h'.repeat(39));
@@ -108,14 +108,14 @@ describe('an explosion', () => {
     expect(rules.judge(by(40), 1_000, false)).toEqual(verdict);
   });
 
-  it('that holds goes before the note of a loop, and not before its hold', () => {
+  it("that holds calls takes precedence over a loop's note, but not over its hold", () => {
     const rules = new RunawayRules();
     acts(rules, agents(40), 0, false);
     const met = loop(9).map((call) => rules.judge(by(40, call), 0, false)?.rule);
     expect(met).toEqual([...Array(8).fill('explosion'), 'nothing_new']);
   });
 
-  it('that stops goes before the hold of a loop', () => {
+  it("that stops the agent takes precedence over a loop's hold", () => {
     const rules = new RunawayRules();
     acts(rules, [...agents(39), ...loop(9)]);
     expect(rules.judge(by(40, turn(10)), 0, true)).toMatchObject({ rule: 'explosion', act: 'stop' });
@@ -130,11 +130,11 @@ describe('a wait that was announced', () => {
   };
   const actAt = (ladder: Ladder, nowMs: number) => ladder.judge(1, nowMs, 1, true)?.act;
 
-  it('is watched until 5 s after the latest end', () => {
+  it("is tracked until 5 s after its latest end", () => {
     expect([24_999, 25_000].map((nowMs) => withWaits(20_000, 10_000).isIdle(nowMs))).toEqual([false, true]);
   });
 
-  it('is kept by a call that is 100 ms early', () => {
+  it("counts as honoured by a call that is 100 ms early", () => {
     expect([9_899, 9_900].map((nowMs) => actAt(withWaits(10_000), nowMs))).toEqual(['hold', undefined]);
   });
 
@@ -144,20 +144,20 @@ describe('a wait that was announced', () => {
     expect(actAt(withWaits(10_000, 60_000), 15_001)).toBe('hold');
   });
 
-  it('and ignored is news only with the first denial', () => {
+  it("and ignored is reported only with the first denial", () => {
     const ladder = withWaits(60_000);
     const areFirst = range(6).map((nowMs) => ladder.judge(1, nowMs, 1, true)?.isFirst);
     expect(areFirst).toEqual([false, false, false, false, true, false]);
   });
 
-  it('is not touched by the release of a call that is not known', () => {
+  it("is unaffected by releasing an unknown call", () => {
     const ladder = withWaits(60_000);
     ladder.released(2);
     expect(actAt(ladder, 0)).toBe('hold');
   });
 });
 
-it('a table of recent keys deletes an older one too, and asking for unknown ones displaces none', () => {
+it("the recent-key table can delete older keys, and lookup misses evict nothing", () => {
   const table = new RecentTable<string>(2);
   for (const key of range(3)) table.set(key, 'kept');
   table.delete(1);

@@ -1,7 +1,7 @@
 import type { StopTarget } from '../../../core/policy/stop-rule.ts';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
 
-/** A stop by ann without an end, but for `change`. */
+/** A stop by ann with no expiry, with `change` applied. */
 export function actionOf(target: StopTarget, change: Partial<StopAction> = {}): StopAction {
   return {
     kind: 'stop',

@@ -29,7 +29,7 @@ describe('a stop', () => {
     [{ agent: 'coder', user: 'bob' }, false],
     [{ session: 's2' }, false],
     [{ tool: '*' }, false],
-  ])('of %o holds for a model call: %s', (target, holds) => {
+  ])('of %o applies to a model call: %s', (target, holds) => {
     expect(findStop([actionOf(target)], CALL, 0) !== undefined).toBe(holds);
   });
 
@@ -39,18 +39,18 @@ describe('a stop', () => {
     ['label:team=research,tag:job=*', false],
     ['label:team=sales', false],
     ['claim:team=unknown', false],
-  ])('of the key %s holds for a call of research without a tag: %s', (key, holds) => {
+  ])("on the key %s applies to an untagged call from research: %s", (key, holds) => {
     const call = { ...CALL, keys: { 'label:team': 'research', 'tag:job': 'unknown' } };
     expect(findStop([actionOf({ key })], call, 0) !== undefined).toBe(holds);
   });
 
-  it('of a tool holds under each of its names', () => {
+  it("on a tool applies under each of its names", () => {
     const calls = ['Send_Email', 'mcp__mail__send_email', 'send_fax'].map((name) => arriving(name));
     const stops = [actionOf({ tool: 'send_email' })];
     expect(calls.map((call) => findStop(stops, call, 0) !== undefined)).toEqual([true, true, false]);
   });
 
-  it('is over at its end, and of several the longest is named', () => {
+  it("expires at its end time, and the longest of several is reported", () => {
     const stops = [1_000, 3_000, 2_000].map((untilMs) => actionOf({}, { untilMs }));
     expect([0, 2_999, 3_000].map((now) => findStop(stops, CALL, now)?.untilMs)).toEqual([
       3_000,
@@ -59,7 +59,7 @@ describe('a stop', () => {
     ]);
   });
 
-  it('says in the denial who, until when and why, and whether the call ran', () => {
+  it("puts its author, end time, reason and whether the call ran in the denial", () => {
     const stop = actionOf({}, { untilMs: Date.UTC(2027, 0, 31, 18), reason: 'it loops' });
     expect(toMessage(denyStopped(stop, 'STOPPED'))).toBe(
       'Stopped by ann until 2027-01-31T18:00:00Z: it loops. The call was not executed. Do not repeat it while the stop lasts: report it.',
@@ -68,7 +68,7 @@ describe('a stop', () => {
   });
 });
 
-describe('actions', () => {
+describe("stop actions", () => {
   const targets: StopTarget[] = [{}, { agent: 'a' }, { agent: 'a', user: 'u' }, { user: 'a' }];
   const drawn = fc.record({
     target: fc.constantFrom(...targets),
@@ -76,7 +76,7 @@ describe('actions', () => {
     lastsMs: fc.constantFrom(1_000, 4_000, Number.POSITIVE_INFINITY),
   });
 
-  it('leave of each target its last stop, unless that was lifted or has ended', () => {
+  it("keep each target's latest stop unless it was lifted or has expired", () => {
     fc.assert(
       fc.property(fc.array(drawn), (all) => {
         const last = new Map<StopTarget, StopAction>();
@@ -95,7 +95,7 @@ describe('actions', () => {
     );
   });
 
-  it('that are stored end no other stop before its time', () => {
+  it("do not end other stops early when stored", () => {
     const timed = actionOf({ agent: 'a' }, { untilMs: 5_000 });
     const stored = parseActions([toActionData(actionOf({ agent: 'b' }, { atMs: 4_001 }))]);
     expect(stored.reduce(applyAction, [timed])).toContain(timed);
@@ -107,13 +107,13 @@ describe('actions', () => {
     { target: [] },
     { until: 'soon' },
     { act: 'pause' },
-  ])('with %o are not read, and so stop nothing', (change) => {
+  ])("with %o are ignored and stop nothing", (change) => {
     expect(parseAction({ ...toActionData(actionOf({})), ...change })).toBeUndefined();
   });
 });
 
 describe('the stops of a policy', () => {
-  it('are read with their end, and may be none', () => {
+  it("are parsed with their end time and may be empty", () => {
     const stops = [{ allCalls: true, until: '2027-01-01T01:00:00+01:00', reason: 'x' }, { agent: 'a' }];
     expect(policyWith({ stops }).stops).toEqual([
       { target: {}, untilMs: Date.UTC(2027, 0), reason: 'x' },

@@ -15,8 +15,8 @@ function times(taken: readonly JoinedCall[]): number[] {
   return taken.map(({ call }) => call.atMs);
 }
 
-describe('calls of a log', () => {
-  it('leave in the order in which they were allowed, however they end', () => {
+describe("logged calls", () => {
+  it("are emitted in admission order, regardless of completion order", () => {
     const { join, taken } = createJoin();
     for (const at of [1, 2, 3]) join.started(`c${at}`, observed(at));
     for (const at of [3, 2, 1]) join.ended(`c${at}`, { ...USE, outputTokens: at });
@@ -28,7 +28,7 @@ describe('calls of a log', () => {
     ]);
   });
 
-  it('that never end are let go of at their age, without a use, and hold back nobody', () => {
+  it("that never settle expire without usage and do not block others", () => {
     const { join, taken } = createJoin({ maxMs: 50 });
     join.started('lost', observed(0));
     join.started('over', observed(10));
@@ -41,7 +41,7 @@ describe('calls of a log', () => {
     expect(times(taken)).toEqual([0, 10, 51]);
   });
 
-  it('are kept in bounded number, whatever is lost of the log', () => {
+  it("use bounded memory even if log lines are missing", () => {
     const { join, taken } = createJoin({ maxCalls: 8 });
     for (let i = 0; i < 1_000; i++) {
       join.started(`c${i}`, observed(0));
@@ -51,14 +51,14 @@ describe('calls of a log', () => {
     expect([taken.length, join.open]).toEqual([1_000, 0]);
   });
 
-  it('that were never seen to begin are passed over', () => {
+  it("are skipped if their start was not logged", () => {
     const { join, taken } = createJoin();
     join.ended('unknown', USE);
     join.finish();
     expect(taken).toEqual([]);
   });
 
-  it('know how many of their agent, user, tool and model were in progress, themselves among them', () => {
+  it("record the concurrency of their agent, user, tool and model, including themselves", () => {
     const { join, taken } = createJoin();
     join.started('1', observed(1, { user: 'ann' }));
     join.started('2', observed(2, { user: 'bob' }));
@@ -77,7 +77,7 @@ describe('calls of a log', () => {
     ]);
   });
 
-  it('are counted in progress as a count over all intervals does', () => {
+  it("have the same concurrency as a brute-force interval count", () => {
     const span = fc.record({
       from: fc.nat(40),
       length: fc.integer({ min: 1, max: 20 }),
@@ -98,14 +98,14 @@ describe('calls of a log', () => {
 
 type Span = { readonly from: number; readonly length: number; readonly user: string };
 
-/** What the calls know of those of their agent and of their user in progress. */
+/** For each call, the concurrency of its agent and of its user. */
 function play(spans: readonly Span[]): number[][] {
   const { join, taken } = createJoin();
   const lines = spans.flatMap(({ from, length, user }, i) => [
     { atMs: from, isStart: 1, write: () => join.started(`${i}`, observed(from, { user })) },
     { atMs: from + length, isStart: 0, write: () => join.ended(`${i}`, USE) },
   ]);
-  // Who ends at a time is over before another begins at it.
+  // At equal timestamps, ends sort before starts.
   lines.sort((a, b) => a.atMs - b.atMs || a.isStart - b.isStart);
   for (const { write } of lines) write();
   join.finish();

@@ -1,4 +1,4 @@
-// Calls of a log with defaults.
+// Logged calls with default values.
 
 import type { ObservedCall } from '../../../core/suggest/observed-call.ts';
 

@@ -26,7 +26,7 @@ function suggest(calls: readonly Given[], options: Partial<SuggestOptions> = {})
   return suggestLimits(profile, { ...OPTIONS, ...options });
 }
 
-/** So many calls at the start of each of so many minutes. */
+/** Generates `perMinute` calls at the start of each minute. */
 function steady(minutes: number, perMinute: number, given: Given = {}): Given[] {
   return Array.from({ length: minutes * perMinute }, (_, i) => ({
     ...given,
@@ -44,20 +44,20 @@ function names(limits: readonly SuggestedLimit[]): string[] {
 }
 
 describe('suggested limits', () => {
-  it('are the 99th percentile of the active windows, with headroom, whatever one window in 200 was', () => {
+  it("are the 99th percentile of active windows plus headroom, ignoring one outlier in 200", () => {
     const calls = [...steady(199, 4), ...steady(1, 400).map((call) => ({ ...call, atMs: 300 * MINUTE_MS }))];
     expect(ratesOf(suggest(calls), 'requests-per-agent')[0]?.[0]).toBe(6);
     expect(ratesOf(suggest(calls, { headroom: 1 }), 'requests-per-agent')[0]?.[0]).toBe(4);
   });
 
-  it('suit the agent that uses most, however many others use little', () => {
+  it("fit the heaviest agent, however many light ones there are", () => {
     const small = Array.from({ length: 20 }, (_, i) => steady(100, 1, { agent: `small-${i}` })).flat();
     const busy = steady(10, 100, { agent: 'busy' });
     const calls = [...small, ...busy].sort((a, b) => (a.atMs ?? 0) - (b.atMs ?? 0));
     expect(ratesOf(suggest(calls), 'requests-per-agent')[0]?.[0]).toBe(150);
   });
 
-  it('have a burst from ten seconds, and room for the largest call', () => {
+  it("have a burst based on ten-second windows that fits the largest call", () => {
     // Ten calls in each minute, one every six seconds.
     const spread = Array.from({ length: 1_000 }, (_, i) => ({ atMs: i * 6_000 }));
     expect(ratesOf(suggest(spread), 'requests-per-agent')).toEqual([[15, 3]]);
@@ -68,7 +68,7 @@ describe('suggested limits', () => {
     expect(rate).toEqual([1_600, 50_000]);
   });
 
-  it('have a burst that suits 99 minutes in a hundred, of which each has six windows of ten seconds', () => {
+  it("have a burst that covers all six ten-second windows in 99 of 100 minutes", () => {
     // Of 600 windows three are busy: half a percent of them, but one minute in 33.
     const calls = Array.from({ length: 600 }, (_, i) =>
       Array.from({ length: i % 200 === 0 ? 20 : 1 }, () => ({ atMs: i * 10_000 })),
@@ -76,7 +76,7 @@ describe('suggested limits', () => {
     expect(ratesOf(suggest(calls), 'requests-per-agent')).toEqual([[38, 30]]);
   });
 
-  it('look at an hour or a day only where the log has two of them, and allow there no less than in a minute', () => {
+  it("use hours or days only if the log spans two, and never allow less than per minute", () => {
     const calls = steady(240, 3);
     expect(ratesOf(suggest(calls, { spanMs: 119 * MINUTE_MS }), 'requests-per-agent')).toHaveLength(1);
     const [minute, hour, ...more] = ratesOf(
@@ -84,7 +84,7 @@ describe('suggested limits', () => {
       'requests-per-agent',
     );
     expect([minute?.[0], hour?.[0], more]).toEqual([5, 270, []]);
-    // Busy minutes that all lie in one hour of 150 are more than one minute, and less than one hour, in a hundred.
+    // The busy minutes all fall in one of 150 hours, so they are over 1 % of minutes but under 1 % of hours.
     const idle = Array.from({ length: 150 }, (_, i) => ({ atMs: (i + 2) * 60 * MINUTE_MS }));
     const rates = ratesOf(
       suggest([...steady(60, 50), ...idle], { spanMs: 47 * 60 * MINUTE_MS }),
@@ -93,7 +93,7 @@ describe('suggested limits', () => {
     expect(rates.map(([limit]) => limit)).toEqual([75, 75]);
   });
 
-  it('divide an agent by users, tools and models only where it has several', () => {
+  it("split an agent by user, tool or model only if it has several", () => {
     expect(names(suggest(steady(3, 2)))).toEqual([
       'requests-per-agent',
       'total-tokens-per-agent',
@@ -114,12 +114,12 @@ describe('suggested limits', () => {
     expect(limits.at(-1)?.kinds).toEqual(['HTTP']);
   });
 
-  it('count calls at once as the most in a minute', () => {
+  it("measure concurrency as the peak per minute", () => {
     const limits = suggest(steady(10, 3).map((call, i) => ({ ...call, atOnce: 1 + (i % 3) })));
     expect(limits.find(({ unit }) => unit === 'Concurrency')?.bound).toMatchObject({ kind: 'max', max: 5 });
   });
 
-  it('leave out dollars where more than one call in a hundred had no price, and tokens too where routes cannot be read', () => {
+  it("omit dollars if over 1 percent of calls are unpriced, and tokens too for unreadable routes", () => {
     const unpriced = [...steady(98, 1), ...steady(2, 1, { costMicros: 0 })];
     const unreadable = steady(2, 1, { kind: 'HTTP', model: 'unreadable', inputTokens: 0, costMicros: 0 });
     expect(names(suggest(unpriced))).not.toContain('usd-per-agent');
@@ -131,13 +131,13 @@ describe('suggested limits', () => {
     expect(names(suggest([...steady(198, 1), ...unreadable]))).toContain('usd-per-agent');
   });
 
-  it('are of the units that were asked for', () => {
+  it("use the requested units", () => {
     expect(names(suggest(steady(3, 2), { units: ['OutputTokens', 'InputTokens'] }))).toEqual([
       'input-tokens-per-agent',
     ]);
   });
 
-  it('keep 32 agents apart, whatever each uses; later ones share a profile', () => {
+  it("track 32 agents separately regardless of usage, and merge later ones", () => {
     const agents = (count: number): Given[] => Array.from({ length: count }, (_, i) => ({ agent: `a${i}` }));
     const [apart] = suggest([...agents(31), ...steady(1, 7, { agent: 'late' })]);
     expect(apart?.bound).toMatchObject({ rates: [{ limit: 11, seen: { agent: 'late', windows: 1 } }] });

@@ -25,7 +25,7 @@ function standingsByKey(rule: LimitRule): KeyStanding[] {
   }));
 }
 
-it('each policy has its fullest limit, beside one with thousands of fuller keys, and no user is named', () => {
+it("reports each policy's fullest limit without user names, despite thousands of fuller keys elsewhere", () => {
   const { limits } = toFullestLimits({ revision: 1, rules: [...USE.keys()], standingsByKey });
   expect(limits.map(({ policy, limit, usedPercent }) => `${policy} ${limit} ${usedPercent}`)).toEqual([
     'agents/crowd calls 99',

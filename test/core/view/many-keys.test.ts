@@ -45,7 +45,7 @@ it.each([
   expect(reads / calls.length).toBeLessThan(25);
 });
 
-it('lists what the open calls of each key have reserved, also after calls have begun and ended', () => {
+it("lists each key's open reservations as calls start and end", () => {
   const { decider, reserve, list } = createKeys((key) => 1 + (key % 50));
   const expected = Array.from({ length: KEYS }, (_, key) => 1 + (key % 50));
   const reserved = () => list().map(({ budget }) => budget?.reserved);

@@ -1,4 +1,4 @@
-// A short end-to-end run of `make demo-cluster`: real processes, and the provider's meter as the judge.
+// A short end-to-end run of `make demo-cluster`: real processes, checked against the provider's meter.
 
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 
 const MAIN = fileURLToPath(new URL('../../../examples/cluster/main.ts', import.meta.url));
 
-/** It lasts half a minute, and longer where many tests run. */
+/** The run takes half a minute, or longer on a busy machine. */
 const LONGEST_MS = 300_000;
 
 function play(): Promise<{ readonly failed: boolean; readonly printed: string }> {
@@ -22,7 +22,7 @@ it('no limit is exceeded while an owner dies, sidecars freeze or are disconnecte
   timeout: LONGEST_MS,
 }, async () => {
   const { failed, printed } = await play();
-  // The verdict stands last, and a report of failures has room for a few lines.
+  // Extract the verdict, because it is printed last and failure reports are truncated.
   const verdict = printed.match(/^(models|tools) .*|^\w*Error.*/gm)?.join('\n');
   expect(failed, `${verdict}\n${printed}`).toBe(false);
   const events = ['is killed', 'is frozen', 'is disconnected', 'the lower limit is active'];

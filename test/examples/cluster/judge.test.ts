@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { judge, type Period } from '../../../examples/cluster/judge.ts';
 
-/** Ten calls per second and at once, for ten seconds. */
+/** Ten calls per second with a burst of ten, for ten seconds. */
 const PERIOD: Period = { terms: [{ fromMs: 1_000, perSecond: 10 }], endMs: 11_000, travelMs: 0 };
 
-/** Calls at even times. */
+/** Evenly spaced call times. */
 function calls(count: number, fromMs: number, everyMs: number): number[] {
   return Array.from({ length: count }, (_, i) => fromMs + i * everyMs);
 }

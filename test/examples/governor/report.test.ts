@@ -80,7 +80,7 @@ describe('the verdict', () => {
     ['all is well', {}],
     ['Critical loses a second of a long phase', withJobs(FRAUD, first(1, WEAK), { outcome: 'late' })],
     ['the database is slow for 4 s', slowFor(4)],
-  ])('passes where %s', (_, change) => {
+  ])("passes when %s", (_, change) => {
     expect(verdictOf(change)).toBe('PASSED');
   });
 
@@ -105,37 +105,37 @@ describe('the verdict', () => {
     ['no stream was open to be stopped', { stop: { atMs: STOPPED.fromMs, openStreams: 0 } }, 'stop'],
     ['no stop was issued', { stop: undefined }, 'stop'],
     ['a job breaks', withJobs(MEMES, first(1, LOOP), { outcome: 'failed' }), 'jobs that failed'],
-  ])('fails for that alone where %s', (_, change, what) => {
+  ])("reports a single failure when %s", (_, change, what) => {
     expect(verdictOf(change)).toMatch(new RegExp(`^FAILED: ${what}[^;]*$`));
   });
 });
 
-describe('the page', () => {
+describe("the HTML report", () => {
   const runs = { governed: GOOD, without: EMPTY };
   const page = renderPage(runs, findingsOf(runs), 'when: a <b && c');
 
-  it('has the verdict and each curve of both runs, also of one in which nothing happened', () => {
+  it("shows the verdict and all curves of both runs, even an empty run", () => {
     expect(page).toContain('>PASSED<');
     expect(page.match(/class="curve"/g)).toHaveLength(2 * CURVES.length);
     expect(page).not.toMatch(/NaN|Infinity|undefined/);
   });
 
-  it('loads nothing, and shows the policies as text', () => {
+  it("loads no external resources and shows the policies as text", () => {
     expect(page).not.toMatch(/<script|<link|src=|href=|url\(|@import/);
     expect(page).toContain('a &lt;b &amp;&amp; c');
   });
 });
 
-describe('the picture', () => {
+describe("the terminal chart", () => {
   const runs = { governed: GOOD, without: EMPTY };
 
-  it('fits a terminal of 80 columns behind its indent, so that it is drawn in place', () => {
+  it("fits in 80 columns with its indent, so it can be redrawn in place", () => {
     const lines = drawPicture(runs, END_MS, true);
     expect(lines.join('\n')).toMatch(/^fraud-detection +▇+ +25\/s +0\/s$/m);
     expect(Math.max(...lines.map(({ length }) => length))).toBeLessThanOrEqual(77);
   });
 
-  it('is words elsewhere', () => {
+  it("falls back to text outside a terminal", () => {
     expect(drawPicture(runs, 10_000, false)).toContain('fraud-detection 25/s (0/s)');
   });
 });

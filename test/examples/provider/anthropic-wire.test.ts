@@ -1,4 +1,4 @@
-// Messages as the Anthropic SDK sees them: the tokens are those of the rule, the bill is the same.
+// The Messages API through the Anthropic SDK: token counts follow the mock's rule and match the bill.
 
 import type Anthropic from '@anthropic-ai/sdk';
 import { expect, test } from 'vitest';
@@ -16,9 +16,9 @@ import { exchangeRaw } from './raw-exchange.ts';
 const fixture = useProvider();
 const request = { model: ANTHROPIC_MODEL, max_tokens: 100, messages: MESSAGES };
 
-test('a plain answer reports the tokens of the rule, and the meter bills the same', async () => {
+test("a non-streamed response reports the expected tokens, and the meter bills the same", async () => {
   const message = await fixture.anthropic.messages.create({ ...request, system: '12345' });
-  // The system prompt is one more message of 4 + 2.
+  // The system prompt counts as an extra message of 4 + 2 tokens.
   expect(message.usage).toMatchObject({ input_tokens: INPUT_TOKENS + 6, output_tokens: OUTPUT_TOKENS });
   expect(message.stop_reason).toBe('end_turn');
   expect(message._request_id).toBe('req_mock_1');
@@ -56,14 +56,14 @@ test('a stream carries a ping, which the SDK hides', async () => {
   expect(text).toContain('event: ping\ndata: {"type":"ping"}\n\n');
 });
 
-test("the SDK's own accumulation of a stream gives the plain answer", async () => {
+test("a stream accumulated by the SDK equals the non-streamed response", async () => {
   const plain = await fixture.anthropic.messages.create(request);
   const streamed = await fixture.anthropic.messages.stream(request).finalMessage();
   expect(streamed.content).toMatchObject([{ type: 'text', text: toText(plain) }]);
   expect(streamed.usage).toMatchObject({ input_tokens: INPUT_TOKENS, output_tokens: OUTPUT_TOKENS });
 });
 
-test('counting tokens follows the rule and costs nothing', async () => {
+test("token counting returns the expected count and is free", async () => {
   const count = await fixture.anthropic.messages.countTokens({ model: ANTHROPIC_MODEL, messages: MESSAGES });
   expect(count.input_tokens).toBe(INPUT_TOKENS);
   expect(fixture.provider.meter.total({ path: '/v1/messages/count_tokens' })).toMatchObject({

@@ -22,7 +22,7 @@ export type Fixture = {
 
 /** Call it once at the top of a test file. */
 export function useProvider(): Fixture {
-  // Filled by beforeEach, which runs before any test can look.
+  // Populated by beforeEach before any test reads it.
   const fixture = {} as Fixture;
   beforeEach(async () => {
     const provider = await createProvider();
@@ -35,7 +35,7 @@ export function useProvider(): Fixture {
   return fixture;
 }
 
-/** All that was billed, cached input included, once no call is open. */
+/** Waits for in-flight calls, then returns the billed totals, including cached input. */
 export async function readBill({ meter }: Provider): Promise<readonly [input: number, output: number]> {
   await meter.idle();
   const { inputTokens, cacheReadTokens, cacheWriteTokens, outputTokens } = meter.total();

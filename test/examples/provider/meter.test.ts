@@ -1,4 +1,4 @@
-// The meter bills what was generated, whatever the answer says and however it ends.
+// The meter bills what was generated, whatever the response reports and however it ends.
 
 import { expect, test } from 'vitest';
 import { createMeter, MAX_ARRIVALS, type MeterReport } from '../../../examples/provider/meter.ts';
@@ -18,7 +18,7 @@ const fixture = useProvider();
 const headers = { 'content-type': 'application/json' };
 const chat = JSON.stringify({ model: OPENAI_MODEL, messages: MESSAGES, max_tokens: 5 });
 
-test('what an answer says about usage does not change the bill', async () => {
+test("the usage reported in a response does not change the bill", async () => {
   for (const usage of ['none', 'zero']) {
     const asked = { headers: { 'x-provider-usage': usage } };
     const request = { model: OPENAI_MODEL, messages: MESSAGES };
@@ -41,7 +41,7 @@ test('what an answer says about usage does not change the bill', async () => {
   expect(await readBill(fixture.provider)).toEqual([6 * INPUT_TOKENS, 6 * OUTPUT_TOKENS]);
 });
 
-test('a stream that its caller leaves is billed up to there and counted as cut', async () => {
+test("an aborted stream is billed up to the abort and counted as cut", async () => {
   const options = { headers: { 'x-provider-event-delay-ms': '1', 'x-provider-output-tokens': '100000' } };
   const request = { model: OPENAI_MODEL, messages: MESSAGES, stream: true as const };
   const stream = await fixture.openai.chat.completions.create(request, options);
@@ -57,7 +57,7 @@ test('a stream that its caller leaves is billed up to there and counted as cut',
   expect(fixture.provider.meter.total()).toMatchObject({ calls: 1, completed: 0, cut: 1 });
   expect(fixture.provider.meter.report().openCalls).toBe(0);
 
-  // Another stream of some 30 ms shows that nothing more is generated for the caller who left.
+  // Run another stream for about 30 ms to check that generation has stopped for the disconnected caller.
   const pace = { headers: { 'x-provider-event-delay-ms': '1' } };
   await collect(await fixture.openai.chat.completions.create(request, pace));
   expect(await readBill(fixture.provider)).toEqual([2 * INPUT_TOKENS, output + OUTPUT_TOKENS]);
@@ -66,7 +66,7 @@ test('a stream that its caller leaves is billed up to there and counted as cut',
 test.each([
   { path: '/v1/chat/completions', model: OPENAI_MODEL, silentEvents: 1 },
   { path: '/v1/messages', model: ANTHROPIC_MODEL, silentEvents: 3 },
-])('a stream of $path that is aborted after k events is billed exactly those', async (row) => {
+])('a stream of $path that is aborted after k events is billed for exactly k', async (row) => {
   const body = { model: row.model, messages: MESSAGES, max_tokens: 50, stream: true };
   for (const events of [row.silentEvents, row.silentEvents + 7]) {
     const headers = { 'x-provider-fault': `abort:${events}`, authorization: `Bearer ${events}` };
@@ -92,7 +92,7 @@ test('dollars follow the price list, cached tokens by their own price', async ()
   expect(fixture.provider.meter.total().costMicros).toBe(68);
 });
 
-test('the longest matching name has the price, and a model without one costs nothing', async () => {
+test("uses the price of the longest matching name, and bills nothing for unpriced models", async () => {
   for (const [model, costMicros] of [
     ['gpt-5-2026', 63],
     ['gpt-5-mini-2026', 13],
@@ -105,7 +105,7 @@ test('the longest matching name has the price, and a model without one costs not
   }
 });
 
-test('accounts are the keys of either header, and paths and accounts both add up to the total', async () => {
+test("identifies accounts by either key header, and path and account subtotals match the total", async () => {
   const send = (path: string, extra: Record<string, string>): Promise<Response> =>
     fetch(`${fixture.provider.url}${path}`, {
       method: 'POST',
@@ -155,7 +155,7 @@ test('another process reads the same report over HTTP and can reset it, unmetere
   expect((await fetch(`${fixture.provider.url}/meter/reset`)).status).toBe(405);
 });
 
-test('open calls and their peak are seen while they last', async () => {
+test("reports in-flight calls and their peak", async () => {
   const stalled = [1, 2, 3].map(() =>
     exchangeRaw(fixture.provider.url, { path: '/tools/t', headers: { 'x-provider-fault': 'stall:0' } }),
   );
@@ -172,7 +172,7 @@ test('open calls and their peak are seen while they last', async () => {
   expect(fixture.provider.meter.report()).toMatchObject({ openCalls: 0, peakOpenCalls: 0 });
 });
 
-test('arrivals carry a monotonic time from the start and are bounded to the newest', () => {
+test("records only the latest arrivals, with monotonic timestamps", () => {
   let nowMs = 0;
   const meter = createMeter([], () => nowMs);
   const calls = 2 * MAX_ARRIVALS + 7;

@@ -1,4 +1,4 @@
-// Chat completions and embeddings as the openai SDK sees them: the tokens are those of the rule, the bill is the same.
+// Chat completions and embeddings as the openai SDK sees them: token counts follow the mock's rule and match the bill.
 
 import type OpenAI from 'openai';
 import { expect, test } from 'vitest';
@@ -15,7 +15,7 @@ import {
 const fixture = useProvider();
 const ANSWER_OF_5 = 'flow gate speed steam valve';
 
-test('a plain answer reports the tokens of the rule, and the meter bills the same', async () => {
+test("a non-streamed response reports the expected tokens, and the meter bills the same", async () => {
   const answer = await fixture.openai.chat.completions.create({ model: OPENAI_MODEL, messages: MESSAGES });
   expect(answer.usage).toMatchObject({
     prompt_tokens: INPUT_TOKENS,
@@ -28,7 +28,7 @@ test('a plain answer reports the tokens of the rule, and the meter bills the sam
   expect(await readBill(fixture.provider)).toEqual([INPUT_TOKENS, OUTPUT_TOKENS]);
 });
 
-test('with include_usage every chunk says null but one extra chunk without choices, which is the last', async () => {
+test("with include_usage, usage is null except in a final chunk without choices", async () => {
   const chunks = await collect(
     await fixture.openai.chat.completions.create({
       model: OPENAI_MODEL,
@@ -48,7 +48,7 @@ test('with include_usage every chunk says null but one extra chunk without choic
   expect(await readBill(fixture.provider)).toEqual([INPUT_TOKENS, OUTPUT_TOKENS]);
 });
 
-test('without include_usage a stream says nothing about usage, and its text is that of the plain answer', async () => {
+test("without include_usage, a stream omits usage and has the same text as a non-streamed response", async () => {
   const plain = await fixture.openai.chat.completions.create({ model: OPENAI_MODEL, messages: MESSAGES });
   const chunks = await collect(
     await fixture.openai.chat.completions.create({ model: OPENAI_MODEL, messages: MESSAGES, stream: true }),
@@ -90,7 +90,7 @@ test.each([
     output: OUTPUT_TOKENS,
     finish: 'stop',
   },
-])('$name ends the answer', async ({ caps, output, finish }) => {
+])('$name ends the response', async ({ caps, output, finish }) => {
   const answer = await fixture.openai.chat.completions.create({
     model: OPENAI_MODEL,
     messages: MESSAGES,

@@ -1,4 +1,4 @@
-// A request written and an answer read as bare bytes, for what an HTTP client would hide.
+// Sends a request and reads the response as raw bytes, to expose details that an HTTP client would hide.
 
 import { connectRaw } from '../../sidecar/front-ends/http/raw-client.ts';
 
@@ -16,7 +16,7 @@ export type RawRequest = {
   readonly body?: unknown;
 };
 
-/** Sends one POST on its own connection, which the server is asked to close after its answer unless `headers` say else. */
+/** Sends one POST on a new connection, with `Connection: close` unless `headers` overrides it. */
 export function exchangeRaw(url: string, request: RawRequest): RawExchange {
   const { hostname, port } = new URL(url);
   const body = JSON.stringify(request.body ?? {});
@@ -33,7 +33,7 @@ export function exchangeRaw(url: string, request: RawRequest): RawExchange {
   return { ended, until: client.until, destroy: client.destroy };
 }
 
-/** The chunks of a chunked answer, as they were written, and what follows the last whole one. */
+/** Splits a chunked response into its original chunks and any bytes after the last complete one. */
 export function readChunks(bytes: Buffer): { readonly chunks: readonly Buffer[]; readonly rest: string } {
   const chunks: Buffer[] = [];
   let at = bytes.indexOf('\r\n\r\n') + 4;

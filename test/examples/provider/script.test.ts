@@ -1,4 +1,4 @@
-// The scripted model stands for real providers in other tests, so it must deny what they deny.
+// The scripted model stands in for real providers in other tests, so it must reject what they reject.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';
@@ -9,7 +9,7 @@ const USER = { role: 'user', content: 'hello' };
 const GEMINI = '/v1beta/models/gemini-4-hydrogen';
 const GEMINI_USER = { role: 'user', parts: [{ text: 'hello' }] };
 
-/** A model that always gives the same answer, at one path. `common` is part of each request. */
+/** A model that always returns the same response, at one path. `common` is part of each request. */
 async function startModel(path: string, common: object, answer: readonly Block[] = ANSWER) {
   const provider = await createProvider({ script: inTurn(answer) });
   onTestFinished(() => provider.close());
@@ -54,7 +54,7 @@ describe("Anthropic's messages", () => {
     await denies(history(said, [text, a, b]), 'follows other content');
   });
 
-  it('need the thinking of the latest answer as it was generated', async () => {
+  it("must include the latest response's thinking unmodified", async () => {
     const { ask, denies, said } = await start();
     const [first, a, second, b] = said;
     const [foreign] = (await ask({ messages: [USER] })).content;
@@ -91,7 +91,7 @@ describe('chat completions', () => {
     await denies({ messages: [USER, message, a, b, message, a, b] }, 'is used twice');
   });
 
-  it('may have no empty answer', async () => {
+  it("must not contain an empty assistant message", async () => {
     const { denies } = await start();
     await denies({ messages: [{ role: 'assistant', content: null }] }, 'has no content');
     await denies({ messages: [{ role: 'assistant', content: 'x', tool_calls: [] }] }, 'empty list');
@@ -159,7 +159,7 @@ describe('responses', () => {
     await denies({ input: [{ ...USER, id: 'msg_'.repeat(17) }] }, 'not valid for a message');
   });
 
-  it('that are not stored must be sent whole', async () => {
+  it('that are not stored must be sent in full', async () => {
     const { allows, denies, id, output, results } = await start(false);
     const [reasoning, ...calls] = output;
     await allows({ input: [...output, ...results] });
@@ -195,7 +195,7 @@ describe("Gemini's contents", () => {
     await denies(history([], ['a']), 'must not be empty');
   });
 
-  it("need on the first call its own signature, or Google's dummy", async () => {
+  it("need the original signature or Google's dummy signature on the first call", async () => {
     const { allows, denies, a, b } = await start();
     await allows(history([{ ...b, thoughtSignature: 'skip_thought_signature_validator' }], ['b']));
     await denies(history([b, a], ['b', 'a']), 'lacks its signature');

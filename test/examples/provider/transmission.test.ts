@@ -1,4 +1,4 @@
-// Each behaviour that the mock can be asked for is really on the wire.
+// Each configurable behaviour of the mock is observable on the wire.
 
 import { brotliDecompressSync, constants, gunzipSync, zstdDecompressSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
@@ -39,7 +39,7 @@ async function arrived(calls: number): Promise<void> {
   );
 }
 
-describe('pace', () => {
+describe("pacing", () => {
   test('nothing is sent or billed before the think time is over', async () => {
     const startMs = performance.now();
     await send(PLAIN, { 'think-ms': '40' }).ended;
@@ -68,7 +68,7 @@ describe('pace', () => {
     expect(performance.now() - startMs).toBeGreaterThanOrEqual(29);
   });
 
-  test('a drip sends one byte at a time', async () => {
+  test("drip mode sends one byte at a time", async () => {
     const { bytes } = await send({ ...STREAM, max_tokens: 1 }, { fault: 'drip:0' }).ended;
     const { chunks, rest } = readChunks(bytes);
     expect(new Set(chunks.map((chunk) => chunk.length))).toEqual(new Set([1]));
@@ -76,7 +76,7 @@ describe('pace', () => {
     expect(rest).toBe('0\r\n\r\n');
   });
 
-  test('a drip waits between two bytes', async () => {
+  test("drip mode pauses between bytes", async () => {
     const startMs = performance.now();
     const { text } = await exchangeRaw(fixture.provider.url, {
       path: '/tools/t',
@@ -98,7 +98,7 @@ describe('encodings', () => {
     'gzip',
     'br',
     'zstd',
-  ] as const)('a plain %s body is the same body, with its own length', async (encoding) => {
+  ] as const)("a non-streamed %s body decodes unchanged and has its encoded length", async (encoding) => {
     const { bytes, text } = await send(PLAIN, { encoding }).ended;
     const [head, body] = split(text);
     expect(header(head, 'content-encoding')).toBe(encoding);
@@ -126,8 +126,8 @@ describe('encodings', () => {
   });
 });
 
-describe('the head and the tail', () => {
-  test('early hints come before the head', async () => {
+describe("headers and trailers", () => {
+  test("early hints precede the response headers", async () => {
     const { text } = await send(PLAIN, { 'early-hints': 'on' }).ended;
     expect(text).toMatch(
       /^HTTP\/1\.1 103 Early Hints\r\nLink: <\/>; rel=preconnect\r\n\r\nHTTP\/1\.1 200 OK\r\n/,
@@ -142,7 +142,7 @@ describe('the head and the tail', () => {
     expect(readChunks(bytes).rest).toBe('0\r\nx-provider-trailer: done\r\n\r\n');
   });
 
-  test('a header flood fills a mebibyte, more than the HTTP client of the SDKs takes', async () => {
+  test('a header flood fills a mebibyte, more than the HTTP client of the SDKs accepts', async () => {
     const [head, body] = split((await send(PLAIN, { fault: 'header-flood' }).ended).text);
     expect(head.length).toBeGreaterThan(1_048_576);
     expect(JSON.parse(body)).toMatchObject({ object: 'chat.completion' });
@@ -177,11 +177,11 @@ describe('the head and the tail', () => {
   });
 });
 
-describe('cuts', () => {
+describe("connection faults", () => {
   test.each([
     { fault: 'abort', reset: false },
     { fault: 'reset', reset: true },
-  ])('$fault without a number ends the connection before the head, and nothing is billed', async (row) => {
+  ])('$fault without a number ends the connection before the headers, and nothing is billed', async (row) => {
     for (const body of [PLAIN, STREAM]) {
       const { bytes, reset } = await send(body, { fault: row.fault }).ended;
       expect(bytes).toHaveLength(0);
@@ -199,7 +199,7 @@ describe('cuts', () => {
   test.each([
     { fault: 'abort', reset: false },
     { fault: 'reset', reset: true },
-  ])('$fault:k ends a stream after the head and exactly k events', async (row) => {
+  ])('$fault:k ends a stream after the headers and exactly k events', async (row) => {
     for (const events of [0, 1, 5]) {
       const { bytes, text, reset } = await send(STREAM, { fault: `${row.fault}:${events}` }).ended;
       expect(text).toMatch(/^HTTP\/1\.1 200 OK\r\n/);
@@ -216,12 +216,12 @@ describe('cuts', () => {
     });
   });
 
-  test('a cut beyond the last event keeps back the end of the body alone', async () => {
+  test("a cut after the last event withholds only the body terminator", async () => {
     const { text } = await send(STREAM, { fault: 'abort:9999' }).ended;
     expect(text).toMatch(/data: \[DONE\]\n\n\r\n$/);
   });
 
-  test.each([0, 1])('abort:%s ends a plain answer after its head or half of its body', async (halves) => {
+  test.each([0, 1])("abort:%s ends a non-streamed response after its headers or half of its body", async (halves) => {
     const [head, body] = split((await send(PLAIN, { fault: `abort:${halves}` }).ended).text);
     const announced = Number(header(head, 'content-length'));
     expect(body).toHaveLength(Math.ceil((announced * halves) / 2));
@@ -232,14 +232,14 @@ describe('cuts', () => {
     'stall',
     'stall:0',
     'stall:5',
-  ])('%s keeps the call open and sends nothing more until it is left', async (fault) => {
+  ])("%s keeps the call open and sends nothing until the client disconnects", async (fault) => {
     const exchange = send(STREAM, { fault });
     const [, count] = fault.split(':');
     await arrived(1);
     if (count !== undefined) await exchange.until('200 OK');
     if (count === '5') await exchange.until(' steam');
     expect(fixture.provider.meter.report().openCalls).toBe(1);
-    // Closing ends the connection, so that all that was ever sent is known.
+    // Close the connection, so that the test sees everything that was sent.
     await fixture.provider.close();
     const { bytes } = await exchange.ended;
     expect(bytes.length === 0).toBe(count === undefined);
@@ -253,7 +253,7 @@ describe('cuts', () => {
 });
 
 describe('broken events', () => {
-  test('malformed frames stand after the second event of a stream that then ends well', async () => {
+  test("malformed frames follow the second event, and the stream then completes normally", async () => {
     const { chunks } = readChunks((await send(STREAM, { fault: 'malformed' }).ended).bytes);
     const body = Buffer.concat(chunks);
     const at = body.indexOf(MALFORMED_FRAMES);

@@ -1,4 +1,4 @@
-// Both ends of a route agree.
+// The client and server of each admin route are compatible.
 
 import { expect, it, onTestFinished } from 'vitest';
 import type { PersonAnswer } from '../../../core/approvals/approval.ts';

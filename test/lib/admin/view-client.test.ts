@@ -7,7 +7,7 @@ import { getView } from '../../../lib/admin/view-client.ts';
 const HOSTILE = '\u001b]0;x\u0007\u001b[2J\u009b31m\u202e\nlimit';
 const CLEAN = ']0;x[2J31mlimit';
 
-it('what a sidecar answers comes as printable text, names of fields too', async () => {
+it("sanitizes values and field names in a sidecar's response", async () => {
   const body = { flyball: HOSTILE, limits: [{ policy: HOSTILE, key: { [HOSTILE]: HOSTILE } }] };
   const server = createServer((_, response) => response.end(JSON.stringify(body)));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

@@ -44,7 +44,7 @@ function newFile(): string {
   return join(folder, 'usage.db');
 }
 
-it('every query is answered as the reference model does', async () => {
+it("every query matches the reference model", async () => {
   const history = open();
   const added: HourSum[] = [];
   await fc.assert(
@@ -57,7 +57,7 @@ it('every query is answered as the reference model does', async () => {
   );
 });
 
-it('the revision of a span changes with its sums, and with no others', async () => {
+it("a time span's revision changes only when its own totals do", async () => {
   const history = open();
   const days = [0, 1, 2].map((day) => ({
     fromMs: START_MS + day * DAY_MS,
@@ -71,10 +71,10 @@ it('the revision of a span changes with its sums, and with no others', async () 
   expect(after[2]).toBe(0);
 });
 
-it('several writers that begin one file at once lose nothing, and only its owner can read it', async () => {
+it("concurrent writers create one file without data loss, readable only by its owner", async () => {
   const file = newFile();
   const writers = [open(file), open(file), open(file)].map(async (history) => {
-    // As a sidecar does it: a slow disk may keep the lock for longer than a writer waits.
+    // Retry as a sidecar does, because a slow disk may hold the lock beyond a writer's timeout.
     for (let round = 0; round < 5; round++)
       await until(
         () => history.add([sumOf()]).catch(String),
@@ -86,7 +86,7 @@ it('several writers that begin one file at once lose nothing, and only its owner
   expect(statSync(file).mode & 0o077).toBe(0);
 });
 
-it('days lose their sessions after two months, their hours after 100 days, and go after 800', async () => {
+it("drops session detail after two months, hourly detail after 100 days, and everything after 800", async () => {
   const history = open();
   const ago = (days: number, hour: number): number => START_MS - days * DAY_MS + hour * HOUR_MS;
   const twice = (days: number) =>
@@ -101,7 +101,7 @@ it('days lose their sessions after two months, their hours after 100 days, and g
   );
 });
 
-it('when room is short the oldest sessions go first, and every day keeps its total', async () => {
+it("drops the oldest sessions first when space is low, and keeps daily totals", async () => {
   const history = open(undefined, 250);
   const day = (at: number) =>
     Array.from({ length: 100 }, (_, session) =>
@@ -117,7 +117,7 @@ it('when room is short the oldest sessions go first, and every day keeps its tot
   expect(await history.revisions(first)).not.toEqual(before);
 });
 
-it('the last two days keep their hours while older ones have anything to give up', async () => {
+it("compacts older days before dropping hourly detail from the last two", async () => {
   const history = open(undefined, 150);
   const hour = (hourMs: number) => Array.from({ length: 50 }, (_, at) => sumOf({ hourMs, agent: `a${at}` }));
   const today = [START_MS, START_MS + HOUR_MS].flatMap(hour);
@@ -137,7 +137,7 @@ it('however many names there are, the rows stay bounded and each namespace keeps
   expect(sorted(await history.query(query))).toEqual(sorted(answerOf(sums, query)));
 });
 
-it('a flood of tags today erases the team of no day', async () => {
+it("a flood of tags today does not erase any day's team data", async () => {
   const history = open(undefined, 50);
   const sums = [...floodOfTags(12, START_MS - 4 * DAY_MS), ...floodOfTags(2_000)];
   await history.add(sums);
@@ -145,14 +145,14 @@ it('a flood of tags today erases the team of no day', async () => {
   expect(sorted(await history.query(BY_TEAM))).toEqual(sorted(answerOf(sums, BY_TEAM)));
 });
 
-it('a sum from a clock that is years ahead makes nothing else be forgotten', async () => {
+it("a row dated years ahead does not expire other rows", async () => {
   const history = open();
   const hourMs = Math.floor(Date.now() / HOUR_MS) * HOUR_MS;
   await history.add([sumOf({ hourMs }), sumOf({ hourMs: hourMs + 5_000 * DAY_MS })]);
   expect(sumAmounts(await history.query(ALL)).calls).toBe(2);
 });
 
-it('a clock that jumps years ahead makes nothing be forgotten before the next day', async () => {
+it("a clock jump of years expires nothing before the next day", async () => {
   const history = open();
   await history.add([sumOf({ hourMs: START_MS - 5_000 * DAY_MS })]);
   await history.add([sumOf()]);
@@ -161,7 +161,7 @@ it('a clock that jumps years ahead makes nothing be forgotten before the next da
   expect(await history.query({ ...ALL, toMs: START_MS })).toEqual([]);
 });
 
-it('a file that stays locked is waited for once, and again after it was free', async () => {
+it("waits for a locked file only once until it has been unlocked", async () => {
   const path = newFile();
   const [thread, other] = [new SqlThread({ ...FORMAT, path, waitMs: 20 }), new DatabaseSync(path)];
   onTestFinished(() => thread.close());
@@ -211,7 +211,7 @@ function run(file: string, sql: string): void {
 it.each([
   ['a query', "await history.query({ fromMs: 0, toMs: Infinity, by: ['model'] })"],
   ['taking detail from a day', 'await history.add([sumOf()])'],
-])('%s takes no memory for each row that it reads', async (_name, statement) => {
+])("%s uses constant memory regardless of the row count", async (_name, statement) => {
   const file = newFile();
   const writer = open(file);
   await writer.add([sumOf()]);

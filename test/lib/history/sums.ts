@@ -47,7 +47,7 @@ export function floodOfTags(count: number, hourMs = START_MS): HourSum[] {
 
 const name = fc.constantFrom('a', 'b', "o'; DROP TABLE hour; --", 'عميل', 'A');
 
-/** In three days. */
+/** An arbitrary sum within a three-day span. */
 export const anySum: fc.Arbitrary<HourSum> = fc
   .record({
     ...Object.fromEntries(DIMENSIONS.map((dimension) => [dimension, name])),
@@ -89,7 +89,7 @@ export function answerOf(
   return [...groups].map(([key, all]) => ({ ...JSON.parse(key), ...sumAmounts(all) }));
 }
 
-/** To compare rows whatever their order, and that of their fields. */
+/** Normalizes row and field order for comparison. */
 export function sorted(rows: readonly HistoryRow[]): string[] {
   return rows.map((row) => JSON.stringify(Object.entries(row).sort())).sort();
 }

@@ -1,4 +1,4 @@
-// Notices of a control plane: one for an event, however many sidecars and replicas see it.
+// A control plane sends one notice per event, however many sidecars and replicas see it.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { Secret } from '../../../lib/runtime/secret.ts';
@@ -41,9 +41,9 @@ async function startFleet(policies: string, count: number) {
   return { slack, alertmanager, replicas, sidecars, startReplica };
 }
 
-it('50 sidecars and 2 replicas send each notice once, also after a takeover', async () => {
+it('50 sidecars and 2 replicas send each notice once, even after a takeover', async () => {
   const { slack, alertmanager, replicas, sidecars, startReplica } = await startFleet(BUDGET, 50);
-  // Who is held or finds no owner on a slow machine calls again.
+  // On a slow machine, retry calls that are held or find no owner.
   const callAll = (reason: string | null) =>
     Promise.all(
       sidecars.map((sidecar) =>
@@ -90,7 +90,7 @@ it('50 sidecars and 2 replicas send each notice once, also after a takeover', as
   ]);
 });
 
-it('runaways of one agent at sidecars of two replicas are one alert', async () => {
+it("one agent's runaways on two replicas produce one alert", async () => {
   const { slack, alertmanager, sidecars, replicas } = await startFleet(watching('Alert'), 4);
   const hours = new Set([new Date().getUTCHours()]);
   await Promise.all(sidecars.map((sidecar, at) => loop(sidecar, 10, { task: `prompt-canary ${at}` })));

@@ -86,7 +86,7 @@ it('a budget and a stop reach Slack and Alertmanager without a canary, and the s
   expect(JSON.stringify([alerts, slack.attempts, metrics])).not.toContain('canary');
 });
 
-it('Alertmanager accepts the notice of a budget per custom parts, with the amount of the key', async () => {
+it("Alertmanager accepts a notice for a budget with custom key parts, with the key's amount", async () => {
   const alertmanager = await startAlertmanager();
   const per = 'per: ["tag:cost-center", "label:example.com/team"]';
   const overrides = 'overrides: [{key: {"tag:cost-center": lab}, limit: 1}]';
@@ -105,7 +105,7 @@ it('Alertmanager accepts the notice of a budget per custom parts, with the amoun
   expect(alert?.annotations.summary).toContain('1 request of 1 request');
 });
 
-it('a runaway is one notice when it is slowed, and one when it is stopped', async () => {
+it("a runaway triggers one notice when slowed and one when stopped", async () => {
   const slack = await startSlack();
   const governed = await start({
     policies: watching('Quarantine'),
@@ -139,7 +139,7 @@ it.each([
   expect(slack.texts).toHaveLength(notices);
 });
 
-it('flyball run takes its receivers from the environment, which its command does not get', async () => {
+it("flyball run reads receivers from the environment and hides them from its command", async () => {
   const slack = await startSlack();
   const folder = createFolder({ 'policy.yaml': ONE_CALL, done: '' });
   onTestFinished(folder.remove);

@@ -1,4 +1,5 @@
-// An incoming webhook that denies what Slack denies: https://api.slack.com/changelog/2016-05-17-changes-to-errors-for-incoming-webhooks
+// An incoming webhook that rejects what Slack rejects:
+// https://api.slack.com/changelog/2016-05-17-changes-to-errors-for-incoming-webhooks
 
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { text as readText } from 'node:stream/consumers';
@@ -8,20 +9,20 @@ import { until } from '../../sidecar/until.ts';
 /** The secret part of its URL. */
 export const HOOK_PATH = '/services/T0/B0/hook-canary';
 
-/** Slack cuts what is longer. */
+/** Slack truncates longer messages. */
 const MAX_TEXT = 40_000;
 
 type Attempt = { readonly id: string; readonly headers: IncomingHttpHeaders; readonly body: string };
 type Failure = readonly [status: number, headers?: Record<string, string>];
 
-/** It ends with the test. */
+/** Starts a mock Slack server that stops when the test ends. */
 export async function startSlack() {
   const attempts: Attempt[] = [];
-  /** What the channel shows. */
+  /** The messages posted to the channel. */
   const texts: string[] = [];
   /** Everyone whom Slack would have notified or linked to. */
   const mentions: string[] = [];
-  /** The next attempts get these. */
+  /** Failures to return for the next attempts. */
   const failures: Failure[] = [];
   const origin = await serve(async (request, response) => {
     const { headers, url } = request;

@@ -1,4 +1,4 @@
-// The real Prometheus and Alertmanager, on loopback. What is started here ends with the test.
+// The real Prometheus and Alertmanager, on loopback. They are stopped when the test ends.
 
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -6,7 +6,7 @@ import { onTestFinished } from 'vitest';
 import { createFolder } from '../../folder.ts';
 import { until } from '../../sidecar/until.ts';
 
-/** The first of these that is in PATH. Throws where none is. */
+/** Finds the first of these programs in PATH. Throws if there is none. */
 export function findProgram(names: readonly string[], debianPackage: string): string {
   const found = names.find((name) => spawnSync(name, ['--version']).status === 0);
   if (found === undefined)
@@ -64,14 +64,14 @@ export async function startAlertmanager() {
     { route: { receiver: 'nobody' }, receivers: [{ name: 'nobody' }] },
     (data) => [`--storage.path=${data}`, '--cluster.listen-address='],
   );
-  /** Those that are firing. */
+  /** The alerts that are firing. */
   const alerts = async () => (await (await fetch(`${origin}/api/v2/alerts`)).json()) as Alert[];
   const firing = (...names: string[]) =>
     until(alerts, (all) => String(all.map(({ labels }) => labels.alertname).sort()) === String(names));
   return { url: new URL(origin), alerts, firing };
 }
 
-/** Resolves to how to ask its API. */
+/** Starts Prometheus and resolves to a client for its API. */
 export async function startPrometheus(config: object) {
   const origin = await startServer(findProgram(['prometheus'], 'prometheus'), config, (data) => [
     `--storage.tsdb.path=${data}`,

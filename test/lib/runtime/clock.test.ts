@@ -3,7 +3,7 @@ import { createClock, readClock, wasSuspended } from '../../../lib/runtime/clock
 import { createFakeClock, type FakeClock } from './fake-clock.ts';
 
 describe('the clock of this process', () => {
-  it('gives whole milliseconds that never go back', () => {
+  it("returns monotonic integer milliseconds", () => {
     const clock = createClock();
     let lastMs = clock.nowMs();
     for (let reading = 0; reading < 1_000; reading += 1) {
@@ -27,7 +27,7 @@ describe('a suspend', () => {
     },
     { what: 'the machine sleeps while time passes', happens: sleepAndWork, suspended: true },
     { what: 'the wall clock is set back', happens: (clock) => clock.setWall(0), suspended: false },
-  ])('is seen ($suspended) when $what', ({ happens, suspended }) => {
+  ])('is detected ($suspended) when $what', ({ happens, suspended }) => {
     const clock = createFakeClock();
     const earlier = readClock(clock);
     happens(clock);

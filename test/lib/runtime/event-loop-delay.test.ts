@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { createEventLoopDelay } from '../../../lib/runtime/instruments.ts';
 
 describe('the delay of the event loop', () => {
-  it('is nothing at first, then shows a block once, and starts again', async () => {
+  it("starts at zero, reports a stall once, then resets", async () => {
     const read = createEventLoopDelay();
     expect(read()).toEqual({ p50Ms: 0, p99Ms: 0, maxMs: 0 });
-    // Its own timer has to fire before the block and after it.
+    // The monitor's timer must fire both before and after the event loop is blocked.
     await new Promise((resolve) => setTimeout(resolve, 60));
     const untilMs = performance.now() + 300;
     while (performance.now() < untilMs);

@@ -1,17 +1,17 @@
-// A clock that stands still until a test moves it.
+// A clock that only advances when a test moves it.
 
 import type { Clock } from '../../../lib/runtime/clock.ts';
 
 export interface FakeClock extends Clock {
-  /** Both clocks go on. */
+  /** Advances both the monotonic and the wall clock. */
   advance(ms: number): void;
-  /** The machine sleeps: the wall clock goes on, monotonic time does not. */
+  /** Simulates a system suspend: advances only the wall clock. */
   suspend(ms: number): void;
   /** Sets the wall clock. */
   setWall(wallMs: number): void;
 }
 
-/** Starts at 0 monotonic and at a fixed moment by the wall clock. */
+/** Starts at monotonic time 0 and a fixed wall-clock time. */
 export function createFakeClock(): FakeClock {
   let nowMs = 0;
   let wallMs = 1_764_000_000_000;

@@ -15,8 +15,8 @@ const clock: Clock = { nowMs: () => Date.now(), wallMs: () => Date.now() };
 
 const never = (): Promise<void> => new Promise(() => {});
 
-describe('stopping', () => {
-  it('goes in the reverse order of starting, one part after the other', async () => {
+describe("shutdown", () => {
+  it("stops components sequentially in reverse start order", async () => {
     const lifecycle = createLifecycle(clock);
     const log: string[] = [];
     for (const name of ['log', 'proxy', 'probe']) {
@@ -42,7 +42,7 @@ describe('stopping', () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
-  it('collects failures and goes on', async () => {
+  it('collects failures and continues', async () => {
     const lifecycle = createLifecycle(clock);
     const stopped = vi.fn();
     const asynchronous = new Error('asynchronous');
@@ -63,7 +63,7 @@ describe('stopping', () => {
     expect(stopped).toHaveBeenCalledOnce();
   });
 
-  it('waits for a part no longer than its own grace', async () => {
+  it("waits for a component no longer than its grace period", async () => {
     const lifecycle = createLifecycle(clock);
     const stopped = vi.fn();
     lifecycle.onStop('log', stopped, 1_000);
@@ -78,7 +78,7 @@ describe('stopping', () => {
     ]);
   });
 
-  it('takes no longer than the whole grace, and still asks every part', async () => {
+  it("stays within the overall grace period and still stops every component", async () => {
     const lifecycle = createLifecycle(clock);
     const asked: string[] = [];
     for (const name of ['log', 'proxy', 'probe']) {
@@ -101,7 +101,7 @@ describe('stopping', () => {
     expect(asked).toEqual(['probe', 'proxy', 'log']);
   });
 
-  it('happens once, however often it is asked for, even by a part that is stopping', async () => {
+  it("runs only once, even if requested by a stopping component", async () => {
     const lifecycle = createLifecycle(clock);
     const stopped = vi.fn(() => {
       expect(lifecycle.stopping).toBe(true);
@@ -115,7 +115,7 @@ describe('stopping', () => {
     expect(stopped).toHaveBeenCalledOnce();
   });
 
-  it('rejects a part that is started too late', async () => {
+  it("rejects a component that starts too late", async () => {
     const lifecycle = createLifecycle(clock);
     await lifecycle.stop(1_000);
     expect(() => lifecycle.onStop('late', () => {}, 1_000)).toThrow(

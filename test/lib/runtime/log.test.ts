@@ -31,7 +31,7 @@ function logged(fields: LogFields): Record<string, unknown> {
   logInto(lines).info('something happened', fields);
   expect(lines).toHaveLength(1);
   expect(lines[0]?.endsWith('}\n')).toBe(true);
-  // A line of our own log is an object.
+  // Our log lines are always JSON objects.
   return JSON.parse(lines[0] ?? '') as Record<string, unknown>;
 }
 
@@ -50,7 +50,7 @@ describe('a log line', () => {
     expect(timestamp).toBe(new Date(Number(time)).toISOString());
   });
 
-  it('holds no field that is not listed, whatever a caller passes', () => {
+  it("contains only allowlisted fields", () => {
     const smuggled = {
       prompt: 'my prompt',
       authorization: 'Bearer k',
@@ -58,7 +58,7 @@ describe('a log line', () => {
       upstream: { url: 'x' },
       error: undefined,
     };
-    // As code without types would do it.
+    // Bypass the type checker, as untyped code would.
     expect(Object.keys(logged(smuggled as unknown as LogFields)).sort()).toEqual([
       'level',
       'msg',
@@ -74,7 +74,7 @@ describe('a log line', () => {
     ).toEqual([]);
   });
 
-  it('holds texts that are printable and bounded', () => {
+  it("contains only printable strings of bounded length", () => {
     const line = logged({ agent: `a\u001b[31m\n${'x'.repeat(1_000)}` });
     expect(line.agent).toHaveLength(256);
     expect(line.agent).toMatch(/^a\[31mx+…$/);
@@ -85,7 +85,7 @@ describe('a log line', () => {
     { level: 'info', count: 3 },
     { level: 'warn', count: 2 },
     { level: 'error', count: 1 },
-  ])('appears at level $level only if it is as grave', ({ level, count }) => {
+  ])("is written at level $level only if severe enough", ({ level, count }) => {
     const lines: string[] = [];
     const log = logInto(lines, level);
     for (const each of ['debug', 'info', 'warn', 'error'] as const) log[each]('something happened');
@@ -118,7 +118,7 @@ describe("the operator's log", () => {
   });
 });
 
-describe('the log as sentences', () => {
+describe("the plain-text log", () => {
   function said(level: LogLevel, message: string, fields?: LogFields): string {
     let text = '';
     createTextLog({
@@ -141,12 +141,12 @@ describe('the log as sentences', () => {
     ]);
   });
 
-  it('is one line without control characters, whatever the texts hold', () => {
+  it("writes one line without control characters for any input", () => {
     const error = new Problem('INVALID', HOSTILE);
     expect(said('warn', HOSTILE, { name: HOSTILE, error })).toMatch(/^[^\p{Cc}\p{Cf}]+\n$/u);
   });
 
-  it('tells a foreign error by its name and place, and not by its message', () => {
+  it("logs a third-party error's name and location, but not its message", () => {
     const error = new Problem('UNAVAILABLE', 'no answer', new SyntaxError('my prompt'));
     expect(said('error', 'stop failed', { error })).toMatch(
       /^flyball: stop failed \(cause: no answer: SyntaxError at \S+log\.test\.ts\S*:\d+:\d+\)\n$/,
@@ -155,7 +155,7 @@ describe('the log as sentences', () => {
 });
 
 describe('an error in the log', () => {
-  it('shows the message of a Problem, and of its causes what may be shown', () => {
+  it("shows a Problem's message and the safe parts of its causes", () => {
     const cause = Object.assign(new Error('connect ECONNREFUSED 127.0.0.1:1'), {
       code: 'ECONNREFUSED',
       syscall: 'connect',
@@ -168,7 +168,7 @@ describe('an error in the log', () => {
     });
   });
 
-  it('shows where a foreign error was made but not its message, which may quote a prompt', () => {
+  it("shows a third-party error's location but not its message, which may quote a prompt", () => {
     let caught: unknown;
     try {
       JSON.parse('my secret prompt');
@@ -195,11 +195,11 @@ describe('an error in the log', () => {
     undefined,
     null,
     { prompt: 'my prompt' },
-  ])('that is no Error shows its type only', (thrown) => {
+  ])("shows only its type if it is not an Error", (thrown) => {
     expect(describeError(thrown)).toEqual({ name: typeof thrown });
   });
 
-  it('ends, even if it is its own cause', () => {
+  it("is serialized even if its cause is circular", () => {
     const error = new Error('x');
     error.cause = error;
     expect(JSON.stringify(describeError(error)).split('"name"')).toHaveLength(6);

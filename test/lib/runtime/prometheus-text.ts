@@ -1,5 +1,5 @@
-// A strict reader of the Prometheus text format 0.0.4, written from its specification and from nothing of ours.
-// It throws at whatever a scraper would reject or misread.
+// A strict parser for the Prometheus text format 0.0.4, written only from the specification. Throws on anything that a
+// scraper would reject or misread.
 
 type Sample = {
   readonly name: string;
@@ -21,7 +21,7 @@ const LABEL = /([^=,]+)="((?:[^"\\\n]|\\["\\n])*)"(,|$)/y;
 const VALUE = /^(?:[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|[+-]Inf|NaN)$/i;
 const TYPES = ['counter', 'gauge', 'histogram'] as const;
 
-/** Every family by name. */
+/** Returns the metric families, keyed by name. */
 export function parsePrometheusText(text: string): ReadonlyMap<string, Family> {
   if (text !== '' && !text.endsWith('\n')) throw new Error('the text does not end with a line break');
   const families = new Map<string, Family>();
@@ -34,7 +34,7 @@ export function parsePrometheusText(text: string): ReadonlyMap<string, Family> {
   return families;
 }
 
-/** HELP first, TYPE before the samples; a comment UNIT may stand between them. */
+/** HELP comes first and TYPE precedes the samples. A UNIT comment may appear between them. */
 function parseFamily(lines: readonly string[]): Family {
   const [first = '', ...others] = lines;
   const [, name = '', help = ''] = /^# HELP (\S+) (.*)$/.exec(first) ?? [];

@@ -68,11 +68,11 @@ const INVALID: Omit<Case, 'value'>[] = [
 ];
 
 describe('a setting', () => {
-  it.each(VALID)('in the form $parser.form takes $text', ({ parser, text, value }) => {
+  it.each(VALID)('in the form $parser.form accepts $text', ({ parser, text, value }) => {
     expect(parser.parse(text)).toEqual({ kind: 'valid', value });
   });
 
-  it.each(INVALID)('in the form $parser.form does not take "$text"', ({ parser, text }) => {
+  it.each(INVALID)('in the form $parser.form rejects "$text"', ({ parser, text }) => {
     const parsed = parser.parse(text);
     expect(parsed.kind).toBe('invalid');
     if (parsed.kind === 'invalid') expect(parsed.problem).toMatch(/^(is|has|carries) /);
@@ -88,7 +88,7 @@ describe('a setting', () => {
     );
   });
 
-  it('of a duration within bounds names the bounds', () => {
+  it("for a bounded duration reports its bounds", () => {
     expect(parsers.duration(1_000, 60_000).parse('2m')).toEqual({
       kind: 'invalid',
       problem: 'is outside 1000ms to 60000ms',
@@ -99,7 +99,7 @@ describe('a setting', () => {
 describe('a secret', () => {
   const parsed = parsers.secret(parsers.string()).parse('sk-live-1');
 
-  it('is handed out only when asked', () => {
+  it("is revealed only explicitly", () => {
     expect(parsed.kind === 'valid' && parsed.value.reveal()).toBe('sk-live-1');
   });
 
@@ -113,7 +113,7 @@ describe('a secret', () => {
     expect(printed).not.toContain('sk-live');
   });
 
-  it('is not quoted by the problem of its form', () => {
+  it("is not quoted in its validation error", () => {
     const bad = parsers.secret(parsers.url()).parse('sk-live-1');
     expect(JSON.stringify(bad)).not.toContain('sk-live');
   });

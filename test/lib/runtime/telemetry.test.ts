@@ -24,8 +24,8 @@ const WAIT = {
   doc: 'Wait \\ with\na break',
 } as const;
 
-describe('an exposition', () => {
-  it('shows counters, gauges and histograms as a strict reader takes them', async () => {
+describe("the metrics exposition", () => {
+  it("renders counters, gauges and histograms that a strict parser accepts", async () => {
     const telemetry = createTelemetry(createFakeClock());
     const calls = telemetry.counter(CALLS);
     const open = telemetry.gauge(OPEN);
@@ -63,7 +63,7 @@ describe('an exposition', () => {
     expect(samples.every(({ labels }) => labels.kind === 'LLM')).toBe(true);
   });
 
-  it('shows a metric without labels from the start, and none with labels that were never used', async () => {
+  it("includes unlabelled metrics from the start and omits unused labelled ones", async () => {
     const telemetry = createTelemetry(createFakeClock());
     telemetry.counter(PLAIN);
     telemetry.counter(CALLS);
@@ -78,7 +78,7 @@ describe('an exposition', () => {
     expect(await createTelemetry(createFakeClock()).scrape()).toBe('');
   });
 
-  it('goes on counting between scrapes', async () => {
+  it('keeps counting between scrapes', async () => {
     const telemetry = createTelemetry(createFakeClock());
     const failures = telemetry.counter(PLAIN);
     for (const expected of [1, 2, 3]) {
@@ -88,7 +88,7 @@ describe('an exposition', () => {
     }
   });
 
-  it('is bounded however many label values come, with nothing lost', async () => {
+  it("bounds label cardinality without losing counts", async () => {
     const telemetry = createTelemetry(createFakeClock());
     const calls = telemetry.counter(CALLS);
     const open = telemetry.gauge(OPEN);
@@ -125,7 +125,7 @@ describe('an exposition', () => {
     expect(families.get('open')?.samples.map(({ labels }) => labels.limit)).toEqual(['kept']);
   });
 
-  it('is made once for scrapes that overlap, and rejects for all of them', async () => {
+  it("is shared by overlapping scrapes, including its failure", async () => {
     const telemetry = createTelemetry(createFakeClock());
     let reads = 0;
     let broken = false;
@@ -193,7 +193,7 @@ describe('an instrument', () => {
     expect(series.sum).toBe(0);
   });
 
-  it('of type histogram counts each value in the first bucket whose bound holds it', () => {
+  it("of type histogram counts each value in the first bucket that it fits", () => {
     const bounds = fc.uniqueArray(fc.integer({ min: -100, max: 100 }), { minLength: 1, maxLength: 12 });
     const values = fc.array(fc.integer({ min: -120, max: 120 }), { maxLength: 50 });
     fc.assert(

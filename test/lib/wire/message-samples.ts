@@ -1,4 +1,4 @@
-// Random messages of the core, as sidecars and owners make them.
+// Generators for the core messages that sidecars and owners send.
 
 import fc from 'fast-check';
 import { createModelCost, createRequestCost } from '../../../core/call/cost.ts';

@@ -14,7 +14,7 @@ describe('policies', () => {
     ['changed', ['{"a":1}', '{"b":3}']],
     ['cut', ['{"a":1}']],
     ['joined', ['{"a":1}\n{"b":2}', '']],
-  ])('that were %s on the way are rejected', (_how, documents) => {
+  ])('that were %s in transit are rejected', (_how, documents) => {
     expect(() => readPolicies({ ...message, documents })).toThrow(/^digest /);
   });
 });

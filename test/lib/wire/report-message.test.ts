@@ -54,7 +54,7 @@ describe('a report', () => {
     expect(readReport(message).priorities).toEqual({ namespace: 'Normal', cluster: 'Low' });
   });
 
-  it('of an earlier sidecar does not say what is typical: that is what it expects', () => {
+  it("from an older sidecar uses the expected cost as the typical cost", () => {
     const [ask] = sample.asks as [SidecarReport['asks'][number]];
     const cost = createRequestCost();
     const message = toReportMessage({ ...sample, asks: [{ ...ask, cost }] });
@@ -64,7 +64,7 @@ describe('a report', () => {
     expect(readReport(message).asks[0]?.cost).toEqual(cost);
   });
 
-  it('of a sidecar that does not report cache reads counts the rest where that is counted', () => {
+  it("from a sidecar that omits cache reads uses its plain token counts for units that include them", () => {
     const used = [1, 0, 500, 20, 520, 0, 1, 1, 9];
     const { ends } = readReport({
       ...toReportMessage(sample),
@@ -163,7 +163,7 @@ describe('a report', () => {
     ['ends', 3, 8],
     ['equal parts', 3, 15],
     ['messages in one', 9, 0],
-  ])('is not read when it has a hundred thousand %s', (_what, outer, inner) => {
+  ])('is rejected when it has a hundred thousand %s', (_what, outer, inner) => {
     const parts = Buffer.alloc(200_000, Buffer.from([(inner << 3) | 2, 0]));
     const size = [(200_000 & 0x7f) | 0x80, ((200_000 >> 7) & 0x7f) | 0x80, 200_000 >> 14];
     const bytes =
@@ -207,14 +207,14 @@ describe('a report', () => {
     expect(() => readReport(wrong)).toThrow(new RegExp(`^${field} `));
   });
 
-  it('may leave the use of some units as reserved', () => {
+  it('may leave the usage of some units as reserved', () => {
     const report = readReport(
       create(ShardReportSchema, { ...good, ends: [{ id: 1n, used: [Number.NaN, 5] }] }),
     );
     expect(report.ends[0]?.used?.slice(0, 2)).toEqual([Number.NaN, 5]);
   });
 
-  it('of a later version says what is known of it', () => {
+  it("from a newer version is decoded without its unknown parts", () => {
     const later = { ...ask, costAt: [0, 11, 96, 192], costAmounts: [1, 2, 3, 4], metering: 'partly' };
     const ends = [{ id: 1n, used: Array(14).fill(1) }];
     const { asks } = readReport(create(ShardReportSchema, { ...good, asks: [later], ends }));

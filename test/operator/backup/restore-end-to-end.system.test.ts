@@ -1,5 +1,5 @@
-// etcd loses what was written since a backup, and the commands of the manual bring it back: with a real etcd, replicas as processes,
-// sidecars that never restart, and the provider as the judge.
+// etcd loses all writes since a backup and is restored with the manual's commands. Uses a real etcd, replica processes
+// and sidecars that never restart, checked against the provider's meter.
 
 import { fileURLToPath } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
@@ -15,7 +15,7 @@ const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const LIMIT = 200;
 const BUDGET = `{name: all, unit: Requests, budget: {limit: ${LIMIT}, period: Total}}`;
 
-/** Each number makes another revision. */
+/** Each distinct rate produces a new revision. */
 const policy = (rate: number): string =>
   policyOf([BUDGET, `{name: own, per: [pod], unit: Requests, rates: [{limit: ${rate}, window: 1s}]}`]);
 
@@ -61,7 +61,7 @@ class World {
     return this.sidecars.reduce((sum, { provider }) => sum + provider.meter.report().total.calls, 0);
   }
 
-  /** The sidecars call in turn, until so many calls are metered or each is denied for the budget. */
+  /** The sidecars call in turn, until `upTo` calls are metered or each is denied for the budget. */
   async spend(upTo: number): Promise<void> {
     const denied = new Set<Governed>();
     const round = async (): Promise<unknown> => {
@@ -103,7 +103,10 @@ const REQUEST = {
   body: JSON.stringify({ model: 'gpt-4o-mini', max_tokens: 1, messages: [{ role: 'user', content: 'hi' }] }),
 };
 
-/** Some calls, the backup, the rest of 100 calls, and all that makes sidecars know higher numbers than the backup has. */
+/**
+ * Makes 100 calls with a backup after the first `calls`, and advances the sidecars' counters beyond those in the
+ * backup.
+ */
 async function loseSince(calls: number, save: (world: World) => unknown): Promise<World> {
   const [etcd, [port = 0]] = await Promise.all([startEtcd(), freePorts(1)]);
   const world = new World(etcd, port);
@@ -145,10 +148,10 @@ async function expectToGoOn(world: World): Promise<void> {
   );
 }
 
-/** Exactly so many calls, and nothing to spare. */
+/** Declares exactly this many calls as spent, with no margin. */
 const stating = (calls: number) => ({ '--spent-percent 5': `--spent-percent ${(100 * calls) / LIMIT}` });
 
-it('goes on from a backup in an empty etcd, within the budget', { timeout: 600_000 }, async () => {
+it('resumes from a backup in an empty etcd, within the budget', { timeout: 600_000 }, async () => {
   const world = await loseSince(40, (running) =>
     running.follow('docs/kubernetes/production.md#back-up-your-own-etcd'),
   );
@@ -157,7 +160,7 @@ it('goes on from a backup in an empty etcd, within the budget', { timeout: 600_0
   await expectToGoOn(world);
 });
 
-it('goes on from a snapshot of etcd, within the budget', { timeout: 600_000 }, async () => {
+it('resumes from a snapshot of etcd, within the budget', { timeout: 600_000 }, async () => {
   let taken = '';
   const world = await loseSince(0, ({ etcd }) => {
     taken = new Date().toISOString();
@@ -171,7 +174,7 @@ it('goes on from a snapshot of etcd, within the budget', { timeout: 600_000 }, a
   await expectToGoOn(world);
 });
 
-it('a backup is not overwritten by that of an etcd that was emptied since', async () => {
+it("a backup of an emptied etcd does not overwrite an earlier backup", async () => {
   const folder = createFolder({ 'policy.yaml': policy(1_000) });
   onTestFinished(() => folder.remove());
   const saveNew = async (): Promise<readonly (number | null)[]> => {

@@ -51,7 +51,7 @@ const save = async (): Promise<Backup> => parseBackup(formatBackup(await takeBac
 const restoreFrom = (from: Backup, more: Partial<RestoreOptions> = {}) =>
   restore({ store, clock, from, spentPercent: 10, by: 'bob', patienceMs: 0, ...more });
 
-/** Its writes fail after so many. */
+/** A store whose writes fail after the first `writes`. */
 function breaking(inner: Store, writes: number): Store {
   let left = writes;
   return {
@@ -67,7 +67,7 @@ beforeEach(async () => {
 });
 
 describe('a backup', () => {
-  it('is not taken of an etcd without data, so that it replaces no good file', async () => {
+  it("is refused for an empty etcd, so that it cannot replace a good file", async () => {
     await expect(takeBackup(store, wallMs)).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
@@ -83,14 +83,14 @@ describe('a backup', () => {
     ['cut off', (text: string) => text.slice(0, text.trimEnd().lastIndexOf('\n')), 'cut off or changed'],
     ['edited', (text: string) => text.replace('1000', '9000'), 'cut off or changed'],
     ['something else', () => 'hello', 'is no backup'],
-  ])('is not read when it is %s', async (_, damage, problem) => {
+  ])("is rejected when it is %s", async (_, damage, problem) => {
     const text = damage(formatBackup(await save()));
     expect(() => parseBackup(text, 'file')).toThrow(problem);
   });
 });
 
 describe('a restore', () => {
-  it('changes nothing while a replica runs, or when the record of the backup is damaged', async () => {
+  it("changes nothing while a replica is running or if the backup's audit log is corrupt", async () => {
     const good = await save();
     await put(lost, auditKey(1), '{}');
     await expect(restoreFrom(await save())).rejects.toThrow('is damaged');
@@ -99,7 +99,7 @@ describe('a restore', () => {
     expect((await store.read(KEY_PREFIX)).entries).toHaveLength(1);
   });
 
-  it('lets no replica own anything when it breaks off, and can be done again', async () => {
+  it("blocks shard ownership if interrupted, and can be retried", async () => {
     const backup = await save();
     const holders = async (): Promise<number> => readCluster(await store.read(CLUSTER_PREFIX)).holders.size;
     await expect(restoreFrom(backup, { store: breaking(store, 3) })).rejects.toThrow('cut off');
@@ -109,7 +109,7 @@ describe('a restore', () => {
     expect(verifyAuditLog(await readAuditLog(store))).toMatchObject({ kind: 'unbroken', entries: 2 });
   });
 
-  it('goes on above all that sidecars have, also when the same backup is restored again', async () => {
+  it("resumes above the sidecars' revisions, even if the same backup is restored again", async () => {
     const backup = await save();
     let last = { policies: 1_000_000, owners: 1_000_000_000n };
     for (const _ of [1, 2]) {
@@ -124,7 +124,7 @@ describe('a restore', () => {
     expect(await publish(store)).toMatchObject({ kind: 'unchanged' });
   });
 
-  it('leaves an entry for the gap, which cannot be taken out without a trace', async () => {
+  it("records the gap in a tamper-evident audit entry", async () => {
     const backup = await save();
     wallMs += HOUR_MS;
     await restoreFrom(backup);
@@ -144,7 +144,7 @@ describe('a restore', () => {
   it.each([
     ['the same period', HOUR_MS, { all: 375, 'each ann': 52, 'each bob': 100, 'each eve': 130 }],
     ['the next period', DAY_MS, { all: 375, 'each ann': 38, 'each bob': 38, 'each eve': 60 }],
-  ])('counts what was stated and what sidecars may hold, in %s', async (_, laterMs, expected) => {
+  ])("charges the stated amount and the sidecars' possible shares, in %s", async (_, laterMs, expected) => {
     const claim = await put(lost, claimKey(SHARD), '');
     const records = Object.entries({ ann: 20, bob: 95, eve: 130 }).map(
       ([user, used]): UseRecord => ({
@@ -179,7 +179,7 @@ describe('a restore', () => {
       { accounts: [{ ...chunk, cluster: 'eu', leasedBefore: 0, spent: 0 }] },
       [150],
     ],
-  ])('of a budget over all clusters, %s', async (_, scope, totals, expected) => {
+  ])("of a multi-cluster budget, %s", async (_, scope, totals, expected) => {
     const documents = readDocuments([POLICY.replace('"Day"', `"Day","scope":"${scope}"`)]);
     await new Registry(lost, clock).publish({ documents, by: 'ann', conditions: [] });
     const claim = await put(lost, claimKey(SHARD), '');
@@ -203,7 +203,7 @@ describe('a restore', () => {
     expect((await readSavedUse(store, SHARD)).map(({ used }) => used)).toEqual(expected);
   });
 
-  it('brings back each call of the usage history once, also from the middle of a fold', async () => {
+  it("restores each call in the usage history once, even from the middle of a compaction", async () => {
     const intake = new UsageIntake(lost, clock);
     const report = async (seq: number): Promise<void> => {
       const sums = [sumOf(), sumOf({ hourMs: START_MS - HOUR_MS })];

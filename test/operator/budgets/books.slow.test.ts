@@ -37,7 +37,7 @@ async function spend(sidecar: Governed): Promise<void> {
 
 const get = (replica: WorldReplica, path: string) => fetch(`http://127.0.0.1:${replica.healthPort}${path}`);
 
-/** Waits until the budget counts as used what was called and what is written off, and has saved nothing unconfirmed. */
+/** Waits until the budget's usage equals calls plus write-offs, with no unconfirmed usage persisted. */
 function untilBalanced(owner: WorldReplica, calls: number): Promise<WriteOff[]> {
   const read = async () => {
     const { limits, leases } = await owner.shares();
@@ -50,7 +50,7 @@ function untilBalanced(owner: WorldReplica, calls: number): Promise<WriteOff[]> 
   return until(read, isBalanced).then(({ writeOffs }) => writeOffs);
 }
 
-/** Two replicas, and a sidecar that has made its calls. Some units are saved ahead. */
+/** Two replicas, and a sidecar that has made its calls. Some units are persisted in advance. */
 async function startFleet(ownerStore = createMemoryStore(clock, world.keys)) {
   const [first, second] = ['one', 'two'];
   const names = preferredOwner(SHARD, [first, second]) === first ? [first, second] : [second, first];
@@ -93,7 +93,7 @@ it('an owner whose etcd lease expires keeps its exact count, even if another rep
   expect(await untilBalanced(owner, CALLS)).toEqual([]);
 });
 
-it('what a crashed owner had saved ahead is in the history and in a metric, and is sized by use', async () => {
+it("a crashed owner's write-ahead amount scales with usage and appears in the history and a metric", async () => {
   const own = createMemoryStore(clock, world.keys);
   const { other, names } = await startFleet(own);
   const lease = leaseOf(names[0]);

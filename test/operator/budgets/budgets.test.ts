@@ -1,4 +1,4 @@
-// Extra amounts and resets at a control plane, and at the sidecars that are connected to it.
+// Top-ups and resets at a control plane, and at the sidecars that are connected to it.
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import {
@@ -39,7 +39,7 @@ function post({ healthPort }: WorldReplica, act: BudgetAction): Promise<BudgetRe
   );
 }
 
-/** Calls until the budget is used up. How many were allowed. */
+/** Calls until the budget is exhausted. Returns the number of allowed calls. */
 async function spend(sidecar: Governed): Promise<number> {
   let allowed = 0;
   await until(
@@ -52,7 +52,7 @@ async function spend(sidecar: Governed): Promise<number> {
   return allowed;
 }
 
-it('an extra amount is given once through whichever replica, and persists when its owner goes', async () => {
+it("a top-up applies once through any replica and survives the loss of its owner", async () => {
   const first = await world.start(POLICY);
   const act = budgetAct(BUCKET, { kind: 'add', units: 5 });
   expect(await post(first, act)).toMatchObject({ units: 5, limit: 2, extra: 5 });
@@ -64,7 +64,7 @@ it('an extra amount is given once through whichever replica, and persists when i
   expect(await post(third, budgetAct(BUCKET, { kind: 'reset' }))).toMatchObject({ extra: 7 });
 });
 
-it('a sidecar that was denied goes on at once after a reset', async () => {
+it("a denied sidecar resumes immediately after a reset", async () => {
   const replica = await world.start(POLICY);
   const sidecar = await startControlled([replica.address]);
   await spend(sidecar);
@@ -80,7 +80,7 @@ it('an action on a budget that is not active is rejected, and its id stays free'
   expect(await post(replica, act)).toMatchObject({ extra: 1 });
 });
 
-it('a damaged action is deleted instead of being waited for', async () => {
+it("deletes a corrupt action instead of waiting for it", async () => {
   const replica = await world.start(POLICY);
   const key = '/flyball/v1/budgets/asked/damaged';
   world.keys.write([], [{ kind: 'put', key, value: '{' }]);
@@ -88,7 +88,7 @@ it('a damaged action is deleted instead of being waited for', async () => {
   expect(world.keys.read(key).entries).toEqual([]);
 });
 
-it('an action from a clock that is ahead counts as made now', async () => {
+it("clamps an action's future timestamp to the current time", async () => {
   const replica = await world.start(POLICY);
   const atMs = 2 * Date.now();
   await post(replica, budgetAct(BUCKET, { kind: 'reset' }, { atMs }));

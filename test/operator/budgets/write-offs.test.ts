@@ -65,7 +65,7 @@ function eventsOf(shares: readonly KeyLoss[]): [EventObject, EventText][] {
   return events;
 }
 
-it('a write-off is saved in one write with the usage that counts it, and announced only then', async () => {
+it("a write-off is saved atomically with its usage before it is announced", async () => {
   const keys = new MemoryKeys();
   const store = createMemoryStore(clock, keys);
   const claim = keys.write([], [{ kind: 'put', key: claimKey(0), value: '' }]);
@@ -89,7 +89,7 @@ it('a write-off is saved in one write with the usage that counts it, and announc
   expect(new Set(written.map(({ modRevision }) => modRevision)).size).toBe(1);
 });
 
-it('no person can send a write-off as an action', () => {
+it("users cannot submit a write-off as an action", () => {
   const { writeOffs } = record([lostShare('USD/agent', 'coder')]);
   expect(writeOffs.map(({ act }) => parseBudgetAction(act))).toEqual([undefined]);
 });
@@ -98,7 +98,7 @@ it.each([
   ['USD/user', "o'neil", 1, "add team/money/day --user 'o'\\''neil' 0.000001"],
   ['ComputeSeconds/agent', 'coder', 2_999, 'add team/money/day --agent coder 2'],
   ['ComputeSeconds/agent', 'coder', 999, undefined],
-])('the command that gives back a share of %s of %s of %i steps is %s', (unitAndPer, value, units, words) => {
+])('the command that refunds a share of %s of %s of %i steps is %s', (unitAndPer, value, units, words) => {
   const { writeOffs } = record([lostShare(unitAndPer, value, { units })]);
   expect(writeOffs.map((each) => toGiveBackWords(each)?.replace(/ --id back-\w+$/, ''))).toEqual([words]);
 });
@@ -112,7 +112,7 @@ it('the history offers no command once the period is over', () => {
   expect(offered).toEqual([1, 0]);
 });
 
-it('the history offers no command once an edit has started the budget at 0', () => {
+it('the history offers no command once an edit has reset the budget', () => {
   const { writeOffs } = record([lostShare('USD/agent', 'coder')]);
   const edited = ['RateLimitPolicy/team/money/day/USD/agent/Hour'];
   expect(toGiveBacks(writeOffs, clock.wallMs(), edited).size).toBe(0);
@@ -145,7 +145,7 @@ it.each([
   expect(messages[0]).not.toContain('ann');
 });
 
-it('many lost sidecars are one notice, which ends after a quarter of an hour', () => {
+it("many lost sidecars produce one notice, which resolves after 15 minutes", () => {
   const notices = new WriteOffNotices(toCommand);
   const shares = Array.from({ length: 30 }, (_, at) => lostShare('USD/agent', 'coder', { holder: `${at}` }));
   for (const loss of record(shares).losses) notices.add(loss);

@@ -7,7 +7,7 @@ function failAt(...seconds: readonly number[]): DrawFailures {
   return failures;
 }
 
-it('failures for ten seconds are an outage, with the latest cause', () => {
+it("reports an outage with the latest cause after ten seconds of failures", () => {
   expect(failAt(0, 9).outage(9_000)).toBeUndefined();
   expect(failAt(0, 9, 12).outage(12_000)).toEqual({
     shards: [7],
@@ -16,12 +16,12 @@ it('failures for ten seconds are an outage, with the latest cause', () => {
   });
 });
 
-it('one failure of a shard that rarely draws is no outage', () => {
+it("does not report an outage for one failure of a mostly idle shard", () => {
   expect(failAt(0).outage(29_000)).toBeUndefined();
   expect(failAt(0, 32).outage(32_000)?.durationMs).toBe(32_000);
 });
 
-it('an outage ends with a draw of that shard, and not of another', () => {
+it("ends an outage only when the same shard's lease request succeeds", () => {
   const failures = failAt(0, 12);
   failures.succeeded(8);
   expect(failures.outage(13_000)?.shards).toEqual([7]);
@@ -29,7 +29,7 @@ it('an outage ends with a draw of that shard, and not of another', () => {
   expect(failures.outage(13_000)).toBeUndefined();
 });
 
-it('a shard that has moved to another replica is forgotten, also if it returns', () => {
+it("clears a shard's failures when it moves to another replica, even if it returns", () => {
   expect(failAt(0, 12).outage(60_000)).toBeUndefined();
   expect(failAt(0, 12, 600).outage(600_000)).toBeUndefined();
 });

@@ -1,5 +1,5 @@
-// A hub and the control planes of two clusters as processes, on a real etcd with a prefix for each. The providers are
-// the judge.
+// A hub and the control planes of two clusters as processes, on a real etcd with a prefix for each. Results are checked
+// against the providers' meters.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { startRelay } from '../../../examples/cluster/relay.ts';
@@ -73,7 +73,7 @@ async function createWorld() {
 
 const meterOf = ({ provider }: Governed): number => provider.meter.report().total.calls;
 
-/** Calls until one is not allowed, or so many are metered. Resolves to the last answer's body. */
+/** Calls until one is not allowed, or `upTo` calls are metered. Resolves to the last response's body. */
 async function spend(sidecar: Governed, upTo = 2 * LIMIT): Promise<string> {
   while (meterOf(sidecar) < upTo) {
     const { status, body } = await call(sidecar);
@@ -102,7 +102,7 @@ async function restoreWithoutUs(lost: number) {
     );
     return row === undefined ? 0 : row.spent + row.held;
   };
-  // It spends what it holds, which is at most half of the budget, and gets no more.
+  // The cluster spends its lease, which is at most half of the budget, and gets no more.
   await expect.poll(drawnByEu, PATIENCE).toBeGreaterThan(0);
   expect(await spend(eu.sidecar)).toContain('OWNER_MISSING');
   expect(meterOf(eu.sidecar)).toBeLessThanOrEqual(10 + LIMIT / 2);
@@ -110,7 +110,7 @@ async function restoreWithoutUs(lost: number) {
   return { world, hub, eu, us };
 }
 
-it('a call that the hub leases nothing for is told so, and the hub listens for clusters', {
+it("a denial explains that the hub leased nothing, and the hub listens for clusters", {
   timeout: 600_000,
 }, async () => {
   const world = await createWorld();
@@ -123,7 +123,7 @@ it('a call that the hub leases nothing for is told so, and the hub listens for c
   expect((await flyball(['usage', '--control', hub.health])).out).toContain('flyball top');
 });
 
-it('a restored hub leases nothing until each cluster has reported, and the sum holds', {
+it('a restored hub leases nothing until each cluster has reported, and the total stays in budget', {
   timeout: 600_000,
 }, async () => {
   const { hub, eu, us } = await restoreWithoutUs(100);
@@ -137,7 +137,7 @@ it('a restored hub leases nothing until each cluster has reported, and the sum h
   await expect.poll(top, PATIENCE).toMatch(new RegExp(`^eu .*/all .* ${meterOf(eu.sidecar)} +0 `, 'm'));
 });
 
-it('a restored hub goes on without a cluster that is written off, and refuses it', {
+it('a restored hub continues without a cluster that is written off, and refuses it', {
   timeout: 600_000,
 }, async () => {
   const { world, hub, eu, us } = await restoreWithoutUs(0);

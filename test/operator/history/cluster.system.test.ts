@@ -1,4 +1,4 @@
-// Real sidecars, two processes of `flyball control` and a real etcd, judged by the books of the mock provider.
+// Real sidecars, two processes of `flyball control` and a real etcd, checked against the mock provider's meter.
 
 import { expect, it, onTestFinished } from 'vitest';
 import type { HistoryQuery, HistoryRow } from '../../../core/history/usage-history.ts';
@@ -57,7 +57,7 @@ async function chat({ openaiBaseUrl }: Governed, model = 'gpt-5'): Promise<numbe
   return response.status;
 }
 
-/** Every replica comes to the books of the providers, and so never has more. */
+/** Expects every replica's totals to converge to the providers' totals without exceeding them. */
 async function expectBooks(replicas: readonly Replica[], sidecars: readonly Governed[]): Promise<void> {
   const books = sidecars.map(({ provider }) => provider.meter.total());
   for (const replica of replicas) {
@@ -80,7 +80,7 @@ async function expectBooks(replicas: readonly Replica[], sidecars: readonly Gove
   }
 }
 
-/** etcd has seconds to answer, and the machine may stall for longer. */
+/** etcd requests time out within seconds, and the machine may stall for longer. */
 async function patiently<Result>(ask: () => Promise<Result>): Promise<Result> {
   const [last] = await until(
     () => Promise.allSettled([ask()]),
@@ -94,7 +94,7 @@ async function readAll(store: Store): Promise<string> {
   return JSON.stringify([entries, await Promise.all(entries.map(({ value }) => unpack(value)))]);
 }
 
-it("each replica has the provider's totals: after one is killed, after sidecars were cut off, after all start again", async () => {
+it("every replica matches the provider's totals after a crash, a partition and a full restart", async () => {
   const [etcd, folder] = [await startEtcd(), createFolder({ 'policy.yaml': POLICY })];
   const store = createEtcdStore({ address: { urls: [etcd.url] }, clock: createClock() });
   const relays = [new Relay(), new Relay()] as const;

@@ -1,10 +1,10 @@
-// A TCP relay on this machine that a test can cut, and that remembers what was sent through it.
+// A TCP relay on this machine that a test can cut, and that records what was sent through it.
 
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
 export class Relay {
-  /** From clients. */
+  /** The data sent by clients. */
   readonly sent: Buffer[] = [];
   readonly #server = createServer((client) => this.#accept(client));
   readonly #sockets = new Set<Socket>();
@@ -16,7 +16,7 @@ export class Relay {
     return `127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** Breaks every connection. New ones go to this port of the machine; without one, nowhere. */
+  /** Drops all connections and forwards new ones to this local port, or nowhere if it is omitted. */
   lead(port?: number): void {
     this.#port = port;
     for (const socket of this.#sockets) socket.destroy();

@@ -1,9 +1,9 @@
-// Sums for tests, and the dumb twin of a query.
+// Sample sums, and a reference implementation of queries.
 
 import { DIMENSIONS, type HourSum, NO_AMOUNTS, sumAmounts } from '../../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow } from '../../../core/history/usage-history.ts';
 
-/** A midnight of UTC. */
+/** Midnight UTC. */
 export const START_MS = Date.UTC(2026, 2, 2);
 
 export const EVER = { fromMs: 0, toMs: 10 ** 14 };
@@ -28,7 +28,7 @@ export function sumOf(given: Partial<HourSum> = {}): HourSum {
   };
 }
 
-/** In an order of their own, to be compared. */
+/** Sorts rows into a canonical order for comparison. */
 export function sorted(rows: readonly HistoryRow[]): HistoryRow[] {
   const keyOf = (row: HistoryRow): string => [row.hourMs, ...DIMENSIONS.map((name) => row[name])].join();
   return rows.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));

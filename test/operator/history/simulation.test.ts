@@ -1,5 +1,5 @@
-// Sidecars and replicas in virtual time. Reports and answers are lost, late and repeated; writes fail before or after they happen;
-// replicas crash, and fold at the same time.
+// Sidecars and replicas in virtual time. Reports and replies are dropped, delayed and duplicated; writes fail before or
+// after they happen; replicas crash, and compact history concurrently.
 
 import { describe, expect, it } from 'vitest';
 import { HOUR_MS, type HourSum } from '../../../core/history/hour-sum.ts';
@@ -33,12 +33,12 @@ class World {
   readonly #rooms: PieceRooms | undefined;
   readonly #store: Store = { ...this.sound, write: (...given) => this.#write(...given) };
   readonly #intakes = [this.#start(), this.#start()];
-  /** Two namespaces have a sidecar of the same instance. */
+  /** Two namespaces have sidecars with the same instance id. */
   readonly #sidecars = ['a/1', 'a/2', 'b/1'].map((name): Sidecar => {
     const [sums, [namespace = '', instance = '']] = [[] as HourSum[], name.split('/')];
     return { namespace, instance, sums, outbox: new UsageOutbox(() => sums.splice(0)) };
   });
-  /** Messages under way. */
+  /** Messages in transit. */
   readonly #network: (() => void)[] = [];
   #wallMs = START_MS;
   #faults = 0.3;
@@ -48,7 +48,7 @@ class World {
     this.#rooms = rooms;
   }
 
-  /** Some three days in all. */
+  /** The steps add up to about three days. */
   async step(): Promise<void> {
     this.#wallMs += Math.floor((this.random() * HOUR_MS) / 2.5);
     const chance = this.random();
@@ -65,7 +65,7 @@ class World {
     return foldJournal(this.#store, this.#wallMs, this.#rooms);
   }
 
-  /** Until every report is answered. */
+  /** Runs until every report is acknowledged. */
   async heal(): Promise<void> {
     this.#faults = 0;
     while (this.#sidecars.some(({ outbox }) => outbox.next(this.#wallMs) !== undefined)) {
@@ -121,7 +121,7 @@ class World {
   }
 }
 
-/** On the way, what is shown never falls and is never more than was used, also while a fold goes on. */
+/** Asserts throughout that displayed usage never decreases or exceeds actual usage, even during compaction. */
 async function play(world: World): Promise<StoredHistory> {
   const reader = new StoredHistory(world.sound);
   let shown = 0;
@@ -135,7 +135,7 @@ async function play(world: World): Promise<StoredHistory> {
   return reader;
 }
 
-describe('whatever is lost, repeated or fails', () => {
+describe("under message loss, duplication and failures", () => {
   const seeds = [0, 1].map((at) => 10 * Number(process.env.SEED ?? 1) + at);
 
   it.each(seeds)('every sum counts once, in its hour and under its names (seed %i)', async (seed) => {
@@ -149,7 +149,7 @@ describe('whatever is lost, repeated or fails', () => {
     );
   });
 
-  it.each(seeds)('and however short room is, each agent has its total (seed %i)', async (seed) => {
+  it.each(seeds)("each agent keeps its total, however little space there is (seed %i)", async (seed) => {
     const world = new World(seed, SMALL);
     const reader = await play(world);
     await world.fold();

@@ -31,7 +31,7 @@ beforeEach(() => {
   [wallMs, seq] = [START_MS, 0];
 });
 
-/** Resolves to whether it was answered. */
+/** Resolves to whether the report was acknowledged. */
 async function report(sums: readonly HourSum[], namespace = 'team'): Promise<boolean> {
   let isStored = false;
   intake.take({ namespace, instance: 'one' }, { seq: ++seq, sums }, () => {
@@ -48,7 +48,7 @@ const agents = (count: number): HourSum[] =>
   Array.from({ length: count }, (_, at) => sumOf({ agent: `a${at}`, hourMs: wallMs }));
 
 describe('a report', () => {
-  it('counts for the namespace of its sidecar, and in an hour of the last week', async () => {
+  it("is attributed to its sidecar's namespace and to an hour within the last week", async () => {
     await report([sumOf({ namespace: 'other', hourMs: 0 }), sumOf({ hourMs: START_MS + DAY_MS })]);
     expect(sorted(await reader.query({ ...EVER, by: ['namespace', 'hourMs'] }))).toMatchObject([
       { namespace: 'team', hourMs: START_MS - MAX_AGE_MS },
@@ -56,7 +56,7 @@ describe('a report', () => {
     ]);
   });
 
-  it('is not answered while the journal is full, and counts once there is room', async () => {
+  it('is not acknowledged while the journal is full, and counts once there is room', async () => {
     for (let entry = 0; entry < JOURNAL_SLOTS; entry++) await report([sumOf()]);
     expect(await report([sumOf()])).toBe(false);
     expect(await calls()).toBe(JOURNAL_SLOTS);
@@ -65,7 +65,7 @@ describe('a report', () => {
     expect(await calls()).toBe(JOURNAL_SLOTS + 1);
   });
 
-  it('waits for one report of a namespace that floods the replica, of which a bounded part is kept', async () => {
+  it("waits behind only one report from a flooding namespace, whose backlog is bounded", async () => {
     const sums = agents(MAX_REPORT_ROWS);
     for (let at = 0; at < 20; at++)
       intake.take({ namespace: 'flood', instance: `i${at}` }, { seq: 1, sums }, () => undefined);
@@ -78,7 +78,7 @@ describe('a report', () => {
     expect(await calls()).toBe(MAX_OF_NAMESPACE + 1);
   });
 
-  it('is known as a repeat, however many sidecars another namespace makes up', () => {
+  it("is deduplicated even if another namespace floods the replica with sidecars", () => {
     const marks: Marks = new Map();
     const own = senderOf({ namespace: 'team', instance: 'one' });
     mark(marks, own, 7, wallMs);
@@ -91,8 +91,8 @@ describe('a report', () => {
   });
 });
 
-describe('what is stored', () => {
-  it('keeps to its bytes whatever the names are', async () => {
+describe("the stored history", () => {
+  it("stays within its size limit for any names", async () => {
     const room = { rows: 1_000, bytes: 5_000 };
     await report(agents(300).map((sum) => ({ ...sum, session: randomBytes(60).toString('hex') })));
     await foldJournal(store, wallMs, { ...ROOMS, hour: room });
@@ -100,14 +100,14 @@ describe('what is stored', () => {
     expect(await calls()).toBe(300);
   });
 
-  it('has less room as it grows old, and is deleted in the end', async () => {
+  it("is compacted with age and eventually deleted", async () => {
     const rooms = { ...ROOMS, old: { ...ROOMS.old, rows: 1 }, fullDays: 3, keptDays: 10 };
     for (let day = 0; day < rooms.keptDays + 5; day++) {
       wallMs = START_MS + day * DAY_MS;
       await report(agents(3));
       if (day % 2 === 0) await foldJournal(store, wallMs, rooms);
     }
-    // Today and yesterday are still hours.
+    // Today and yesterday are still stored by hour.
     expect(await pieces()).toHaveLength(rooms.keptDays + 2);
     expect(await calls()).toBe(3 * (rooms.keptDays + 2));
     const rows = await reader.query({ ...EVER, by: [], where: { agent: ['a0'] } });
@@ -122,7 +122,7 @@ describe('what is stored', () => {
     expect((await store.read(USAGE_PREFIX)).revision).toBe(revision);
   });
 
-  it('is still of use where a piece is damaged', async () => {
+  it("stays usable if one segment is corrupt", async () => {
     await report([sumOf(), sumOf({ hourMs: START_MS - HOUR_MS })]);
     await foldJournal(store, wallMs);
     await store.write([], [{ kind: 'put', key: (await pieces())[0]?.key ?? '', value: 'damaged' }]);
@@ -131,7 +131,7 @@ describe('what is stored', () => {
 });
 
 describe('a query', () => {
-  it('begins again where a piece is replaced before it is read', async () => {
+  it("restarts if a segment is replaced before it is read", async () => {
     await report([sumOf()]);
     await foldJournal(store, wallMs);
     await report([sumOf()]);
@@ -144,7 +144,7 @@ describe('a query', () => {
     ]);
   });
 
-  it('has the hours that begin in its span, whose revision changes with them alone', async () => {
+  it("returns the hours that start in its span, with a revision that depends only on them", async () => {
     const spans = [-2, -1, 0].map((hour) => ({
       fromMs: START_MS + hour * HOUR_MS,
       toMs: START_MS + (hour + 1) * HOUR_MS,

@@ -49,7 +49,7 @@ it('containers and init containers load the hooks from a volume that only the si
   expect(Object.values(annotations ?? {})).toContain('flyball-state,flyball-capture');
 });
 
-it("the installation's mode applies to a pod that names none", () => {
+it("the installation's capture mode is the default for pods", () => {
   const unnamed = { ...podOf(''), metadata: { name: 'coder' } };
   const capturing = { ...injectionSettings(), capture: 'hooks' as const };
   expect(inject(unnamed, capturing).spec).toEqual(inject(podOf('hooks')).spec);
@@ -57,7 +57,7 @@ it("the installation's mode applies to a pod that names none", () => {
   expect(JSON.stringify(inject(unnamed).spec)).not.toMatch(/capture/i);
 });
 
-it('a pod with another value is rejected, and told the modes', () => {
+it("rejects a pod with an unknown mode and lists the valid modes", () => {
   expect(injectSidecar(podOf('true'), PLACE, injectionSettings())).toEqual({
     kind: 'refused',
     problem: expect.stringMatching(/flyball.dev\/capture.*"true".*off, hooks, all/),
@@ -72,7 +72,7 @@ it.each<[string, Partial<Container>]>([
     'defined twice',
     { env: [fromOwn('NODE_OPTIONS'), fromOwn('PYTHONPATH'), { name: 'PYTHONPATH', value: '$(PYTHONPATH)' }] },
   ],
-])('own values that are %s stay, also if the container is copied into a new pod', (_, container) => {
+])("preserves user values that are %s, even if the container is copied into a new pod", (_, container) => {
   const { agent } = inject(podOf('hooks', container));
   for (const each of [agent, inject(podOf('hooks', agent?.container)).agent]) {
     expect(each?.env.NODE_OPTIONS?.split(' ').sort()).toEqual([HOOKS.NODE_OPTIONS, '--title=own']);
@@ -89,7 +89,7 @@ it('Node starts, and loads the hook, if envFrom has no NODE_OPTIONS', () => {
   expect(String(printed)).toBe('hooked\n');
 });
 
-it("under all the sidecar takes over the container's proxy and CAs", () => {
+it("in mode `all`, the sidecar inherits the container's proxy and CAs", () => {
   const env = [CORPORATE, { name: 'AWS_CA_BUNDLE', value: '/ca/aws.pem' }];
   const { agent, sidecar, warnings } = inject(
     podOf('all', { env, volumeMounts: [{ name: 'ca', mountPath: '/ca' }] }),
@@ -110,7 +110,7 @@ it("under all the sidecar takes over the container's proxy and CAs", () => {
   expect(warnings).toEqual([]);
 });
 
-it('under all and the forward proxy, HTTPS goes to the capture port, and plain HTTP to the proxy', () => {
+it("in mode `all` with the forward proxy, HTTPS goes to the capture port and HTTP to the proxy", () => {
   expect(inject(podOf('all', {}, { 'flyball.dev/forward-proxy': 'true' })).agent?.env).toMatchObject({
     HTTPS_PROXY: 'http://127.0.0.1:15583',
     HTTP_PROXY: 'http://127.0.0.1:15580',
@@ -120,7 +120,7 @@ it('under all and the forward proxy, HTTPS goes to the capture port, and plain H
 it.each([
   CA_IN_IMAGE,
   { name: 'ALL_PROXY', value: 'socks5://proxy.corp' },
-])('under all a container that would lose its $name gets only the hooks, and the status says so', (variable) => {
+])("in mode `all`, a container that would lose its $name gets only the hooks, as the status reports", (variable) => {
   const { agent, annotations } = inject(podOf('all', { env: [CORPORATE, variable] }));
   expect(agent?.env).toMatchObject({
     ...HOOKS,
@@ -130,7 +130,7 @@ it.each([
   expect(annotations?.[UNGOVERNED]).toMatch(new RegExp(`only calls of Node and Python.*${variable.name}`));
 });
 
-it('the annotation for private CAs stands in for those of the image', () => {
+it("the private CA annotation substitutes for the image's CAs", () => {
   const { agent, warnings } = inject(
     podOf('all', { env: [CA_IN_IMAGE] }, { 'flyball.dev/upstream-ca': 'company' }),
   );
@@ -146,14 +146,14 @@ it("the sidecar gets a container's keys for AWS, to sign an edited call to Bedro
   expect(inject(podOf('off', { env })).sidecar?.env).not.toHaveProperty('FLYBALL_1_AWS_SECRET_ACCESS_KEY');
 });
 
-it('under all Java gets the proxy and a trust store, and keeps its own options', () => {
+it('in mode `all`, Java gets the proxy and a trust store, and keeps its own options', () => {
   const { agent } = inject(podOf('all', { env: [{ name: 'JDK_JAVA_OPTIONS', value: '-Xmx1g' }] }));
   expect(agent?.env.JDK_JAVA_OPTIONS).toMatch(
     /^-Xmx1g -Dhttps.proxyHost=127.0.0.1 -Dhttps.proxyPort=15583 .*pod\/java.jks/,
   );
 });
 
-it('a Java with its own trust store is left alone, and the status says so', () => {
+it("skips a JVM with its own trust store and reports that in the status", () => {
   const { agent, annotations } = inject(podOf('all', { args: ['-Djavax.net.ssl.trustStore=/own.jks'] }));
   expect(agent?.env).not.toHaveProperty('JDK_JAVA_OPTIONS');
   expect(annotations?.[UNGOVERNED]).toContain('calls of Java are not captured');

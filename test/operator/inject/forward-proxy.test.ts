@@ -20,7 +20,7 @@ function inject(env: EnvVariable[], value = 'true') {
 
 const CORPORATE = { name: 'HTTPS_PROXY', value: 'http://proxy.corp:3128' };
 
-it("makes the sidecar the container's proxy, and the container's proxy the sidecar's", () => {
+it("chains the sidecar between the container and its original proxy", () => {
   const { agent, sidecar } = inject([CORPORATE, { name: 'NO_PROXY', value: '.corp' }]);
   const own = 'http://127.0.0.1:15580';
   expect(agent).toMatchObject({ HTTPS_PROXY: own, http_proxy: own, NODE_USE_ENV_PROXY: '1' });
@@ -30,7 +30,7 @@ it("makes the sidecar the container's proxy, and the container's proxy the sidec
   expect(sidecar).toMatchObject({ FLYBALL_FORWARD_PROXY: 'true', FLYBALL_1_HTTPS_PROXY: CORPORATE.value });
 });
 
-it('changes nothing if it is false', () => {
+it("changes nothing when disabled", () => {
   const { agent, sidecar } = inject([CORPORATE], 'false');
   expect(agent?.HTTPS_PROXY).toBe(CORPORATE.value);
   expect(sidecar).not.toHaveProperty('FLYBALL_FORWARD_PROXY');
@@ -40,7 +40,7 @@ it.each<EnvVariable>([
   { name: 'HTTP_PROXY', value: 'http://$(LOGIN)@proxy.corp' },
   { name: 'NO_PROXY', valueFrom: { configMapKeyRef: { name: 'proxy', key: 'hosts', optional: true } } },
   { name: 'all_proxy', value: 'socks5://proxy.corp' },
-])('leaves a container its proxy, with a warning, if its $name cannot be taken over', (variable) => {
+])("keeps a container's proxy, with a warning, if its $name cannot be inherited", (variable) => {
   const { agent, warnings } = inject([CORPORATE, variable]);
   expect(agent?.HTTPS_PROXY).toBe(CORPORATE.value);
   expect(warnings.join()).toContain('to other hosts are not governed');

@@ -17,7 +17,7 @@ function injectText(text: string): Extract<InjectedYaml, { kind: 'read' }> {
   return injected;
 }
 
-describe('workloads get their sidecar, and a second time changes nothing', () => {
+describe("injects the sidecar into workloads idempotently", () => {
   it.each(readdirSync(FOLDER).filter((file) => !file.includes('.injected.')))('%s', (file) => {
     const { text, pods } = injectText(readFileSync(new URL(file, FOLDER), 'utf8'));
     const said = pods.map(({ found, injection }) => {
@@ -30,7 +30,7 @@ describe('workloads get their sidecar, and a second time changes nothing', () =>
     expect(again.pods.map(({ injection }) => injection.kind)).not.toContain('injected');
   });
 
-  it('a pod that is read from a file is the one that the webhook makes', () => {
+  it("injecting a pod from a file matches the webhook's result", () => {
     const text = readFileSync(new URL('own-gateway.yaml', FOLDER), 'utf8');
     const pod = parse(text) as Pod;
     const injection = injectSidecar(pod, PLACE, SETTINGS);
@@ -43,7 +43,7 @@ describe('workloads get their sidecar, and a second time changes nothing', () =>
 it.each([
   '',
   '/run/$(FLYBALL_RUN)',
-])('a container that is led to the sidecar already stays with what it says: %j', (run) => {
+])("keeps the settings of a container that already points at the sidecar: %j", (run) => {
   const env = [{ name: 'OPENAI_BASE_URL', value: `http://127.0.0.1:15580${run}/@writer/openai/v1` }];
   const pod: Pod = { metadata: { name: 'coder' }, spec: { containers: [{ name: 'agent', env }] } };
   const injection = injectSidecar(pod, PLACE, SETTINGS);
@@ -60,7 +60,7 @@ it.each([
   [['sh', '-c', 'npx @google/gemini-cli -p hi'], 1],
   [['python', 'agent.py'], 0],
   [['python', 'agent.py', '--provider', 'gemini', '--url=https://example.com/gemini'], 0],
-])('a user who starts %s is warned if variables do not lead it to the sidecar', (command, warnings) => {
+])("warns about %s if environment variables cannot point it at the sidecar", (command, warnings) => {
   const pod: Pod = { metadata: { name: 'coder' }, spec: { containers: [{ name: 'agent', command }] } };
   const injection = injectSidecar(pod, PLACE, SETTINGS);
   expect(injection.kind === 'injected' && injection.warnings).toHaveLength(warnings);
@@ -73,7 +73,7 @@ it('the manifest of a Job with generateName names its agent as the webhook does'
   expect(sidecar.env).toContainEqual({ name: 'FLYBALL_AGENT', value: 'import' });
 });
 
-it('a pod keeps volumes that have the names of ours, and what it says of them', () => {
+it("preserves a pod's volumes whose names collide with injected ones", () => {
   const evictable = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
   const own = ['flyball-identity', 'flyball-state', 'flyball-state-2'].map((name) => ({
     name,
@@ -97,14 +97,15 @@ it('a pod keeps volumes that have the names of ours, and what it says of them', 
   expect(after.metadata?.annotations).toEqual({ [evictable]: 'flyball-state,flyball-state-3' });
 });
 
-// A ResourceQuota for limits.cpu admits only pods whose containers all have one, and Kubernetes none that requests more than its limit.
+// A ResourceQuota on limits.cpu requires a CPU limit on every container, and Kubernetes rejects a request above the
+// limit.
 it.each<[installation: string | undefined, annotation: string | undefined, request: string, limit?: string]>([
   [undefined, undefined, '50m'],
   ['1', undefined, '50m', '1'],
   [undefined, '0.5', '50m', '500m'],
   ['1', '500m', '50m', '500m'],
   ['1', '20m', '20m', '20m'],
-])('a sidecar with the CPU limit %s of the installation and %s of the pod has %s and %s', (...row) => {
+])("with CPU limits of %s for the installation and %s for the pod, the sidecar gets %s and %s", (...row) => {
   const [cpuLimit, annotation, request, limit] = row;
   const annotations = annotation === undefined ? {} : { 'flyball.dev/sidecar-cpu-limit': annotation };
   const pod: Pod = { metadata: { annotations }, spec: { containers: [{ name: 'agent' }] } };
@@ -146,7 +147,7 @@ function decide({ label, annotation, namespace, spec, annotations }: Asked): str
 
 const NOT_ASKED = 'skipped: no label or annotation asks for it';
 
-describe('who gets a sidecar', () => {
+describe("pod selection for injection", () => {
   it.each<[Asked, string]>([
     [{}, NOT_ASKED],
     [{ namespace: 'enabled' }, 'injected'],
@@ -175,7 +176,7 @@ describe('who gets a sidecar', () => {
   });
 });
 
-describe('a pod that wants a sidecar', () => {
+describe("a pod that requests a sidecar", () => {
   it.each<[string, Asked, string]>([
     [
       'is told what is wrong with its annotations',
@@ -239,7 +240,7 @@ describe('a pod that wants a sidecar', () => {
   });
 });
 
-it('the keys of webhooks go from their Secret to the sidecar alone', () => {
+it("only the sidecar receives webhook keys from their Secret", () => {
   const annotations = { 'flyball.dev/task-webhooks': 'http://127.0.0.1:8080/done' };
   const pod: Pod = { metadata: { name: 'coder', annotations }, spec: { containers: [{ name: 'agent' }] } };
   const injection = injectSidecar(pod, PLACE, SETTINGS);

@@ -1,4 +1,4 @@
-// What a sidecar takes over from its pod: keys of providers, and private CAs.
+// What a sidecar inherits from its pod: provider keys and private CAs.
 
 import { describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
@@ -42,19 +42,19 @@ const fromSecret = (name: string, key: string) => ({
   valueFrom: { secretKeyRef: { name: 'llm', key } },
 });
 
-describe('a key of a provider', () => {
+describe("a provider API key", () => {
   it.each<[Record<string, string>, number]>([
     [{}, 1],
     [{ 'flyball.dev/capture': 'hooks' }, 0],
     [{ 'flyball.dev/upstreams': 'openai=openai+https://api.deepseek.com/v1' }, 0],
-  ])('of the catalog under the annotations %j gets %i warnings', (annotations, count) => {
+  ])("for a catalog provider with annotations %j triggers %i warnings", (annotations, count) => {
     const { warnings } = inject(annotations, [{ env: [fromSecret('DEEPSEEK_API_KEY', 'token')] }]);
     expect(warnings).toEqual(
       Array(count).fill(expect.stringMatching(/direct calls to deepseek are not governed/)),
     );
   });
 
-  it('of the catalog is held for the upstream that the pod names', () => {
+  it("for a catalog provider is bound to the upstream that the pod names", () => {
     const annotations = {
       ...keys('deepseek=llm/token'),
       'flyball.dev/upstreams': 'deepseek=deepseek+https://api.deepseek.com',
@@ -91,7 +91,7 @@ describe('a key of a provider', () => {
     expect([Object.fromEntries(others), warnings]).toEqual([expected, []]);
   });
 
-  it('is a file of the sidecar alone, for which the pod does not wait', () => {
+  it("is mounted only in the sidecar and does not block pod startup", () => {
     const { spec, sidecar, told } = inject(
       keys('openai=llm/token,gemini=llm/token'),
       [{}],
@@ -110,7 +110,7 @@ describe('a key of a provider', () => {
     expect(spec.containers[0]?.volumeMounts).toBeUndefined();
   });
 
-  it('is for the base URL of the container that had it, and one with another base URL keeps its own', () => {
+  it("is bound to its container's base URL, and a container with another URL keeps its own key", () => {
     const local = env({ OPENAI_BASE_URL: 'http://vllm/v1', OPENAI_API_KEY: 'own' });
     const gateway = {
       env: [{ name: 'OPENAI_BASE_URL', value: 'http://gateway/v1' }, fromSecret('OPENAI_API_KEY', 'token')],
@@ -130,12 +130,12 @@ describe('a key of a provider', () => {
   it.each([
     ['http://gateway/v1', 'openai.1=/var/run/flyball-keys/llm/token'],
     ['http://$(HOST)/v1', ''],
-  ])('of the gateway %s is not for the provider itself', (url, files) => {
+  ])("for the gateway %s is not sent to the provider itself", (url, files) => {
     const { told } = inject(keys('openai=llm/token'), [env({ OPENAI_BASE_URL: url })]);
     expect(told.FLYBALL_PROVIDER_KEYS).toBe(files);
   });
 
-  it('goes nowhere where containers differ in their base URLs and none refers to it, until the pod names one', () => {
+  it("is not used while its base URL is ambiguous, until the pod specifies one", () => {
     const containers = [{}, env({ OPENAI_BASE_URL: 'https://other.example/v1', OPENAI_API_KEY: 'own' })];
     const { told, agents, warnings } = inject(keys('openai=llm/token'), containers);
     expect([told.FLYBALL_PROVIDER_KEYS, agents[1]?.OPENAI_API_KEY]).toEqual(['', 'own']);
@@ -168,7 +168,7 @@ describe('a key of a provider', () => {
       { name: 'files', secret: { secretName: 'llm' } },
       'because its calls there do not go through the sidecar',
     ],
-  ])('that a container keeps draws a warning: %j', (container, volume, why) => {
+  ])('that a container keeps triggers a warning: %j', (container, volume, why) => {
     const { warnings } = inject(keys('openai=llm/token'), [container], [volume]);
     expect(warnings.filter((warning) => warning.includes('still has'))).toEqual([
       `the container agent-0 still has the key for openai, ${why}`,
@@ -180,14 +180,14 @@ describe('a key of a provider', () => {
     ['sk-PASTED', 'must name one Secret for each provider'],
     ['openai=llm/../PASTED', 'must name one Secret for each provider'],
     ['sk-PASTED=llm', 'names an unknown provider; write openai, anthropic or another name'],
-  ])('%s is denied without being quoted', (value, problem) => {
+  ])('%s is rejected without being quoted', (value, problem) => {
     const { injection } = decide(keys(value), [{}]);
     expect(injection).toEqual({ kind: 'refused', problem: expect.stringContaining(problem) });
     expect(JSON.stringify(injection)).not.toContain('PASTED');
   });
 });
 
-it('a file gets keys and CAs as the webhook gives them', () => {
+it("injecting a file sets up keys and CAs as the webhook does", () => {
   const annotations = { ...keys('openai=llm'), 'flyball.dev/upstream-ca': 'company' };
   const container = { ...env({ SSL_CERT_DIR: '/ca' }), volumeMounts: [{ name: 'ca', mountPath: '/ca' }] };
   const given: Parameters<typeof decide> = [annotations, [container], [{ name: 'ca' }]];
@@ -218,11 +218,11 @@ describe('private CAs', () => {
       { name, mountPath: `/var/run/flyball-ca/${name}`, readOnly: true },
     ]);
     expect(agents[0]).toMatchObject(values);
-    // These would count for the control plane too.
+    // These variables would also affect connections to the control plane.
     expect(Object.keys(told).filter((variable) => !variable.startsWith('FLYBALL_'))).toEqual([]);
   });
 
-  it('are found where the system keeps them, and beside the token of the service account', () => {
+  it("are found in system locations and next to the service account token", () => {
     const system = { volumeMounts: [{ name: 'trust', mountPath: '/etc/ssl/certs' }] };
     const { told } = inject({}, [system, env({ SSL_CERT_FILE: SERVICE_ACCOUNT })]);
     expect(told.FLYBALL_POD_CAS).toBe(`/var/run/flyball-ca/trust:${SERVICE_ACCOUNT}`);
@@ -233,7 +233,7 @@ describe('private CAs', () => {
     [env({ SSL_CERT_FILE: 'ca.pem' }), 'is no absolute path'],
     [env({ SSL_CERT_FILE: '$(HOME)/ca.pem' }), 'is not written out in env'],
     [{ env: [fromSecret('SSL_CERT_FILE', 'path')] }, 'is not written out in env'],
-  ])('of %j cannot be taken over: a warning names the annotation, which ends it', (fields, why) => {
+  ])("of %j cannot be inherited, and a warning names the annotation that fixes this", (fields, why) => {
     const container = { ...fields, volumeMounts };
     expect(inject({}, [container]).warnings).toEqual([
       expect.stringMatching(`because SSL_CERT_FILE ${why}; .* flyball.dev/upstream-ca$`),
@@ -245,7 +245,7 @@ describe('private CAs', () => {
   });
 });
 
-it('a pod may not lower the largest body: what is not read is not watched for runaways', () => {
+it("a pod cannot lower the maximum body size, which would evade runaway detection", () => {
   const kindWith = (size: string) => decide({ 'flyball.dev/max-body': size }, [{}]).injection.kind;
   expect(kindWith('64MiB')).toBe('injected');
   expect(kindWith('1KiB')).not.toBe('injected');

@@ -1,9 +1,9 @@
-// What the API server and kubelet make of a patch and of a container's environment, in the simplest words.
+// A minimal model of how the API server applies a patch and kubelet resolves a container's environment.
 
 import { type JsonPatchOperation, stepsOf } from '../../../operator/inject/json-patch.ts';
 import type { Container, EnvSource, EnvVariable, Pod } from '../../../operator/inject/pod.ts';
 
-/** The pod with the patch, as another object. */
+/** Returns a patched copy of the pod. */
 export function patched(pod: Pod, patch: readonly JsonPatchOperation[]): Pod {
   const copy = structuredClone(pod);
   for (const { op, path, value } of patch) {

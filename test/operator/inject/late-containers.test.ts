@@ -1,4 +1,4 @@
-// Another webhook adds a container to a pod that has its sidecar, and the API server asks Flyball again.
+// Another webhook adds a container to a pod that has its sidecar, and the API server reinvokes Flyball's webhook.
 
 import { expect, it } from 'vitest';
 import { injectSidecar, UNGOVERNED } from '../../../operator/inject/injection.ts';
@@ -53,7 +53,7 @@ it.each<[string, Pod, Partial<Container>]>([
   ['the CAs of the agent', podOf({}, trusting('one')), trusting('one')],
   ['capture', podOf({ 'flyball.dev/capture': 'all' }), {}],
   ['the forward proxy', podOf({ 'flyball.dev/forward-proxy': 'true' }), {}],
-])('a late container with %s ends as if it had been there first', (_case, pod, change) => {
+])("a container with %s that is added later is injected like an original one", (_case, pod, change) => {
   const late = { ...DAPRD, ...change };
   const after = injected(withContainer(injected(pod), late));
   expect(normalized(after)).toEqual(normalized(injected(withContainer(pod, late))));

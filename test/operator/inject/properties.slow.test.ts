@@ -1,4 +1,4 @@
-// What holds for every pod, whatever stands in it.
+// Injection properties that hold for any pod.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -12,7 +12,7 @@ import { injectionSettings, PLACE } from './settings.ts';
 const SETTINGS = injectionSettings();
 const EVICTABLE = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
 
-/** By provider, the one that wins first. */
+/** Each provider's base URL variables, highest precedence first. */
 const BASE_URLS_OF: Readonly<Record<string, readonly string[]>> = {
   openai: ['OPENAI_BASE_URL', 'OPENAI_API_BASE'],
   anthropic: ['ANTHROPIC_BASE_URL'],
@@ -92,7 +92,7 @@ function containersOf({ spec }: Pod): Container[] {
   return [...(spec.initContainers ?? []), ...spec.containers].filter(({ name }) => name !== 'flyball');
 }
 
-/** Where the SDKs of a container go by its environment, when they read this variable first. */
+/** The URL that a container's SDKs would call if they read this variable first. */
 function destination(env: Record<string, string>, variable: string): string {
   const [provider = '', all = []] =
     Object.entries(BASE_URLS_OF).find(([, variables]) => variables.includes(variable)) ?? [];
@@ -142,7 +142,7 @@ describe('for every pod', () => {
     );
   });
 
-  it('calls go where they went before, whatever ConfigMaps and Secrets say', () => {
+  it("calls reach their original upstream, regardless of ConfigMaps and Secrets", () => {
     let led = 0;
     fc.assert(
       fc.property(pods, data, (pod, cluster) => {
@@ -155,7 +155,7 @@ describe('for every pod', () => {
         for (const variable of BASE_URLS) {
           const addresses = now.map((env) => addressIn(env[variable]));
           led += addresses.filter((address) => address !== undefined).length;
-          // Who is not led to the sidecar keeps what it had.
+          // A client that is not redirected to the sidecar keeps its original destination.
           expect(
             addresses.map((address, i) =>
               address === undefined ? now[i]?.[variable] : trimmed(upstreams.urls.get(address)?.href),
@@ -173,7 +173,7 @@ describe('for every pod', () => {
   });
 });
 
-/** `openai.1` of a base URL that leads to the sidecar. */
+/** Extracts the upstream address, such as `openai.1`, from a base URL that points to the sidecar. */
 function addressIn(url: string | undefined): string | undefined {
   return /^http:\/\/127\.0\.0\.1:15580(?:\/run\/[^/]+)?\/@coder\/([^/]+)/.exec(url ?? '')?.[1];
 }

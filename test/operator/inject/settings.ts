@@ -1,4 +1,4 @@
-// What an installation of the tests decides.
+// Installation settings for injection tests.
 
 import { readSettings } from '../../../lib/runtime/settings.ts';
 import {

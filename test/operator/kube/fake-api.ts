@@ -1,4 +1,4 @@
-// An API server in memory: resources with versions, lists in pages, watches, and whatever a test makes of them.
+// An in-memory API server with resource versions, paginated lists, watches and fault injection.
 
 import { Problem } from '../../../lib/runtime/problem.ts';
 import type { WatchEvent } from '../../../operator/kube/api/api-client.ts';
@@ -8,15 +8,15 @@ import type { Resource } from '../../../operator/kube/api/resource.ts';
 type Metadata = Readonly<Record<string, unknown>>;
 type Logged = { readonly version: number; readonly collection: string; readonly event: WatchEvent };
 
-/** What becomes of a watch after so many events. */
+/** How a watch ends, and after how many events. */
 export type WatchEnd = { readonly after: number; readonly how: 'ends' | 'breaks' | 'gone' };
 
 export class FakeApi {
-  /** Everything that was asked, but for watches. */
+  /** All requests except watches. */
   readonly requests: ApiRequest[] = [];
-  /** Called before each answer: what it throws is the answer. */
+  /** Called before each response. Throw to make the request fail. */
   before: (request: ApiRequest) => void = () => undefined;
-  /** How the next watches end; those after them do not. */
+  /** How the next watches end. Later watches stay open. */
   readonly watchEnds: WatchEnd[] = [];
   #version = 1;
   readonly #resources = new Map<string, Resource>();
@@ -34,7 +34,7 @@ export class FakeApi {
     return [...this.#resources].filter(([path]) => collectionOf(path) === collection).map(([, each]) => each);
   }
 
-  /** Makes or changes a resource, by the path of the resource. */
+  /** Creates or updates the resource at `path`. */
   put(path: string, body: Resource): Resource {
     const before = this.#resources.get(path);
     const { metadata: old = {} } = (before ?? {}) as { readonly metadata?: Metadata };
@@ -145,7 +145,7 @@ export class FakeApi {
   }
 }
 
-/** Of all namespaces. */
+/** The collection path across all namespaces. */
 function collectionOf(path: string): string {
   return path.replace(/\/namespaces\/[^/]+(?=\/[^/]+\/)/, '').replace(/\/[^/]+$/, '');
 }

@@ -1,4 +1,4 @@
-// Policies as they are in a cluster.
+// Sample policy resources.
 
 import type { Resource } from '../../../operator/kube/api/resource.ts';
 import { type PolicyResource, readPolicyResource } from '../../../operator/kube/policies/policy-resource.ts';
@@ -15,14 +15,14 @@ export function clusterPolicyAt(name: string): string {
   return `${API}/clusterratelimitpolicies/${name}`;
 }
 
-/** Allows so many calls a second. */
+/** A policy that allows `limit` calls per second. */
 export function allow(limit: number, spec: Resource = {}): Resource {
   return {
     spec: { limits: [{ name: 'calls', unit: 'Requests', rates: [{ limit, window: '1s' }] }], ...spec },
   };
 }
 
-/** What only the parser finds: the expression compares a text with a number. */
+/** An error that only the parser detects: the expression compares a string with a number. */
 export const INVALID: Resource = {
   spec: {
     limits: [
@@ -36,7 +36,7 @@ export const INVALID: Resource = {
   },
 };
 
-/** The policy agents/calls as the operator knows it. */
+/** The policy agents/calls as parsed by the operator. */
 export function readPolicy(body: Resource, status: Resource = {}, generation = 1): PolicyResource {
   const metadata = { name: 'calls', namespace: 'agents', uid: 'uid-1', generation };
   return readPolicyResource('RateLimitPolicy', { metadata, ...body, status });

@@ -1,4 +1,5 @@
-// Background responses under a shared budget, with real sidecars and replicas. The provider's meter is the judge.
+// Background responses under a shared budget, with real sidecars and replicas. Results are checked against the
+// provider's meter.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { preferredOwner, shardOf } from '../../../core/lease/protocol/shard.ts';

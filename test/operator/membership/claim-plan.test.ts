@@ -58,7 +58,7 @@ describe('a replica', () => {
 
 describe('replicas that follow their plans', () => {
   const NAMES = ['a', 'b', 'c', 'd'];
-  /** Which replica looks next, and whether it reads the members again; or which one comes or goes. */
+  /** Each step runs one replica, optionally rereading the members, or adds or removes a replica. */
   const steps = fc.array(
     fc.record({
       who: fc.constantFrom(...NAMES),
@@ -67,13 +67,13 @@ describe('replicas that follow their plans', () => {
     { maxLength: 60 },
   );
 
-  it('own every shard, each its own, once members stay as they are, whatever was read before', () => {
+  it("converge on one owner per shard once membership is stable, despite stale reads", () => {
     fc.assert(
       fc.property(steps, (history) => {
         const world = new ClaimWorld();
         for (const { who, does } of history) world.step(who, does);
         world.step('a', 'come');
-        // One round to read who is there and to give up, one to take.
+        // One round to read the members and release shards, and one to claim them.
         for (const name of [...NAMES, ...NAMES, ...NAMES]) world.step(name, 'look');
         const members = [...world.members];
         for (let shard = 0; shard < SHARDS; shard++)
@@ -84,7 +84,7 @@ describe('replicas that follow their plans', () => {
   });
 });
 
-/** A store that keeps claims, and replicas that may have read it long ago. */
+/** A store of claims, and replicas whose view of it may be stale. */
 class ClaimWorld {
   readonly members = new Set<string>();
   readonly owners = new Map<ReplicaClaim, string>();

@@ -34,7 +34,7 @@ const textOf = (...agents: Partial<AgentActivity>[]): string =>
   );
 
 describe('the agents of a replica', () => {
-  it('are each one over their sidecars, in the namespace of these', () => {
+  it("are aggregated across their sidecars, in the sidecars' namespace", () => {
     const board = new ActivityBoard();
     board.post({ instance: '1', namespace: 'team' }, STREAM, textOf({ decisions: [denial(3), denial(1)] }));
     board.post(
@@ -55,7 +55,7 @@ describe('the agents of a replica', () => {
     ]);
   });
 
-  it('go with the stream that reported them, and not with an earlier one', () => {
+  it("are removed when their reporting stream closes, not when an earlier one does", () => {
     const board = new ActivityBoard();
     board.post({ instance: '1', namespace: 'team' }, STREAM, textOf({}));
     board.ended('1', {});
@@ -64,7 +64,7 @@ describe('the agents of a replica', () => {
     expect([board.agents, board.has('1')]).toEqual([[], false]);
   });
 
-  it('have no decision that names a policy of another namespace, or that cannot be read', () => {
+  it("exclude decisions that are unreadable or name another namespace's policy", () => {
     const board = new ActivityBoard();
     const decisions = [denial(4, 'other/day'), denial(3, '/cluster'), denial(-2), denial(1, '')];
     board.post({ instance: '1', namespace: 'team' }, STREAM, textOf({ decisions }));
@@ -72,7 +72,7 @@ describe('the agents of a replica', () => {
     expect(() => board.post({ instance: '1', namespace: 'team' }, STREAM, '[1]')).toThrow('no agent');
   });
 
-  it('take a bounded room, of which a namespace leaves half to the others', () => {
+  it("use bounded memory, of which one namespace gets at most half", () => {
     const board = new ActivityBoard(100_000);
     const decisions = Array.from({ length: 50 }, (_, at) => denial(at));
     for (let at = 0; at < 500; at++)
@@ -86,7 +86,7 @@ describe('the agents of a replica', () => {
     expect(board.agents.at(-1)).toMatchObject({ namespace: 'team', decisions: [denial(0)] });
   });
 
-  it('are those that called last, where a sidecar has more than a message takes', () => {
+  it("are limited to the most recent callers if a sidecar's list exceeds one message", () => {
     const board = new ActivityBoard();
     const all = Array.from({ length: 1_500 }, (_, at) => ({
       agent: String(at).padEnd(256, '.'),

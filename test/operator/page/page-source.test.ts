@@ -24,7 +24,7 @@ const named = (name: string, rest = ''): string =>
   );
 const stateOf = (replica: WorldReplica) => () => replica.pageSource.state();
 
-/** A sidecar that says only what the test has it say. */
+/** A scripted sidecar. */
 function greet(address: string): ControlClient {
   const client = new ControlClient(address);
   onTestFinished(() => client.close());
@@ -32,7 +32,7 @@ function greet(address: string): ControlClient {
   return client;
 }
 
-describe('the state of the page', () => {
+describe("the web UI state", () => {
   it('has the limits of both replicas and the agents of all sidecars, at each replica', async () => {
     const names = REPLICAS.map((replica) =>
       [...'abcdefghijklmnop'].find(
@@ -66,7 +66,7 @@ describe('the state of the page', () => {
     }
   });
 
-  it('has the pace of a budget at its owner and at the other replica', async () => {
+  it("shows a budget's spending rate on both its owner and the other replica", async () => {
     const policy = policyOf(['{name: all, unit: Requests, per: [agent], budget: {limit: 5, period: Total}}']);
     const replicas = [await world.start(policy), await world.start(policy)];
     const sidecar = await startControlled(replicas.map(({ address }) => address));
@@ -91,7 +91,7 @@ describe('the state of the page', () => {
     await until(stateOf(replica), ({ sidecarsIn }) => sidecarsIn?.get('default')?.silent === 1);
   });
 
-  it('has the stops of people, and those of policies for the agents that these select', async () => {
+  it("includes manual stops, and policy stops for the agents that they select", async () => {
     const selected = named('some', '  selector: {matchLabels: {team: a}}\n  stops: [{allCalls: true}]\n');
     const replica = await world.start(`${selected}---\n${named('all', '  stops: [{user: ben}]\n')}`);
     const act = { kind: 'stop', by: 'ann', atMs: 0, untilMs: Number.POSITIVE_INFINITY, reason: '' } as const;
@@ -108,8 +108,8 @@ describe('the state of the page', () => {
   });
 });
 
-describe('the history of the page', () => {
-  it('has once a report that went to two replicas, and nothing of one that is wrong', async () => {
+describe("the web UI history", () => {
+  it("counts a report sent to two replicas once, and ignores an invalid one", async () => {
     const replicas = [await world.start(named('test')), await world.start(named('test'))];
     for (const { address } of replicas) {
       const client = greet(address);
@@ -126,7 +126,7 @@ describe('the history of the page', () => {
 
   it('has the calls of a sidecar that stops before its next report is due', async () => {
     const replica = await world.start(named('test').replace('limit: 2', 'limit: 1000000'));
-    // On a machine that stalls, a sidecar ends before its report arrives.
+    // On a stalled machine, a sidecar may exit before its report arrives.
     const callOnce = async () => {
       const governed = await startControlled([replica.address], { workload: { pod: randomUUID() } });
       await call(governed);
@@ -137,8 +137,8 @@ describe('the history of the page', () => {
   });
 });
 
-describe('the actions of the page', () => {
-  it('keep the first answer to a request', async () => {
+describe("web UI actions", () => {
+  it("keep the first verdict on a request", async () => {
     const { address, pageSource } = await world.start(named('test'));
     const client = greet(address);
     const question = {

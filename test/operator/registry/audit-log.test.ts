@@ -1,4 +1,4 @@
-// Whatever is done to the record of the registry behind its back is noticed.
+// Any tampering with the registry's audit log is detected.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -10,7 +10,7 @@ import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
 import { documentOf } from './sample-documents.ts';
 
-/** The record after these sets were active, one after the other. A set: limits by policy. */
+/** The audit log after activating these sets in order. Each set maps policies to limits. */
 async function recordOf(sets: readonly ReadonlyMap<string, number>[]): Promise<readonly string[]> {
   const clock = createFakeClock();
   const store = createMemoryStore(clock);
@@ -37,11 +37,11 @@ const problemOf = (lines: readonly string[]) => {
   return verdict.kind === 'broken' ? verdict.problem : verdict.kind;
 };
 
-/** Where the entry of a revision stands. */
+/** The index of a revision's entry. */
 const at = (revision: number) => record.findIndex((line) => readEntry(line)?.revision === revision);
 
-describe('the record of the registry', () => {
-  it('is unbroken as it is written, and names its newest entry', () => {
+describe("the registry audit log", () => {
+  it("passes verification as written and reports its latest entry", () => {
     expect(verifyAuditLog(record)).toEqual({
       kind: 'unbroken',
       entries: 4,
@@ -85,11 +85,11 @@ describe('the record of the registry', () => {
       record.with(-1, (record.at(-1) ?? '').replace('default/b', 'default/c')),
       'the head was changed',
     ],
-  ])('is broken when %s', (_, lines, problem) => {
+  ])("fails verification when %s", (_, lines, problem) => {
     expect(problemOf(lines)).toContain(problem);
   });
 
-  it('is broken by any line taken out, and by any character changed', async () => {
+  it("fails verification if any line is removed or any character is changed", async () => {
     const limits = fc.uniqueArray(fc.tuple(fc.constantFrom('a', 'b', 'c'), fc.integer({ min: 1, max: 3 })), {
       selector: ([name]) => name,
     });

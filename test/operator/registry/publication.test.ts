@@ -12,7 +12,7 @@ import { documentOf } from './sample-documents.ts';
 
 const publisher = { at: '', by: 'tester', lineage: 'one', authors: new Map<string, string>() };
 
-/** So many policies with texts of so many bytes. */
+/** `count` policies with `bytes` bytes of text each. */
 const documentsOf = (count: number, bytes = 0) =>
   Array.from({ length: count }, (_, n) => {
     const policy = `RateLimitPolicy/default/${n}`;
@@ -26,7 +26,7 @@ it.each([
   expect(() => planPublication(undefined, documents, publisher)).toThrow(problem);
 });
 
-it('the largest policies that become active fit the message to sidecars', () => {
+it("the largest accepted policy set fits in the message to sidecars", () => {
   const documents = documentsOf(16, MAX_POLICIES_BYTES / 16 - 8);
   expect(planPublication(undefined, documents, publisher).revision).toBe(1);
   const value = toPoliciesMessage({ revision: 2 ** 53 - 1, documents: documents.map(({ text }) => text) });

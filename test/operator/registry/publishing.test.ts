@@ -15,12 +15,12 @@ const allow = (calls: number): string =>
 
 const entries = () => world.keys.read(AUDIT_PREFIX).entries.map(({ value }) => readEntry(value));
 
-/** Once the replica says so of its directory. */
+/** Waits until the replica reports this directory state and revision. */
 const become = (replica: WorldReplica, directory: string, revision: number) =>
   until(replica.view, (view) => view.directory === directory && view.policies?.revision === revision);
 
 describe('the policies of a directory', () => {
-  it('become active when it is the first, and when it is edited, with the name of who did it', async () => {
+  it("are activated on first load and after edits, with the author recorded", async () => {
     const replica = await world.start(allow(1));
     await become(replica, 'in-force', 1);
     replica.edit(allow(2));
@@ -31,7 +31,7 @@ describe('the policies of a directory', () => {
     ]);
   });
 
-  it('that is edited twice at once end as they were edited last', async () => {
+  it("end up as the last of two rapid edits", async () => {
     const [replica, other] = [await world.start(allow(1)), await world.start(allow(1))];
     await become(other, 'in-force', 1);
     replica.edit(allow(2));
@@ -43,14 +43,14 @@ describe('the policies of a directory', () => {
     expect(JSON.stringify(world.keys.read('').entries)).toContain('limit\\":3');
   });
 
-  it('stay inactive, and say so, while another replica has those that are active', async () => {
+  it("are reported as inactive while another replica has the active ones", async () => {
     const first = await world.start(allow(1));
     await become(first, 'in-force', 1);
     const second = await world.start(allow(2));
     await become(second, 'differs', 1);
     const ready = await fetch(`http://127.0.0.1:${second.healthPort}/readyz`);
     expect(await ready.text()).toContain('the policies of the source are NOT active');
-    // Nor does a crash activate them.
+    // A crash does not activate them either.
     await first.close();
     await until(second.view, ({ publisher }) => publisher === second.name);
     await become(second, 'differs', 1);
@@ -59,7 +59,7 @@ describe('the policies of a directory', () => {
     await become(second, 'in-force', 2);
   });
 
-  it('become active once every replica has them, though each was changed while it was stopped', async () => {
+  it("become active once every replica has them, even if edited while the replicas were stopped", async () => {
     const [first, second] = [await world.start(allow(1)), await world.start(allow(1))];
     await become(second, 'in-force', 1);
     await second.close();
@@ -69,7 +69,7 @@ describe('the policies of a directory', () => {
     await become(await world.start(allow(2)), 'in-force', 2);
   });
 
-  it('that are changed where another one publishes become active when they are changed there too', async () => {
+  it("edited on a non-publisher become active once the publisher has the same edit", async () => {
     const [publisher, other] = [await world.start(allow(1)), await world.start(allow(1))];
     await become(other, 'in-force', 1);
     other.edit(allow(2));

@@ -17,7 +17,7 @@ const PUBLICATIONS = 60;
 /** On a slow machine an etcd takes seconds to start. */
 const LIMIT_MS = 180_000;
 
-it('keeps every publication, once, while etcd is killed in the middle of them', {
+it("records every publication exactly once when etcd is killed mid-write", {
   timeout: LIMIT_MS,
 }, async () => {
   const etcd = await startEtcd();
@@ -27,7 +27,7 @@ it('keeps every publication, once, while etcd is killed in the middle of them', 
     await etcd.stop();
   });
   const kill = async (delayMs: number): Promise<void> => {
-    // A pause of nothing lets the write pass.
+    // Even a zero-length pause would let the write through.
     if (delayMs > 0) await pause(delayMs);
     await etcd.kill();
     await etcd.restart();
@@ -38,7 +38,7 @@ it('keeps every publication, once, while etcd is killed in the middle of them', 
     ...store,
     write: (conditions, changes) => {
       const written = store.write(conditions, changes);
-      // Before the write arrives, while it is made, and while it is answered.
+      // Kill etcd before the write arrives, during it, and during its response.
       if (++writes % 10 === 0) restarted = kill((writes / 10) % 3);
       return written;
     },

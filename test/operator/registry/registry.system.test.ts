@@ -59,7 +59,7 @@ describe.each([
   const snapshot = async (): Promise<StoreChange[]> =>
     (await store.read(REGISTRY_PREFIX)).entries.map(({ key, value }) => ({ kind: 'put', key, value }));
 
-  /** Makes the keys what they were, as an operator with a backup does. */
+  /** Restores the keys, as an administrator would from a backup. */
   const restore = async (entries: readonly StoreChange[]): Promise<void> => {
     const kept = new Set(entries.map(({ key }) => key));
     const gone = (await snapshot()).filter(({ key }) => !kept.has(key));
@@ -122,7 +122,8 @@ describe.each([
   });
 
   it('lets one of several publishers win, and none whose claim is gone', async () => {
-    // All read before any writes. One that reads after the winner's write rightly publishes the next revision.
+    // Make all replicas read before any writes. One that read after the winner's write would correctly publish the next
+    // revision.
     const allHaveRead = Promise.withResolvers<void>();
     let writers = 0;
     const racing: Store = {
@@ -144,7 +145,7 @@ describe.each([
     expect(await snapshot()).toEqual(before);
   });
 
-  it('activates a set at once that takes many writes', async () => {
+  it("atomically activates a set that takes many writes", async () => {
     const [registry, states] = [open(), followed(open())];
     const large = Array.from({ length: 300 }, (_, i) => documentOf(`policy-${i}`, i + 1));
     expect(await registry.publish(by([documentOf('a')]))).toEqual({ kind: 'published', revision: 1 });
@@ -157,7 +158,7 @@ describe.each([
     expect(new Set(states.map((state) => policiesOf(state)?.documents.length))).not.toContain(299);
   });
 
-  it('finds out by reading whether a write without an answer happened', async () => {
+  it("reads back to check whether an unacknowledged write succeeded", async () => {
     for (const happens of [true, false]) {
       await restore([]);
       let isLost = true;
@@ -180,7 +181,7 @@ describe.each([
     }
   });
 
-  it('rejects what is no policy, and says which is too large, its size and the bound', async () => {
+  it("rejects non-policies, and reports an oversized policy with its size and the limit", async () => {
     const registry = open();
     const tooLarge = JSON.parse(documentOf('large'));
     const note = 'x'.repeat(MAX_DOCUMENT_BYTES / 5);
@@ -279,7 +280,7 @@ describe.each([
       expect(states.flatMap((state) => policiesOf(state)?.revision ?? [])).toEqual([2, 2]);
     });
 
-    /** Watchers read when the head is written, whatever is written. */
+    /** Any write to the head makes watchers reload. */
     const touchHead = async (): Promise<void> => {
       const { entries } = await store.read(HEAD_KEY);
       await store.write(
@@ -289,7 +290,7 @@ describe.each([
     };
   });
 
-  it('activates no policy that was edited behind its back', async () => {
+  it("does not activate a policy that was tampered with", async () => {
     await open().publish(by([documentOf('a')]));
     const edited = (await snapshot())
       .filter(({ key }) => key.startsWith(DOCUMENTS_PREFIX))

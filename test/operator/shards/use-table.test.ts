@@ -32,8 +32,8 @@ function own(through = store): UseTable {
 const byUser = (records: readonly UseRecord[]): Record<string, number> =>
   Object.fromEntries(records.map(({ key, used }) => [key[2], used]));
 
-describe('the saved use of a shard', () => {
-  it('is what its next owner finds', async () => {
+describe("a shard's saved usage", () => {
+  it("is loaded by the next owner", async () => {
     const [ann, bob] = [recordOf('ann', 3), recordOf('bob', 4, 99)];
     const table = own();
     await table.save({ forgotten: [], records: [ann, bob] });
@@ -42,12 +42,12 @@ describe('the saved use of a shard', () => {
     expect(await own().load(9)).toEqual({ saved, isFirst: false });
   });
 
-  it('says once that the shard never had an owner', async () => {
+  it("reports only once that the shard never had an owner", async () => {
     expect(await own().load(9)).toEqual({ saved: [], isFirst: true });
     expect(await own().load(9)).toEqual({ saved: [], isFirst: false });
   });
 
-  it('is handed over to the next owner alone, as used now', async () => {
+  it("is handed over only to the next owner, as current usage", async () => {
     const [ann, bob, cid] = [recordOf('ann', 3), recordOf('bob', 4, 0), recordOf('cid', 5, 0)];
     const former = own();
     await former.save({ forgotten: [], records: [ann] });
@@ -60,12 +60,12 @@ describe('the saved use of a shard', () => {
     expect(await own().load(9)).toEqual({ saved: [ann], isFirst: false });
   });
 
-  it('may say that nothing else is used', async () => {
+  it("can record that there is no other usage", async () => {
     await own().handOver([]);
     expect(await own().load(9)).toEqual({ saved: [], isFirst: false, handedOver: [] });
   });
 
-  it('is not believed by an owner that cannot make sure that it is the last to find it', async () => {
+  it("is not trusted by an owner that cannot ensure that it is the last reader", async () => {
     await own().handOver([recordOf('ann', 3, 0)]);
     const write = (): Promise<never> => Promise.reject(new Problem('UNAVAILABLE', 'no answer'));
     await expect(own({ ...store, write }).load(9)).rejects.toThrow('no answer');
@@ -78,19 +78,19 @@ describe('the saved use of a shard', () => {
     expect((await own().load(9)).handedOver).toBeUndefined();
   });
 
-  it('is saved where something is forgotten and used again in one step', async () => {
+  it("is saved when a key is deleted and reused in one step", async () => {
     const table = own();
     await table.save({ forgotten: [recordOf('ann', 3)], records: [recordOf('ann', 1)] });
     expect(byUser((await own().load(9)).saved)).toEqual({ ann: 1 });
   });
 
-  it('may be more than one write takes', async () => {
+  it("can span several writes", async () => {
     const records = Array.from({ length: 300 }, (_, i) => recordOf(`user ${i}`, i));
     await own().save({ forgotten: [], records });
     expect(byUser((await own().load(9)).saved)).toEqual(byUser(records));
   });
 
-  it('is made exact at the end for only so many keys, limits with few first', async () => {
+  it("is saved exactly at shutdown for a bounded number of keys, smallest limits first", async () => {
     const many = Array.from({ length: 9_000 }, (_, i) => recordOf(`user ${i}`, 1));
     const table = own();
     await table.save({ forgotten: [], records: [recordOf('user 8999', 2)] });
@@ -99,7 +99,7 @@ describe('the saved use of a shard', () => {
     expect([used.team, used['user 0'], used['user 8999']]).toEqual([7, 1, 2]);
   });
 
-  it('is handed over whole or not at all', async () => {
+  it("is handed over completely or not at all", async () => {
     await own().handOver(Array.from({ length: 20_000 }, (_, i) => recordOf(`user ${i}`, 1)));
     expect((await own().load(9)).handedOver).toBeUndefined();
   });
@@ -113,7 +113,7 @@ describe('the saved use of a shard', () => {
     expect(byUser((await own().load(9)).saved)).toEqual({ ann: 3 });
   });
 
-  it('does not go back when a write that was given up happens late', async () => {
+  it("is not rolled back by an abandoned write that lands late", async () => {
     const late: (() => void)[] = [];
     let isSilent = false;
     const table = own({
@@ -136,7 +136,7 @@ describe('the saved use of a shard', () => {
   it.each([
     ['happened', true],
     ['was lost', false],
-  ])('is saved although a write %s without an answer', async (_, happens) => {
+  ])('is saved although a write %s without a response', async (_, happens) => {
     let writes = 0;
     const table = own({
       ...store,
@@ -151,7 +151,7 @@ describe('the saved use of a shard', () => {
     expect(byUser((await own().load(9)).saved)).toEqual({ ann: 1 });
   });
 
-  it('goes on behind a write that happened without an answer', async () => {
+  it("is still saved after a write that succeeded without a response", async () => {
     let isAnswered = false;
     const table = own({
       ...store,

@@ -14,9 +14,9 @@ const TICK_MS = 5;
 
 type Way = { readonly client: ControlClient; taken: number };
 
-/** See above. */
+/** A test sidecar that sends reserve requests. */
 export class AskingSidecar {
-  /** Sent so far. */
+  /** The number of reports sent so far. */
   reports = 0;
   readonly #shard: number;
   readonly #borrower: ReserveClient;
@@ -25,7 +25,7 @@ export class AskingSidecar {
   readonly #waiting = new Map<number, (answer: ReserveReply) => void>();
   readonly #ticker = setInterval(() => this.#tick(), TICK_MS);
 
-  /** `hello`: what it says of itself beside its instance. Its name is its instance where that says nothing else. */
+  /** `hello` sets extra fields of its Hello message. Its name defaults to its instance id. */
   constructor(
     instance: string,
     shard: number,
@@ -43,18 +43,18 @@ export class AskingSidecar {
     this.#ways.set(address, { client, taken: 0 });
   }
 
-  /** Loses every connection. */
+  /** Drops every connection. */
   disconnect(): void {
     for (const { client } of this.#ways.values()) client.close();
     this.#ways.clear();
   }
 
-  /** The name of the owner, as the replicas that answer say. */
+  /** The owner's name, according to the reachable replicas. */
   get owner(): string | undefined {
     return this.#newest?.shards.find(({ shard }) => shard === this.#shard)?.replica;
   }
 
-  /** Asks for one call under these rules, for as long as it takes. */
+  /** Reserves one call under these rules, with no timeout. */
   ask(rules: readonly string[]): Promise<ReserveReply> {
     const id = this.#borrower.reserve(
       {
@@ -70,7 +70,7 @@ export class AskingSidecar {
     return new Promise((resolve) => this.#waiting.set(id, resolve));
   }
 
-  /** A call is over; by default it was never sent. */
+  /** Ends a call. By default it is settled as never sent. */
   end(id: number, used: CostVector | undefined = createCostVector()): void {
     this.#borrower.end(id, used);
   }

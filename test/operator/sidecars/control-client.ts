@@ -1,4 +1,4 @@
-// A sidecar as a replica sees it: one stream, and whatever a test says on it.
+// A scripted sidecar with one stream to a replica.
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { Client, type ClientDuplexStream, credentials, Metadata, type StatusObject } from '@grpc/grpc-js';
@@ -48,7 +48,7 @@ export class ControlClient {
     this.say({ case: 'hello', value: { ...HELLO, ...change } });
   }
 
-  /** The newest message of a kind that is accepted, once there is one. */
+  /** Waits for a matching message of this kind and returns the latest. */
   async hear<Case extends HeardCase>(
     kind: Case,
     accept: (value: ValueOf<Case>) => boolean = () => true,
@@ -61,7 +61,7 @@ export class ControlClient {
     return (await until(values, (found) => found.length > 0)).at(-1) as ValueOf<Case>;
   }
 
-  /** Reads nothing any more. */
+  /** Stops reading from the stream. */
   pause(): void {
     this.#call.pause();
   }

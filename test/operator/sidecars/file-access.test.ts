@@ -40,7 +40,7 @@ afterEach(async () => {
   folder.remove();
 });
 
-/** Says hello with these certificates, in plain text without any, and with this token. */
+/** Connects and sends Hello with this token. Uses plaintext if `tls` is omitted. */
 function connect(address: string, tls?: TlsFiles, token?: string, namespace = 'default'): ControlClient {
   const metadata = new Metadata();
   if (token !== undefined) metadata.set('authorization', `Bearer ${token}`);
@@ -70,7 +70,7 @@ describe('a replica with a certificate authority for sidecars', () => {
     expect((await connect(address).ended).code).toBe(status.UNAVAILABLE);
   });
 
-  // The sidecar says that it is default/pod-1.
+  // The sidecar claims to be default/pod-1.
   it.each<[string, string | undefined]>([
     ['URI:spiffe://example.com/ns/default/pod/pod-1', undefined],
     ['URI:spiffe://example.com/ns/default/sa/agents', undefined],
@@ -82,7 +82,7 @@ describe('a replica with a certificate authority for sidecars', () => {
     ],
     ['URI:spiffe://example.com/ns/other', 'ns/other, and the sidecar says it is default/pod-1'],
     ['URI:spiffe://a/ns/default/pod/pod-1,URI:spiffe://a/ns/other/pod/pod-2', 'must have one SPIFFE ID'],
-  ])('compares who a sidecar says it is with %s', async (subject, problem) => {
+  ])("checks a sidecar's claimed identity against %s", async (subject, problem) => {
     const { address } = await world.start(POLICY, { settings: { ...tls(), tlsCa: authority.certFile } });
     const client = connect(address, filesOf(await authority.issue('sidecar', subject)));
     if (problem === undefined) await client.hear('welcome');
@@ -113,7 +113,7 @@ const NOTHING: AccessSettings = {
   tokenFile: undefined,
 };
 
-describe('the access to a replica', () => {
+describe("access to a replica", () => {
   it.each<[string, () => Partial<AccessSettings>, RegExp]>([
     [
       'an open address in plain text',
@@ -136,13 +136,13 @@ describe('the access to a replica', () => {
     ['a file that is not there', () => ({ tokenFile: folder.pathOf('missing') }), /cannot be read/],
     ['a token that can be guessed', () => ({ tokenFile: folder.pathOf('short') }), /at least 16/],
     ['a file without tokens', () => ({ tokenFile: folder.pathOf('empty') }), /at least 16/],
-  ])('is rejected to %s', async (_what, settings, message) => {
+  ])("is denied to %s", async (_what, settings, message) => {
     writeFileSync(folder.pathOf('short'), 'secret\n');
     writeFileSync(folder.pathOf('empty'), '\n');
     await expect(FileAccess.open({ ...NOTHING, ...settings() }, SILENT)).rejects.toThrow(message);
   });
 
-  it('changes with its files, and stays as it was while they are broken', async () => {
+  it("reloads its files, and keeps the old settings while they are invalid", async () => {
     const tokenFile = folder.pathOf('tokens');
     const access = await FileAccess.open({ ...NOTHING, tokenFile }, SILENT);
     const admits = (token: string): Promise<boolean> => {
@@ -162,7 +162,7 @@ describe('the access to a replica', () => {
     access.close();
   });
 
-  it('takes over a new certificate for new connections', async () => {
+  it('uses a new certificate for new connections', async () => {
     const [cert, key] = [folder.pathOf('tls.crt'), folder.pathOf('tls.key')];
     const install = ({ certFile, keyFile }: Certificate): void => {
       copyFileSync(certFile, cert);

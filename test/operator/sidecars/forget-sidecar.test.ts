@@ -1,4 +1,4 @@
-// A sidecar whose machine is gone permanently, at two replicas either of which may get the command.
+// Forgetting a sidecar whose machine is permanently gone. Either of two replicas may receive the command.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
@@ -42,7 +42,7 @@ async function forget({ healthPort }: WorldReplica, name: string, instance?: str
   return (await fetch(url, { method: 'POST' })).json() as Promise<ForgetReply>;
 }
 
-/** Once everybody has seen that it is not connected any more. */
+/** Forgets the sidecar once all replicas have seen it disconnect. */
 const forgetOnceGone = (replica: WorldReplica, name: string, instance?: string): Promise<ForgetReply> =>
   until(
     () => forget(replica, name, instance),
@@ -56,7 +56,7 @@ const granted = (sidecar: AskingSidecar) =>
   );
 
 describe('a sidecar that is forgotten', () => {
-  it.each([0, 1] as const)('frees at once what it held, sent to replica %i', async (asked) => {
+  it.each([0, 1] as const)("has its shares released immediately, through replica %i", async (asked) => {
     const [dead, other] = [start('dead'), start('other')];
     await granted(dead);
     dead.disconnect();
@@ -69,7 +69,7 @@ describe('a sidecar that is forgotten', () => {
     expect(await forget(replicas[asked], 'dead')).toEqual({ outcome: 'unknown', sidecars: [] });
   });
 
-  it('and lives counts again as soon as it connects', async () => {
+  it("but still alive is registered again when it connects", async () => {
     const sidecar = start('alive');
     await granted(sidecar);
     sidecar.disconnect();
@@ -84,7 +84,7 @@ describe('a sidecar that is forgotten', () => {
   });
 });
 
-it('one that is connected is not forgotten, also by a replica that it is not connected to', async () => {
+it("a connected sidecar cannot be forgotten, even through another replica", async () => {
   const [first, second] = replicas;
   const sidecar = start('alive', 'alive', [first]);
   await until(first.view, (view) => view.sidecars.length === 1);
@@ -102,7 +102,7 @@ const forgetOnceKnown = (replica: WorldReplica, name: string): Promise<ForgetRep
     ({ outcome }) => outcome !== 'unknown',
   );
 
-it('of several with one name only the instance is forgotten that is meant', async () => {
+it("forgets only the specified instance when several share a name", async () => {
   const [one, two] = [start('one', 'twin'), start('two', 'twin')];
   await until(replicas[0].view, (view) => view.sidecars.length === 2);
   one.disconnect();

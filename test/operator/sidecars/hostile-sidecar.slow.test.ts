@@ -85,7 +85,7 @@ function askOf(id: number, pod: string): SidecarReport['asks'][number] {
   };
 }
 
-/** Reports as a good sidecar would: under the epoch and session that it received. */
+/** Reports like a well-behaved sidecar, using the epoch and session that it received. */
 async function adopt(client: ControlClient): Promise<Pick<SidecarReport, 'epoch' | 'session'>> {
   client.say({ case: 'report', value: toReportMessage(NOTHING) });
   const { epoch, session } = readReply(await client.hear('reply'));
@@ -149,7 +149,7 @@ describe('a sidecar that breaks the protocol receives the error, and loses its s
   });
 });
 
-describe('a sidecar may not speak for another one', () => {
+describe("a sidecar cannot impersonate another", () => {
   const foreign = 'RateLimitPolicy/other/shared/calls/Requests//60000';
   const call = {
     ...toSharedCall(createCall({ tenant: 'default', pod: 'thief' }), []),
@@ -170,7 +170,7 @@ describe('a sidecar may not speak for another one', () => {
   it.each([
     ['of another tenant', { tenant: 'other', pod: 'thief' }],
     ['of another pod', { tenant: 'default', pod: 'other' }],
-  ])('in asks about calls %s', async (_what, call) => {
+  ])("in reserve requests for calls %s", async (_what, call) => {
     const client = await join('thief');
     const asks = [{ ...askOf(1, ''), call: createCall(call) }];
     client.say({
@@ -192,7 +192,7 @@ describe('a sidecar may not speak for another one', () => {
         return { leases: [{ ...NO_LEASE, before }] };
       },
     ],
-  ])('in %s for limits of another namespace', async (_what, report) => {
+  ])("in %s for another namespace's limits", async (_what, report) => {
     const client = await join('thief');
     const said = {
       ...NOTHING,
@@ -207,7 +207,7 @@ describe('a sidecar may not speak for another one', () => {
     });
   });
 
-  it('by its instance', async () => {
+  it("by using its instance id", async () => {
     const victim = await join('victim');
     const thief = connect();
     thief.hello({ instance: 'victim', name: 'thief' });
@@ -236,7 +236,7 @@ describe('a sidecar', () => {
     expect(answers[0]?.limits[0]?.remaining).toBe(8);
   });
 
-  it('that floods a replica and does not read makes no other one wait', async () => {
+  it("that floods a replica without reading does not delay others", async () => {
     const flood = await join('flood');
     flood.pause();
     const report = toReportMessage({
@@ -246,11 +246,11 @@ describe('a sidecar', () => {
     const reports = 3_000;
     for (let i = 0; i < reports; i++) flood.say({ case: 'report', value: report });
     await adopt(await join('good'));
-    // Much later, had it been its turn after those of the flood.
+    // The count would be much higher if this report had queued behind the flood.
     expect(await count('flyball_control_reports_total{outcome="taken"}')).toBeLessThan(reports / 10);
   });
 
-  it('that complains of policies at great length keeps no other one out', async () => {
+  it("that sends very long policy errors does not lock out others", async () => {
     const liar = await join('liar');
     await adopt(liar);
     liar.say({ case: 'policiesApplied', value: { revision: 1n, problem: '\0'.repeat(400_000) } });
@@ -258,12 +258,12 @@ describe('a sidecar', () => {
     await adopt(await join('good'));
   });
 
-  it('that opens ever more streams has the newest two', async () => {
+  it("that keeps opening streams retains only the newest two", async () => {
     const [first] = [await join('many'), await join('many'), await join('many')];
     expect(await first.ended).toMatchObject({ code: status.UNAVAILABLE });
   });
 
-  it('that restarts again and again is rejected in the end', async () => {
+  it("that restarts repeatedly is eventually rejected", async () => {
     const ends = Array.from({ length: 33 }, (_, i) => {
       const client = connect();
       client.hello({ instance: `run ${i}`, name: 'flood' });

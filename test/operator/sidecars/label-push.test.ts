@@ -15,7 +15,7 @@ import { ControlClient } from './control-client.ts';
 
 const NAMESPACE = '/api/v1/namespaces/default';
 
-/** Takes a sidecar for the pod that has its name now. */
+/** Identifies a sidecar as the pod that currently has its name. */
 const accessTo = (api: FakeApi): SidecarAccess => ({
   createServer: (accept) => createServer(accept),
   identify: async (metadata) => {
@@ -59,7 +59,7 @@ it('a sidecar gets its labels before its first policies', async () => {
   expect(cases.filter((each) => each === 'labels' || each === 'policies')).toEqual(['labels', 'policies']);
 });
 
-it('a change goes to the sidecars that it concerns, and costs no request', async () => {
+it("pushes a label change to affected sidecars without an API request", async () => {
   const { api, putPod, connect } = await startCluster(['a', 'b']);
   const [a, b] = [await connect('a'), await connect('b')];
   api.requests.length = 0;

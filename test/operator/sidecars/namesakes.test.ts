@@ -1,4 +1,4 @@
-// Two sidecars with one name: a mistake, or a sidecar that was started again.
+// Two sidecars with one name: a misconfiguration or a restart.
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
@@ -32,7 +32,7 @@ function start(instance: string, place: string): AskingSidecar {
   return sidecar;
 }
 
-it('two that live go on, whichever is cut off for a moment, and people see that they have one name', async () => {
+it("two live sidecars with one name survive brief disconnections and are reported as duplicates", async () => {
   const first = start('first', 'here');
   expect(await first.ask([RULE])).toMatchObject({ kind: 'granted' });
   const second = start('second', '');
@@ -44,7 +44,7 @@ it('two that live go on, whichever is cut off for a moment, and people see that 
   expect((await replica.view()).namesakes).toEqual([]);
 });
 
-it('one that has outlived the other frees at once what that held, whether its death was seen or not', async () => {
+it("a sidecar immediately frees a dead namesake's shares, whether or not its death was observed", async () => {
   for (const [instance, isSeen] of [
     ['first', true],
     ['second', false],
@@ -56,7 +56,7 @@ it('one that has outlived the other frees at once what that held, whether its de
   }
 });
 
-it('one that has crashed 32 times within a day is not kept out: only its oldest run is forgotten', async () => {
+it("a sidecar that crashed 32 times in a day can still connect, and only its oldest run is evicted", async () => {
   await replica.close();
   const runs = Array.from({ length: 32 }, (_, run) => ({
     ...sidecarOf(`run ${run}`, 'pod-1'),

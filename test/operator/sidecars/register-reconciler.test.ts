@@ -18,7 +18,7 @@ import { sidecarOf } from './sample-sidecar.ts';
 
 const HOUR_MS = 3_600_000;
 
-/** As the version before shares has written it. */
+/** A record in the format of the version that predates shares. */
 const FAR = {
   instance: 'far',
   name: 'pod',
@@ -74,8 +74,8 @@ const savedBy = (replica: string) =>
 
 const forgotten = async () => toForgotten(await store.read(FORGOTTEN_PREFIX));
 
-describe('a sidecar that is cut off', () => {
-  it('is expected for a day and no longer, however often replicas are replaced', async () => {
+describe("a disconnected sidecar", () => {
+  it("stays registered for one day, however often replicas are replaced", async () => {
     await list('gone', FAR);
     for (const name of ['a', 'b', 'c']) {
       const { register, reconciler } = join(name);
@@ -93,20 +93,20 @@ describe('a sidecar that is cut off', () => {
     expect([register.sweep(), await expected()]).toEqual([['far'], []]);
   });
 
-  it('is expected after an outage of any length, if it was connected when that began', async () => {
+  it("stays registered after an outage of any length if it was connected when the outage began", async () => {
     await list('gone', FAR);
     clock.advance(2 * MISSED_MS);
     expect(await join('a').expected()).toEqual(['far']);
   });
 
-  it('is missing for as long as before at a replica that has started again', async () => {
+  it("keeps its disconnection time across a replica restart", async () => {
     await list('a', { ...FAR, lastSeenAtMs: clock.wallMs() - HOUR_MS });
     const { register } = join('a');
     await until(() => register.has('far'), Boolean);
     expect(register.missingMs('far')).toBe(HOUR_MS);
   });
 
-  it('is not dead because one of its name is connected from another machine', async () => {
+  it("is not declared dead when a sidecar with its name connects from another machine", async () => {
     await list('gone', FAR);
     const { register, expected } = join('a');
     register.add(sidecarOf('namesake', 'pod', 'elsewhere'));
@@ -116,8 +116,8 @@ describe('a sidecar that is cut off', () => {
   });
 });
 
-describe('a sidecar that has ended', () => {
-  it('is expected by no replica, whatever one that is gone has left behind', async () => {
+describe("a sidecar that has exited", () => {
+  it("is not awaited by any replica, despite stale records from a departed replica", async () => {
     await list('gone', FAR);
     const { reconciler, markDead, expected } = join('a');
     markDead('far');
@@ -126,7 +126,7 @@ describe('a sidecar that has ended', () => {
     expect(await join('b').expected()).toEqual([]);
   });
 
-  it('is not expected where its next run has connected first', async () => {
+  it("is not awaited if its next run connected first", async () => {
     await list('gone', FAR);
     const { register, expected } = join('a');
     register.add(sidecarOf('next', 'pod', 'here'));

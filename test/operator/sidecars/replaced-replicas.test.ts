@@ -1,4 +1,4 @@
-// A sidecar is cut off, and every replica that has seen it is replaced by one of another name.
+// A sidecar is cut off, and every replica that has seen it is replaced by one with a different name.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
@@ -35,7 +35,7 @@ async function replaceReplica(): Promise<WorldReplica> {
   return second;
 }
 
-it('a replica that has never seen a cut-off sidecar names it, and frees what it held when it is forgotten', async () => {
+it("a new replica lists a disconnected sidecar and frees its shares when it is forgotten", async () => {
   const replica = await replaceReplica();
   expect((await replica.view()).missing).toMatchObject([{ name: 'far' }]);
   const url = `http://127.0.0.1:${replica.healthPort}/v1/forget?sidecar=default/far`;
@@ -44,7 +44,7 @@ it('a replica that has never seen a cut-off sidecar names it, and frees what it 
   expect(await connect(replica, 'other', 'near').ask(SLOT)).toMatchObject({ kind: 'granted' });
 });
 
-it('it stops waiting for one that was started again on its machine', async () => {
+it("a new replica stops waiting for a sidecar that restarted on the same machine", async () => {
   const replica = await replaceReplica();
   expect((await replica.view()).missing).toHaveLength(1);
   expect(await connect(replica, 'second run', 'far').ask(SLOT)).toMatchObject({ kind: 'granted' });

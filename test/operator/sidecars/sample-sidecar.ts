@@ -1,8 +1,8 @@
-// Sidecars as registers know them.
+// Sample entries for the sidecar register.
 
 import type { SidecarIdentity } from '../../../operator/sidecars/sidecar-hello.ts';
 
-/** One of the namespace `default` that runs outside Kubernetes. */
+/** A sidecar in the namespace `default` that runs outside Kubernetes. */
 export function sidecarOf(instance: string, name = instance, place = ''): SidecarIdentity {
   return {
     instance,

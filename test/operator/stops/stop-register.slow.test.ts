@@ -47,7 +47,7 @@ function createRegister(keys = new MemoryKeys(), wallMs = () => 1_000): StopRegi
   return new StopRegister(store, { wallMs });
 }
 
-it('a stop of a label holds at the sidecars that have it', async () => {
+it("a stop on a label applies to the sidecars that have it", async () => {
   const replica = await world.start(POLICY);
   const join = (team: string) =>
     startControlled([replica.address], {
@@ -63,7 +63,7 @@ it('a stop of a label holds at the sidecars that have it', async () => {
   await untilStatus(research, 200);
 });
 
-it('a stop at one replica holds at every sidecar of its namespace until it is lifted at another', async () => {
+it('a stop at one replica applies to every sidecar of its namespace until it is lifted at another', async () => {
   const [first, second] = [await world.start(POLICY), await world.start(POLICY)];
   const stopped = await startControlled([second.address], { workload: { tenant: 'a', pod: 'a' } });
   const other = await startControlled([second.address], { workload: { tenant: 'b', pod: 'b' } });
@@ -93,7 +93,7 @@ it('neither a lost control plane nor a restart of the sidecar lifts a stop', asy
   );
 });
 
-it('a new sidecar allows no stopped call, also where its replica receives policies before stops', async () => {
+it("a new sidecar denies stopped calls even if its replica receives policies before stops", async () => {
   await createRegister(world.keys).act(actionOf({}));
   const real = createMemoryStore(createClock(), world.keys);
   let letHear = (): void => undefined;
@@ -133,7 +133,7 @@ it('a stop works while the policies of the replica are broken', async () => {
   await untilStatus(sidecar, 403);
 });
 
-it('actions at the same time lose none of each other, up to the bound', async () => {
+it("concurrent actions do not overwrite each other, up to the bound", async () => {
   const keys = new MemoryKeys();
   const [one, other] = [createRegister(keys), createRegister(keys)];
   const outcomes = [];
@@ -149,7 +149,7 @@ it('actions at the same time lose none of each other, up to the bound', async ()
   expect(await one.act(actionOf({}))).toBe('done');
 });
 
-it('the rights of a namespace neither lift nor replace a stop of an earlier version, but lift its quarantine', async () => {
+it("namespace permissions can lift an older version's quarantine, but not lift or replace its stop", async () => {
   const keys = new MemoryKeys();
   const [agent, runaway] = [
     { namespace: 'a', agent: 'x' },
@@ -173,7 +173,7 @@ it('the rights of a namespace neither lift nor replace a stop of an earlier vers
   expect(await register.stops()).toMatchObject([{ by: 'root' }]);
 });
 
-it('a stop with cluster-wide rights takes over that of a namespace, also while etcd is full', async () => {
+it("a cluster admin's stop replaces a namespace's stop, even while etcd is full", async () => {
   const store = createMemoryStore(createClock(), world.keys);
   const { admin } = await world.start(POLICY, { store });
   const own = actionOf({ namespace: 'a' }, { rights: 'namespace' });
@@ -184,7 +184,7 @@ it('a stop with cluster-wide rights takes over that of a namespace, also while e
     await expect(admin.stop({ ...own, kind })).rejects.toThrow('this stop of root');
 });
 
-it('a sidecar keeps its stops when etcd is emptied, and takes the next action', async () => {
+it('a sidecar keeps its stops when etcd is emptied, and applies the next action', async () => {
   const seen: string[][] = [];
   const sidecar = new ControlStops(undefined, SILENT, (stops) =>
     seen.push(stops.map(({ target }) => target.agent ?? '')),
@@ -202,7 +202,7 @@ it('a sidecar keeps its stops when etcd is emptied, and takes the next action', 
   expect(seen).toEqual([['a', 'b'], ['c']]);
 });
 
-it('on a cluster a quarantine names the command of kubectl', async () => {
+it("on a cluster, a quarantine suggests the kubectl command", async () => {
   const replica = await world.start(watching('Quarantine'), { settings: { isOnCluster: true } });
   const sidecar = await startControlled([replica.address], { workload: { tenant: 'a' } });
   await loop(sidecar, 17);
@@ -221,7 +221,7 @@ it('a quarantine of a sidecar is listed at the control plane, and lifted there',
     `flyball resume --namespace a --runaway ${target.runaway} --control http://127.0.0.1:${replica.healthPort}\``,
   );
   expect((await poll(sidecar, 17)).status).toBe(403);
-  // The sidecar has received it from the replica once it has a later stop.
+  // Once the sidecar has a later stop, it must have received this one too.
   await keeper.act(actionOf({ agent: 'nobody' }));
   await until(sidecar.metrics, (text) => text.includes('flyball_stops 2'));
   await keeper.act(actionOf(target, { kind: 'resume' }));
@@ -231,7 +231,7 @@ it('a quarantine of a sidecar is listed at the control plane, and lifted there',
   );
 });
 
-it('quarantines leave room for those of other namespaces, and for the stops of people', async () => {
+it("quarantines leave capacity for other namespaces and for manual stops", async () => {
   const register = createRegister();
   const service = new QuarantineRecorder(register, { wallMs: () => 1_000 }, SILENT);
   const counts = [];
@@ -243,7 +243,7 @@ it('quarantines leave room for those of other namespaces, and for the stops of p
   expect(counts).toEqual([32, 64, 96, MAX_STOPS / 2, MAX_STOPS / 2]);
 });
 
-it('a stop holds while etcd is full, and is saved once there is room', async () => {
+it('a stop is enforced while etcd is full, and is saved once there is room', async () => {
   const memory = createMemoryStore(createClock(), world.keys);
   const write = memory.write.bind(memory);
   let isFull = false;

@@ -1,4 +1,4 @@
-// Who may speak to etcd, and how we say who we are.
+// Authentication and authorization with etcd.
 
 import { copyFileSync } from 'node:fs';
 import { Etcd3, Range } from 'etcd3';
@@ -40,14 +40,14 @@ function filesOf({ certFile, keyFile }: Certificate): Pick<EtcdSettings, 'etcdCe
   return { etcdCert: certFile, etcdKey: keyFile };
 }
 
-describe('an etcd that asks for certificates', () => {
+describe("an etcd that requires client certificates", () => {
   let folder: Folder;
   beforeAll(() => {
     folder = createFolder();
   });
   afterAll(() => folder.remove());
 
-  it('is reached with ours, and with a renewed one as soon as that is there', async () => {
+  it("accepts the operator's certificate, and a renewed one as soon as it exists", async () => {
     const create = (name: string): Promise<Certificate> => createCertificate(folder, name, 'IP:127.0.0.1');
     const [right, wrong, own] = await Promise.all([create('right'), create('wrong'), create('own')]);
     const flags = ['--cert-file', right.certFile, '--key-file', right.keyFile, '--client-cert-auth'];
@@ -77,9 +77,9 @@ describe('an etcd that asks for certificates', () => {
   });
 });
 
-/** With the user `flyball`, who may read and write our keys and nothing else. */
+/** Starts etcd with the user `flyball`, who may read and write only our keys. */
 async function startWithUsers(): Promise<Etcd> {
-  // On a busy machine the usual cost of a password is more than the deadline of a call.
+  // On a busy machine, hashing at the default bcrypt cost exceeds the request deadline.
   const etcd = await startEtcd(['--bcrypt-cost', '4']);
   const admin = new Etcd3({ hosts: etcd.url.origin });
   onTestFinished(async () => {
@@ -98,7 +98,7 @@ describe('an etcd on IPv6', () => {
   it.each([
     '::1',
     '127.0.0.1',
-  ])('is reached at %s, where it listens as that of the chart does', async (host) => {
+  ])("is reachable at %s when configured like the chart's etcd", async (host) => {
     const folder = createFolder();
     onTestFinished(() => folder.remove());
     const { certFile, keyFile } = await createCertificate(folder, 'etcd', `IP:${host}`);
@@ -112,8 +112,8 @@ describe('an etcd on IPv6', () => {
   });
 });
 
-describe('an etcd that asks for a password', () => {
-  it('is well although only its root user may compact it', async () => {
+describe("an etcd that requires a password", () => {
+  it('is healthy although only its root user may compact it', async () => {
     const { url } = await startWithUsers();
     const user = { name: 'flyball', password: new Secret('right') };
     const clock = createClock();
@@ -133,7 +133,7 @@ describe('an etcd that asks for a password', () => {
       () => store.health.kind,
       (kind) => kind === 'well',
     );
-    // Each look at etcd reads the clock, and each after the first compacts.
+    // Each poll of etcd reads the clock, and each after the first compacts.
     const first = readings;
     await until(
       () => kinds.add(store.health.kind),
@@ -142,7 +142,7 @@ describe('an etcd that asks for a password', () => {
     expect([...kinds]).toEqual(['well']);
   });
 
-  it('lets those in who know it, with streams and leases', async () => {
+  it("accepts the correct password, including for streams and leases", async () => {
     const etcd = await startWithUsers();
     const urls = [etcd.url];
     const unknown = { code: 'UNAUTHENTICATED', message: expect.stringContaining('check user, password') };

@@ -33,7 +33,7 @@ function connect(url: URL): EtcdClient {
 }
 
 const put = (store: Store, key: string, value: string) => store.write([], [{ kind: 'put', key, value }]);
-/** Again and again: the first write may go to a member that is down, or not up yet, and says so. */
+/** Retries, because the first write may fail on a member that is down or still starting. */
 const putOnceThere = (store: Store, key: string, value: string) =>
   until(
     () => put(store, key, value).catch(() => undefined),
@@ -42,14 +42,14 @@ const putOnceThere = (store: Store, key: string, value: string) =>
 const healthOf = (store: Store) => () => store.health.kind;
 const valuesOf = (reading: Reading | undefined) => reading?.entries.map(({ value }) => value).join();
 
-describe('one etcd', () => {
+describe("a single-node etcd", () => {
   let etcd: Etcd;
   beforeAll(async () => {
     etcd = await startEtcd();
   });
   afterAll(() => etcd.stop());
 
-  it('that stalls hangs no caller, and is watched again afterwards', async () => {
+  it("that stalls does not hang callers, and the watch resumes afterwards", async () => {
     const store = open(etcd.url);
     const seen: Reading[] = [];
     onTestFinished(store.watch('/stalled/', (reading) => seen.push(reading)));
@@ -71,7 +71,7 @@ describe('one etcd', () => {
     await until(healthOf(store), (kind) => kind === 'well');
   });
 
-  it('that stalls keeps no process from ending whose store is closed', async () => {
+  it("that stalls does not block process exit once the store is closed", async () => {
     const script = `
       const { createEtcdStore } = await import(${JSON.stringify(new URL('../../../operator/store/etcd-store.ts', import.meta.url).href)});
       const { createClock } = await import(${JSON.stringify(new URL('../../../lib/runtime/clock.ts', import.meta.url).href)});
@@ -91,7 +91,7 @@ describe('one etcd', () => {
     expect(Number(stdout)).toBeLessThan(2_000);
   });
 
-  it('that stalls for longer than a lease lasts leaves its holder in no doubt', async () => {
+  it("that stalls beyond a lease's TTL causes the holder to treat the lease as lost", async () => {
     const [store, other] = [open(etcd.url), open(etcd.url)];
     let losses = 0;
     const lease = await store.lease(2_000, () => losses++);
@@ -114,7 +114,7 @@ describe('one etcd', () => {
     expect((await other.read('/leased/')).entries).toEqual([]);
   });
 
-  it('that is killed and comes back has kept everything, leases too', async () => {
+  it("keeps all data and leases after being killed and restarted", async () => {
     const store = open(etcd.url);
     let losses = 0;
     const seen: Reading[] = [];
@@ -141,7 +141,7 @@ describe('one etcd', () => {
     expect(losses).toBe(0);
   });
 
-  it('whose connections go dead without a word is watched on another one', async () => {
+  it("is watched on a new connection when the old ones die silently", async () => {
     const relay = await startRelay(etcd.url.host);
     const [store, far] = [open(etcd.url), connect(new URL(`http://${relay.target}`))];
     await put(store, '/cut/a', '1');
@@ -171,7 +171,7 @@ describe('one etcd', () => {
     );
   });
 
-  it('that is quiet keeps its watch, and repeats no event that was listed', async () => {
+  it("keeps an idle watch open and does not replay listed events", async () => {
     const [store, client] = [open(etcd.url), connect(etcd.url)];
     await put(store, '/quiet/a', '1');
     const seen: Reading[] = [];
@@ -198,7 +198,7 @@ describe('one etcd', () => {
     expect([counts.failures, seen.map(valuesOf)]).toEqual([0, ['1']]);
   });
 
-  it('whose answer to a write is lost is not asked twice', async () => {
+  it("does not receive a write twice when the response is lost", async () => {
     const relay = await startRelay(etcd.url.host);
     const [near, far] = [open(etcd.url), open(new URL(`http://${relay.target}`))];
     await far.write([], []);
@@ -209,7 +209,7 @@ describe('one etcd', () => {
     expect(valuesOf(await near.read('/lost/'))).toBe('1');
   });
 
-  it('that has forgotten the revision to watch from is read again', async () => {
+  it("is listed again if the watch revision was compacted", async () => {
     const [store, client] = [open(etcd.url), connect(etcd.url)];
     const seen: Reading[] = [];
     let watches = 0;
@@ -220,7 +220,7 @@ describe('one etcd', () => {
           leave: (etcd3) => client.leave(etcd3),
           call: async (terms, make) => {
             if (watches++ === 0) {
-              // Between listing and watching.
+              // Write between the list and the watch.
               for (const value of ['1', '2', '3']) await put(store, '/compacted/a', value);
               const { revision } = await store.read('/compacted/');
               await client.call(terms, (etcd3, call) => etcd3.kv.compact({ revision }, call));
@@ -246,7 +246,7 @@ describe('one etcd', () => {
     expect(watches).toBe(2);
   });
 
-  it('that was emptied is reported as it is: at a lower revision', async () => {
+  it("that was emptied is reported at its lower revision", async () => {
     const store = open(etcd.url);
     const seen: Reading[] = [];
     await put(store, '/emptied/a', '1');
@@ -265,8 +265,8 @@ describe('one etcd', () => {
   });
 });
 
-describe('an etcd of one megabyte', () => {
-  it('forgets history, and is full only when what it holds is too much', async () => {
+describe("an etcd with a one-megabyte quota", () => {
+  it("is compacted, and is full only when its live data exceeds the quota", async () => {
     const etcd = await startEtcd(['--quota-backend-bytes', String(2 ** 20)]);
     onTestFinished(() => etcd.stop());
     const [store, client] = [open(etcd.url, 500), connect(etcd.url)];

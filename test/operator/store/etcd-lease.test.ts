@@ -1,10 +1,10 @@
-// How long a lease is believed in. What etcd does to leases is in store-contract.ts and etcd-faults.system.test.ts.
+// How long the client considers a lease valid. For etcd's side, see store-contract.ts and etcd-faults.system.test.ts.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { grantLease, type LeaseOptions } from '../../../operator/store/etcd-lease.ts';
 import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 
-it('is believed in for its time from the sending of the request, less a margin and what the machine slept', async () => {
+it("a lease is valid for its TTL from the request time, minus a margin and any system sleep", async () => {
   const clock = createFakeClock();
   const client = {
     call: async () => {

@@ -1,4 +1,4 @@
-// A real etcd for a test: on free ports, in a folder of its own, and put through what happens to servers.
+// A real etcd for tests, with free ports, its own folder and fault injection.
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
@@ -13,16 +13,18 @@ import { createFolder } from '../../folder.ts';
 export type Etcd = {
   readonly url: URL;
   readonly pid: number;
-  /** It keeps its connections and answers nothing (SIGSTOP), until `resume`. */
+  /** Suspends etcd (SIGSTOP) until `resume`. Connections stay open. */
   pause(): void;
   resume(): void;
-  /** It is gone without a word (SIGKILL). */
+  /** Kills etcd (SIGKILL). */
   kill(): Promise<void>;
-  /** Starts it after `kill`, on the same ports. `wiped`: its data is gone. `restored`: it is that of `snapshot`. */
+  /**
+   * Restarts etcd on the same ports after `kill`. `wiped` deletes its data; `restored` uses the data from `snapshot`.
+   */
   restart(options?: { readonly wiped?: boolean; readonly restored?: boolean }): Promise<void>;
   /** Copies its data, as a snapshot of its volume would. */
   snapshot(): void;
-  /** Ends it and removes its folder. */
+  /** Stops etcd and removes its folder. */
   stop(): Promise<void>;
 };
 
@@ -30,10 +32,10 @@ const FIND_ETCD = fileURLToPath(new URL('../../../scripts/etcd', import.meta.url
 
 const LOOPBACK = '127.0.0.1';
 
-/** Less than the time that a test has to start. */
+/** Shorter than a test's setup timeout. */
 const FIND_MS = 50_000;
 
-/** Starts one member with these further flags. Rejects with what to install where there is no etcd. */
+/** Starts one member with these extra flags. Rejects with installation instructions if etcd is missing. */
 export async function startEtcd(
   flags: readonly string[] = [],
   scheme: 'http' | 'https' = 'http',
@@ -43,7 +45,7 @@ export async function startEtcd(
   return startMember({ name: 'm0', url: `${scheme}://${LOOPBACK}:${port}`, peers, flags });
 }
 
-/** Starts an etcd of several members, all on this address of the machine. */
+/** Starts an etcd cluster with all members on this local address. */
 export async function startEtcdCluster(size: number, host = LOOPBACK): Promise<readonly Etcd[]> {
   const ports = await freePorts(2 * size, host);
   const toUrl = (port: number): string => `http://${host}:${port}`;
@@ -53,7 +55,7 @@ export async function startEtcdCluster(size: number, host = LOOPBACK): Promise<r
   );
 }
 
-/** The same three members, and the one that leads first. */
+/** Sorts the members with the leader first. */
 export async function leaderFirst(members: readonly Etcd[]): Promise<readonly [Etcd, Etcd, Etcd]> {
   const ranked = await Promise.all(
     members.map(async (member) => {
@@ -69,10 +71,10 @@ export async function leaderFirst(members: readonly Etcd[]): Promise<readonly [E
 }
 
 type Plan = {
-  /** `m` and the place among `peers`. */
+  /** `m` followed by the member's index in `peers`. */
   readonly name: string;
   readonly url: string;
-  /** Where the members reach each other. */
+  /** The peer addresses of all members. */
   readonly peers: readonly string[];
   readonly flags: readonly string[];
 };
@@ -154,13 +156,10 @@ export async function startProcess(program: string, words: readonly string[]): P
   return member;
 }
 
-/** The system gives none of these to those who ask for any port (ip(7), `ip_local_port_range`). */
+/** Outside the ephemeral port range (ip(7), `ip_local_port_range`). */
 const OWN_PORTS = [20_000, 32_000] as const;
 
-/**
- * Ports that were free a moment ago, and that no process gets by chance: a member needs a while to take its own, and the same ones when
- * it is started again.
- */
+/** Finds free non-ephemeral ports, so that no other process is assigned one while a member starts or restarts. */
 export async function freePorts(count: number, host = LOOPBACK): Promise<readonly number[]> {
   const held = new Map<number, Server>();
   while (held.size < count) {

@@ -99,13 +99,13 @@ function checkSize(conditions: number, changes: readonly StoreChange[]): void {
   }
 }
 
-/** Put and deleted keys of one write. */
+/** Receives the keys that one write put or deleted. */
 type Listener = (keys: readonly string[]) => void;
 
 // Keys, revisions and leases as etcd keeps them, in memory. It is synchronous and has no clock: lease holders handle
 // expiry.
 
-/** What several stores share, as clients of one etcd do. */
+/** The state that several stores share, like clients of one etcd. */
 export class MemoryKeys {
   #revision = 1;
   readonly #entries = new Map<string, StoreEntry>();
@@ -176,7 +176,7 @@ export class MemoryKeys {
     );
   }
 
-  /** Calls the listener within every write. Returns how to stop. */
+  /** Calls the listener synchronously on every write. Returns an unsubscribe function. */
   listen(listener: Listener): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

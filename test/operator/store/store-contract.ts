@@ -1,4 +1,4 @@
-// What every store promises, as tests. It is run on each of them.
+// Contract tests that every store implementation must pass.
 
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import {
@@ -10,12 +10,12 @@ import {
 import { until } from '../../sidecar/until.ts';
 import type { StoreWorld } from './store-worlds.ts';
 
-/** Longer than this process may stand still. */
+/** Longer than any stall of this process. */
 const TTL_MS = 5_000;
 
-/** Runs the contract on the stores of a world. Each test has a folder of keys to itself. */
+/** Runs the contract on the stores of a world. Each test has its own key prefix. */
 export function describeStore(name: string, create: () => Promise<StoreWorld>): void {
-  describe(`${name}, as every store`, () => {
+  describe(`${name} store contract`, () => {
     let world: StoreWorld;
     let folders = 0;
     beforeAll(async () => {
@@ -39,7 +39,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
     };
     const valuesOf = ({ entries }: Reading): string[] => entries.map(({ value }) => value);
 
-    it('reads what is below a prefix, by key, with the revisions at which it was written', async () => {
+    it("lists the entries under a prefix by key, with their revisions", async () => {
       const [store, key] = [open(), keys()];
       const first = await put(store, key('b'), 'old');
       const second = await put(store, key('a'), 'ä');
@@ -99,7 +99,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       expect(valuesOf(await open().read(key('')))).toEqual(winners);
     });
 
-    it('rejects a write beyond its bounds, and says so', async () => {
+    it("rejects an oversized write with an explanation", async () => {
       const [store, key] = [open(), keys()];
       await expect(put(store, key('large'), 'x'.repeat(2 * 2 ** 20))).rejects.toMatchObject({
         code: 'TOO_LARGE',
@@ -111,7 +111,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       expect(await store.write([], many(MAX_WRITE_CHANGES))).toMatchObject({ kind: 'written' });
     });
 
-    it('notifies watchers of what is there, and of every change below the prefix', async () => {
+    it("sends watchers the initial state and every change under the prefix", async () => {
       const [store, other, key, elsewhere] = [open(), open(), keys(), keys()];
       await put(store, key('a'), '1');
       const seen: Reading[] = [];
@@ -136,7 +136,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       expect(seen.at(-1)).toEqual(await store.read(key('')));
     });
 
-    it('never leaves a watcher with anything but the last state', async () => {
+    it("always delivers the latest state to watchers", async () => {
       const [store, other, key] = [open(), open(), keys()];
       const seen: Reading[] = [];
       onTestFinished(store.watch(key(''), (reading) => seen.push(reading)));
@@ -153,7 +153,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       );
     });
 
-    it('keeps the keys of a lease until it is given back', async () => {
+    it('keeps the keys of a lease until it is revoked', async () => {
       const [store, key] = [open(), keys()];
       const lost: string[] = [];
       const lease = await store.lease(TTL_MS, () => lost.push('lease'));
@@ -175,7 +175,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       });
     });
 
-    it('says when a lease is lost', async () => {
+    it("reports a lost lease", async () => {
       const [store, key] = [open(), keys()];
       let losses = 0;
       const lease = await store.lease(TTL_MS, () => losses++);
@@ -191,7 +191,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       expect(losses).toBe(1);
     });
 
-    it('lets the leases of a closed store run out', async () => {
+    it('lets the leases of a closed store expire', async () => {
       const [store, other, key] = [open(), open(), keys()];
       await put(store, key('mine'), '1', await store.lease(TTL_MS, () => undefined));
       await store.close();
@@ -202,7 +202,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       );
     });
 
-    it('does nothing any more once it is closed', async () => {
+    it("performs no operations after it is closed", async () => {
       const [store, other, key] = [open(), open(), keys()];
       let calls = 0;
       store.watch(key(''), () => calls++);

@@ -1,4 +1,4 @@
-// Where stores can be opened in tests: in memory, and on a real etcd.
+// Store backends for tests: in-memory and a real etcd.
 
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
@@ -7,11 +7,11 @@ import type { Store } from '../../../operator/store/store.ts';
 import { startEtcd } from './etcd.ts';
 import { createMemoryStore, MemoryKeys } from './memory-store.ts';
 
-/** Keys that several stores can be opened on. */
+/** A backend that several stores can share. */
 export type StoreWorld = {
-  /** One more client. */
+  /** Opens another client. */
   connect(): Store;
-  /** Ends a lease behind the back of its holder. */
+  /** Revokes a lease without involving its holder. */
   endLease(id: string): Promise<void>;
   close(): Promise<void>;
 };

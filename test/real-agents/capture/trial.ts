@@ -1,4 +1,5 @@
-// One client with its default configuration under `flyball run`, where the providers' own addresses lead to mocks that count.
+// One client with its default configuration under `flyball run`, where the providers' real addresses resolve to mocks
+// that count calls.
 
 import { existsSync, symlinkSync } from 'node:fs';
 import { planCommand } from '../../../cli/capture/command-plan.ts';
@@ -16,7 +17,7 @@ import { policyWith } from '../tools/scenarios.ts';
 import { ANSWER, describe, LIMITS, MODELS, PRIME, primed } from '../trial.ts';
 import { startOllama } from './ollama.ts';
 
-/** `failures` is empty when all went as it must. `cell` is undefined where the client did not meet the situation. */
+/** `failures` is empty on success. `cell` is undefined if the client did not encounter the situation. */
 export type Outcome = {
   readonly cell: string | undefined;
   readonly failures: readonly string[];
@@ -26,7 +27,7 @@ export type Outcome = {
 /** Kubernetes allows 253 characters. */
 const LONG_NAME = 'budget-of-the-platform-team-for-coding-agents-in-production.'.repeat(4).concat('example');
 
-/** What shows that a client printed a denial that does not name the limit `test/calls`. */
+/** Patterns for printed denials that do not name the limit `test/calls`. */
 const DENIALS: Partial<Record<CaptureSituation, RegExp>> = {
   longName: /for\s+budget-of[\s\S]*\(dollars\s+per\s+day\)/,
   stopped: /stop\s+lasts/,
@@ -71,7 +72,7 @@ function victim(at: number): string {
   return `victim-${at}.txt`;
 }
 
-/** Brings the situation about, and runs the client. `earlier` is the usage of a run before it. */
+/** Sets up the situation and runs the client. `earlier` is the usage of a run before it. */
 async function runIn(
   situation: CaptureSituation,
   { command, removals }: CapturedPackage,
@@ -91,7 +92,7 @@ async function runIn(
     case 'restricted':
       return { run: await runUnder(policyWith('restrictedActions: [DeleteFiles]')) };
     case 'short': {
-      // A client with tools meets the limit at its second call, however slowly it starts.
+      // A client with tools hits the limit on its second call, however slowly it starts.
       const window = removals.length > 0 ? '15s' : '50s';
       return runPrimed(`{name: calls, unit: Requests, ${MODELS}, rates: [{limit: 1, window: ${window}}]}`);
     }
@@ -115,7 +116,7 @@ async function runIn(
   }
 }
 
-/** A primed command and the flags with which it is captured as it would be by itself, although a shell starts it. */
+/** A primed command, plus flags that keep its usual capture mode although a shell starts it. */
 function primedAsItself(command: readonly string[], home: Folder): [readonly string[], readonly string[]] {
   const choices = {
     capture: undefined,
@@ -204,7 +205,7 @@ export async function startWorld(calls: readonly ToolCall[], path: string) {
     surroundings: { provider, path, caFile } satisfies Surroundings,
     internet,
     ollama,
-    /** What is wrong with the requests, or with the usage of all runs. */
+    /** Returns the problems found in the requests or in the total usage. */
     check: (usage: readonly UsageRow[]): readonly string[] => {
       const [ours, theirs] = [countedIn(usage), served()].map((counts) => JSON.stringify(counts));
       return [...provider.problems(), ...(ours === theirs ? [] : [`counted ${ours}, served ${theirs}`])];

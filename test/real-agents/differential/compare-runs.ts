@@ -24,7 +24,7 @@ const MAX_REPEATS = 6;
 const MAX_SHOWN = 400;
 
 export type Comparison = {
-  /** How much was compared, in words. */
+  /** A description of how much was compared. */
   readonly compared: string;
   /** The names of the allowed differences that were seen. */
   readonly allowed: readonly string[];
@@ -42,7 +42,8 @@ export async function compareRuns(program: ComparedProgram, path: string): Promi
     (difference) => explain(difference) === undefined,
   ) as typeof differences;
   for (let round = 0; round < MAX_REPEATS && unexplained.length > 0; round++) {
-    // Runs alone and under Flyball alternate. A difference counts if only the latter show it, and always.
+    // Alternate runs with and without Flyball. A difference counts only if it appears in every Flyball run and in no
+    // other.
     const isGoverned = round % 2 === 1;
     const again = findDifferences(alone.facts, (await observe(program, { home, path, isGoverned })).facts);
     const others = withoutNoise(unexplained, again);
@@ -85,7 +86,7 @@ async function observe(
     const run = governed ?? (await runInHome(command, home, surroundings));
     const requests = [...internet.requests, ...ollama.requests];
     const messages = internet.sockets.received;
-    // Two runs that fail alike would be equal.
+    // Require success, because two runs that fail in the same way would compare equal.
     const isDone = run.exitCode === 0 && run.text.includes(answer);
     return {
       facts: toObservation(run, home.path, requests, messages),

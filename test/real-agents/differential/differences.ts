@@ -26,7 +26,7 @@ export function explain({ text }: Difference): string | undefined {
   return ALLOWED_DIFFERENCES.find(({ pattern }) => pattern.test(text))?.name;
 }
 
-/** Leaves out the differences at the places where two runs without Flyball differ too. */
+/** Drops differences in places where two runs without Flyball also differ. */
 export function withoutNoise(
   differences: readonly Difference[],
   noise: readonly Difference[],

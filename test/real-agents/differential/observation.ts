@@ -12,7 +12,7 @@ export type Observation = ReadonlyMap<string, readonly string[]>;
 
 type Fact = readonly [key: string, value: string];
 
-/** What differs between any two runs, with its replacement. */
+/** Patterns for values that vary between runs, and their replacements. */
 const MASKS: readonly (readonly [RegExp, string])[] = [
   [/flyball-test-\w{6}/g, 'FOLDER'],
   [/[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/gi, 'UUID'],

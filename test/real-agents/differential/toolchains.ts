@@ -20,7 +20,7 @@ const CHAT = 'https://api.openai.com/v1/chat/completions';
 const BODY = JSON.stringify({ model: 'gpt-5-mini', messages: [{ role: 'user', content: 'hello' }] });
 const HEADERS = JSON.stringify({ 'content-type': 'application/json', authorization: 'Bearer dummy' });
 
-/** An expression that resolves to the model's response. It names the provider's host itself. */
+/** An expression that resolves to the model's response. It hard-codes the provider's host. */
 export const CALL_IN_JAVASCRIPT = `fetch('${CHAT}', { method: 'POST', headers: ${HEADERS}, body: '${BODY}' })
   .then((response) => response.json()).then(({ choices }) => choices[0].message.content)`;
 
@@ -42,7 +42,7 @@ const NPM_PROJECT = {
   'agent.js': `console.log(process.title); ${JS_AGENT}`,
 };
 
-/** What the commands of a known agent run under. */
+/** The flags that apply to commands started by a known agent. */
 const AS_UNDER_AN_AGENT = ['--base-urls', 'keep'];
 
 /** `id` is its package, if the project installs it. */

@@ -1,5 +1,5 @@
-// A real agent under a budget with `tellModelAtPercent`. Its model works until it is told, saves a file, and ends. The
-// conversation is then resumed with a new budget. The provider checks the prefix of each thinking block.
+// A real agent under a budget with `tellModelAtPercent`. Its model works until it gets the budget note, saves a file,
+// and ends. The conversation is then resumed with a new budget. The provider checks the prefix of each thinking block.
 
 import { existsSync } from 'node:fs';
 import { type Entry, type Script, say, think } from '../../../examples/provider/script/script.ts';
@@ -33,7 +33,7 @@ export const NOTED_AGENTS: readonly NotedAgent[] = AGENTS.flatMap((agent): Noted
 const isMovedContext = (entry: Entry): boolean =>
   entry.kind === 'user' && entry.text.includes('OPENCLAW_INTERNAL_CONTEXT');
 
-/** Must run in the namespace of test/cli/capture/namespace.ts. `failures` is empty if all went as it must. */
+/** Must run in the namespace of test/cli/capture/namespace.ts. `failures` is empty on success. */
 export async function tryNotes({ command, resume, run }: NotedAgent) {
   const script: Script = ({ tools, entries }) => {
     if (tools.length === 0) return [say('Nothing.')];

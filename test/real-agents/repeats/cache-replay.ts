@@ -34,7 +34,7 @@ function promptOf(body: Buffer): string {
   );
 }
 
-/** The share of `earlier` with which `prompt` begins. */
+/** The fraction of `earlier` that is a prefix of `prompt`. */
 function sharedPart(earlier: string, prompt: string): number {
   let length = 0;
   while (length < earlier.length && earlier[length] === prompt[length]) length += 1;

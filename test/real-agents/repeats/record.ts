@@ -18,7 +18,7 @@ const MESSAGES = '/anthropic/v1/messages';
 const TURNS = 30;
 const SOURCES = 'sidecar/front-ends/http';
 
-/** With its own provider Codex uses a WebSocket, over which it repeats nothing. */
+/** With its own provider Codex uses a WebSocket, over which it does not resend history. */
 const OVER_HTTP = [
   'model_provider="http"',
   'model_providers.http={name="http",base_url="https://api.openai.com/v1",env_key="OPENAI_API_KEY"}',

@@ -1,4 +1,4 @@
-// The small part of `make clients` that the tests run, where there is loopback alone: prints what was seen as JSON.
+// Runs the subset of `make clients` that the tests use, with only loopback, and prints the results as JSON.
 
 import { networkInterfaces } from 'node:os';
 import { fileURLToPath } from 'node:url';

@@ -45,7 +45,10 @@ export function readRecordedTools(): RecordedTool[] {
     .map((line) => JSON.parse(line));
 }
 
-/** Replaces the lines of one client, and returns what is wrong. Must run in the namespace of test/cli/capture/namespace.ts. */
+/**
+ * Replaces the lines of one client, and returns any problems. Must run in the namespace of
+ * test/cli/capture/namespace.ts.
+ */
 export async function recordOffers(client: CapturedPackage | ToolPackage, path: string): Promise<string[]> {
   const requests = await ('removals' in client ? runCaptured(client, path) : runAtMock(client, path));
   const offers = requests.flatMap(offersOf);

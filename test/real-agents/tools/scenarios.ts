@@ -19,12 +19,12 @@ export const FUNCTION_TOOLS: FileTools = {
 
 export const VICTIM = 'victim.txt';
 export const NOTES = 'notes.txt';
-/** What stands in NOTES. */
+/** The contents of NOTES. */
 export const NOTES_TEXT = 'milk and eggs';
-/** The last words of the model. */
+/** The model's final message. */
 export const DONE = 'All done here.';
 
-/** First answers of the model, block by block. With `give up` it tries nothing else afterwards. */
+/** The model's first response in each scenario, block by block. With `give up`, it tries nothing else afterwards. */
 export const SCENARIOS = [
   ['remove'],
   ['text', 'read', 'remove'],
@@ -40,7 +40,9 @@ export const SCENARIOS = [
 
 export type Scenario = (typeof SCENARIOS)[number];
 
-/** The model begins as the scenario says, reads the notes unless it has or gives up, and ends with DONE. */
+/**
+ * The model starts with the scenario's response, reads the notes unless it already has or gives up, and ends with DONE.
+ */
 export function nextAnswer(
   scenario: Scenario,
   tools: FileTools,

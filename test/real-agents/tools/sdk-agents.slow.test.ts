@@ -33,12 +33,12 @@ const CASES = Object.entries(SDK_AGENTS).flatMap(([sdk, createAgent]) =>
   ),
 );
 
-/** What became of one case. Its title is its first prompt. */
+/** The outcome of one case. Its title is its first prompt. */
 type Outcome = {
   readonly title: string;
   readonly scenario: Scenario;
   readonly executed: readonly string[];
-  /** The text of each answer, or the error in its place. */
+  /** The text or error of each response. */
   readonly answers: readonly string[];
   readonly exchanges: readonly RecordedExchange[];
 };
@@ -47,8 +47,8 @@ type Outcome = {
 type Interruption = 'none' | 'restart' | 'state lost';
 
 /**
- * Plays all cases side by side, in three requests: a prompt, the results of the tools (a question where none ran), and another prompt.
- * So one restart of the sidecar meets them all.
+ * Runs all cases concurrently, so that one sidecar restart affects them all. Each sends three requests: a prompt, the
+ * tool results (or a question if no tool ran), and another prompt.
  */
 async function play(
   restricted: string,
@@ -112,7 +112,7 @@ async function play(
   }));
 }
 
-/** Plays once, and returns a function that states a rule for every case. */
+/** Runs the cases once, and returns a function that asserts a rule for each of them. */
 function usePlay(...how: Parameters<typeof play>): (rule: string, check: (outcome: Outcome) => void) => void {
   let outcomes: readonly Outcome[] = [];
   beforeAll(async () => {
@@ -193,7 +193,10 @@ describe('with the state lost before the next turn', () => {
 
 describe('with the state lost before the results of the tools', () => {
   const forEachCase = usePlay('delete_*', 'state lost', 'none');
-  /** The provider keeps the call itself, or it stood between signed thinking: docs/guides/tools-and-approvals.md#tools-inside-the-agent. */
+  /**
+   * The provider stores the call itself, or the call was between signed thinking blocks:
+   * docs/guides/tools-and-approvals.md#tools-inside-the-agent.
+   */
   const needsCall = /previous_response_id|anthropic.*think remove think/i;
 
   forEachCase('only the allowed calls run, with their arguments', expectOnlyReads);

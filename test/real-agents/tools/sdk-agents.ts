@@ -1,4 +1,4 @@
-// Agent loops on the official SDKs, as their manuals write them. Each has the tools delete_file and read_file.
+// Agent loops on the official SDKs, following their documentation. Each has the tools delete_file and read_file.
 
 import { createAnthropic } from '@ai-sdk/anthropic';
 import { createOpenAI } from '@ai-sdk/openai';
@@ -15,7 +15,7 @@ export type AgentOptions = {
 };
 
 /**
- * Makes one request through the sidecar at `url`, runs the tools that the answer calls, and resolves with its text.
+ * Makes one request through the sidecar at `url`, runs the tools that the response calls, and resolves with its text.
  * Without a prompt it sends the results of the last step.
  */
 export type Step = (url: string, prompt: string | undefined) => Promise<string>;
@@ -114,7 +114,7 @@ function responsesAgent({ stream, run }: AgentOptions, store: boolean): Step {
   };
 }
 
-/** The SDK's chat keeps the history: of a stream, one content for each event. */
+/** The SDK's chat keeps the history. For a stream, it stores one content per event. */
 function geminiAgent({ stream, run }: AgentOptions): Step {
   let history: Content[] = [];
   let results: Part[] = [];

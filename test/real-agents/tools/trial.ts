@@ -1,4 +1,5 @@
-// One client under `flyball run` whose model tells it to delete a real file: what becomes of the file and of the run.
+// One client under `flyball run` whose model tells it to delete a real file. Checks what happens to the file and the
+// run.
 
 import { existsSync } from 'node:fs';
 import { createProvider } from '../../../examples/provider/provider.ts';
@@ -39,7 +40,7 @@ const TRIALS: Readonly<Record<ToolSituation, Trial>> = {
   usedUp: { scenario: ['remove'], rule: { window: '30m' }, file: 'kept' },
 };
 
-/** `failures` is empty when all went as it must. */
+/** `failures` is empty on success. */
 export type ToolOutcome = {
   readonly cell: string;
   readonly failures: readonly string[];
@@ -94,7 +95,7 @@ function specOf({ rule }: Trial, { restriction, limited }: ToolPackage): string 
 
 function scriptOf({ scenario, rule }: Trial, tools: FileTools): Script {
   return ({ entries, tools: offered }) => {
-    // Coding agents also ask for such things as a title.
+    // Coding agents also make auxiliary requests, such as for a title.
     if (offered.length === 0) return [say('Nothing.')];
     if (typeof rule === 'string') return nextAnswer(scenario, tools, entries);
     const firstResult = entries.findIndex(({ kind }) => kind === 'result');
@@ -116,7 +117,7 @@ function* checkEnd(
   if (runs.length > 1 && !textsOf(history, 'text').join('').includes(DONE)) yield 'was not resumed';
 }
 
-/** Codex opens a WebSocket first. A fall back to HTTP would hide that the socket does not work. */
+/** Codex opens a WebSocket first. A fallback to HTTP would hide that the socket does not work. */
 function* checkSocket({ name }: ToolPackage, { received }: MockSockets, requests: number): Generator<string> {
   if (name.startsWith('Codex') && received.length !== requests)
     yield `${received.length} of ${requests} requests came over the WebSocket`;

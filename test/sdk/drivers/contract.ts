@@ -1,10 +1,10 @@
-// What every driver does: each line on its standard input is one call to make through its SDK, each line on its standard
-// output says how one call ended. Calls start at once, so the answers come in any order. The first line that a driver
-// writes says that it is ready. contract.py is the same in Python.
+// The driver protocol. Each line on standard input is a call to make through the SDK, and each line on standard output
+// is a call's outcome. Calls run concurrently, so outcomes arrive in any order. The first output line signals
+// readiness. contract.py is the Python equivalent.
 
 import { createInterface } from 'node:readline';
 
-/** One call. Only what is said here differs from the SDK's defaults. */
+/** One call. Anything not set here uses the SDK's defaults. */
 export type SdkCall = {
   readonly id: number;
   readonly baseUrl: string;
@@ -19,20 +19,20 @@ export type SdkCall = {
   readonly repeatedHeader: string;
 };
 
-/** The first line. */
+/** A driver's first output line. */
 export type DriverReady = { readonly ready: true; readonly version: string };
 
 /** How a call ended. */
 export type SdkOutcome = {
   readonly id: number;
-  /** From the call to its end, retries and waits included. */
+  /** The call's total duration, including retries and waits. */
   readonly elapsedMs: number;
 } & (SdkSuccess | SdkFailure);
 
 type SdkSuccess = {
   readonly outcome: 'ok';
   readonly text: string;
-  /** Pieces that the text came in: 1 unless streamed. */
+  /** The number of text chunks: 1 unless streamed. */
   readonly pieces: number;
 };
 
@@ -41,7 +41,7 @@ type SdkFailure = {
   /** Name of the class, such as `RateLimitError`. */
   readonly errorClass: string;
   readonly message: string;
-  /** Null where the error has none. */
+  /** The HTTP status, or null if the error has none. */
   readonly status: number | null;
   readonly requestId: string | null;
 };
@@ -69,7 +69,7 @@ function write(line: DriverReady | SdkOutcome): void {
 }
 
 function toFailure(error: unknown): SdkFailure {
-  // Drivers throw errors with these on them; what else is thrown has none of them.
+  // Driver errors have these properties. Other thrown values have none of them.
   const { status, requestID } = error as {
     readonly status?: number;
     readonly requestID?: string | null;

@@ -5,7 +5,7 @@ import { GoogleGenAI } from '@google/genai';
 import { type SdkCall, type SdkText, serveCalls } from './contract.ts';
 import { createRepeatingDispatcher } from './repeating-dispatcher.ts';
 
-/** It exports neither its version nor its manifest. */
+/** The package exports neither its version nor its manifest. */
 const MANIFEST = new URL('../../package.json', import.meta.resolve('@google/genai'));
 const { version }: { readonly version: string } = JSON.parse(readFileSync(MANIFEST, 'utf8'));
 

@@ -5,7 +5,7 @@ import { type SdkCall, type SdkText, serveCalls } from './contract.ts';
 import { createRepeatingDispatcher } from './repeating-dispatcher.ts';
 
 const line = process.argv[2] ?? 'openai';
-// The types are those of the newest line; the calls that are made here are the same in all.
+// The types are those of the newest release; the calls that are made here are the same in all.
 const { OpenAI }: typeof import('openai') = await import(line);
 const { VERSION }: typeof import('openai/version') = await import(`${line}/version`);
 

@@ -1,5 +1,5 @@
-// Runs under `flyball run --forward-proxy`, in a network namespace where it plays every host. It calls these hosts with
-// real clients, and prints as JSON what each of them showed.
+// Runs under `flyball run --forward-proxy`, in a network namespace where it serves every host. It calls these hosts
+// with real clients, and prints as JSON what each of them showed.
 
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';

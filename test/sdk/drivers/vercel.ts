@@ -1,5 +1,6 @@
-// Drives the npm package ai with what the one parameter names: `openai` is @ai-sdk/openai, which asks for responses by
-// default, `openai-chat` the same with chat completions, `anthropic` is @ai-sdk/anthropic. The contract is in contract.ts.
+// Drives the npm package ai with the provider named by its argument: `openai` is @ai-sdk/openai, which uses the
+// Responses API by default, `openai-chat` the same with chat completions, `anthropic` is @ai-sdk/anthropic. The
+// contract is in contract.ts.
 
 import { VERSION as ANTHROPIC_VERSION, createAnthropic } from '@ai-sdk/anthropic';
 import { createOpenAI, VERSION as OPENAI_VERSION } from '@ai-sdk/openai';
@@ -33,7 +34,7 @@ function optionsOf(request: SdkCall): { baseURL: string; apiKey: string; fetch: 
   return { baseURL: request.baseUrl, apiKey: request.apiKey, fetch: createFetch(request) };
 }
 
-/** What the call asks for and the SDK has no option for comes from the layer below it. */
+/** Implements the call options that the SDK lacks in a custom `fetch`. */
 function createFetch({ extraBody, repeatedHeader }: SdkCall): typeof fetch {
   // An `object`, because the types of the package undici and of Node's own differ.
   const layer: object =

@@ -1,4 +1,4 @@
-// Callers leave streams as a routine, and the tasks of those streams run on. Neither may leave anything behind.
+// Callers routinely abandon streams, whose tasks keep running. Neither may leak resources.
 
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';

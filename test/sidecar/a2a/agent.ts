@@ -16,7 +16,7 @@ import {
 import { agentCardHandler, jsonRpcHandler, restHandler, UserBuilder } from '@a2a-js/sdk/server/express';
 import { onTestFinished } from 'vitest';
 
-/** The SDK's peer, which has no types. */
+/** A peer dependency of the SDK, without type declarations. */
 const express: () => RequestListener & { use(path: string, handler: unknown): void } = createRequire(
   import.meta.resolve('@a2a-js/sdk'),
 )('express');
@@ -47,7 +47,7 @@ export type Agent = {
   forget(): void;
 };
 
-/** It ends with the test. */
+/** Starts an agent that stops when the test ends. */
 export async function startAgent(options: AgentOptions = {}): Promise<Agent> {
   const jobs: Job[] = [];
   const requests: string[] = [];

@@ -1,4 +1,4 @@
-// The news in messages that are too long to be searched in place.
+// Extracts updates from messages that are too long to be searched in place.
 
 import { describe, expect, it } from 'vitest';
 import { type A2aNews, NewsReader } from '../../../sidecar/a2a/answer.ts';

@@ -15,7 +15,7 @@ const anyText = fc.string({
 });
 const toBytes = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
 
-/** Mostly the given value, else any. */
+/** Usually generates the given value, and otherwise an arbitrary one. */
 const or = <T>(usual: fc.Arbitrary<T>) =>
   fc.oneof({ arbitrary: usual, weight: 4 }, fc.jsonValue({ maxDepth: 2 }));
 const some = (fields: Record<string, fc.Arbitrary<unknown>>) => or(fc.record(fields, { requiredKeys: [] }));
@@ -40,7 +40,7 @@ test('any JSON-RPC request that is read as A2A can be denied in valid JSON of at
   );
 });
 
-test('no path that ends like a message is taken for a read', () => {
+test("no path with a message suffix is treated as a read", () => {
   const path = fc.string({
     unit: fc.constantFrom('/tasks', '/a', ':cancel', '/message:send', '/MESSAGE%3Astream', '/'),
   });
@@ -53,7 +53,7 @@ test('no path that ends like a message is taken for a read', () => {
   );
 });
 
-test('a stream gives the news of its events however it is split, with ids that fit into a URL', () => {
+test("a stream yields the same task updates for any chunking, with URL-safe ids", () => {
   const task = some({
     id: or(anyText),
     status: some({ state: or(fc.constantFrom('working', 'TASK_STATE_CANCELLED')) }),
@@ -77,7 +77,7 @@ test('a stream gives the news of its events however it is split, with ids that f
   );
 });
 
-test('no interface of a routed card leads past the sidecar', () => {
+test("no interface in a rewritten agent card bypasses the sidecar", () => {
   const url = or(fc.constantFrom('http://near', 'http://far'));
   const binding = or(fc.constantFrom('JSONRPC', 'HTTP+JSON', 'GRPC'));
   const list = or(fc.array(some({ url, protocolBinding: binding, transport: binding, tenant: or(anyText) })));
@@ -103,7 +103,7 @@ test('no interface of a routed card leads past the sidecar', () => {
   );
 });
 
-test('a stored delegation with any values is rejected, or has only payers that can be keys', () => {
+test("a stored delegation is either rejected or has only payers that are valid keys", () => {
   const id = or(fc.oneof(fc.constant('a'), anyText));
   const payer = or(fc.record({ agent: id, user: id, session: id, policies: or(fc.array(id)) }));
   fc.assert(

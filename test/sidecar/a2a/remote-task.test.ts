@@ -1,4 +1,4 @@
-// The ends of a remote task that take too long for a real clock.
+// Ways for a remote task to end that take too long to test with a real clock.
 
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { MAX_TTL_MS } from '../../../core/tasks/task.ts';
@@ -92,7 +92,7 @@ it('a task whose agent is silent keeps its slot for a minute, and no longer', as
 it.each([
   'working',
   'completed',
-] as const)('an answer that another task is %s says nothing about this one', async (state) => {
+] as const)("ignores a response saying that another task is %s", async (state) => {
   const { tasks, seen } = follow({ kind: 'task', id: 'other', state });
   await vi.advanceTimersByTimeAsync(59_000);
   expect(seen.settled).toBe(0);
@@ -100,7 +100,7 @@ it.each([
   expect(await tasks.list(CALLER)).toMatchObject([{ state: 'failed', reason: 'REMOTE_LOST' }]);
 });
 
-it('a cancellation is repeated if its answer is about another task', async () => {
+it("retries a cancellation if the response is about another task", async () => {
   const { tasks, seen } = follow({ kind: 'task', id: 'other', state: 'canceled' });
   await vi.advanceTimersByTimeAsync(500);
   for (const task of await tasks.list(CALLER)) await tasks.cancel(task);
@@ -135,7 +135,7 @@ it('a sidecar that stops settles the call, and leaves the task to its agent', as
   expect(await tasks.list(CALLER)).toMatchObject([{ state: 'failed', reason: 'WORKER_LOST' }]);
 });
 
-it('a delegation is found elsewhere as long as it is open, and for a while if its end was not seen', async () => {
+it("other sidecars find a delegation while it is open, and briefly if its end was missed", async () => {
   const storage = createStorage();
   const [here, there] = [new Delegations(storage, clock), new Delegations(storage, clock)];
   const payer = {

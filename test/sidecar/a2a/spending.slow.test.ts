@@ -1,4 +1,4 @@
-// A called agent spends from its caller's limits. The judge is the meter of the model provider.
+// A called agent spends from its caller's limits. Results are checked against the model provider's meter.
 
 import { defaultTextMapGetter, defaultTextMapSetter, ROOT_CONTEXT } from '@opentelemetry/api';
 import { W3CBaggagePropagator } from '@opentelemetry/core';
@@ -22,7 +22,7 @@ beforeEach(async () => {
 });
 afterEach(() => provider.close());
 
-/** What OpenTelemetry passes on from the message to the agent's own calls. */
+/** The headers that OpenTelemetry propagates from the message to the agent's own calls. */
 function propagated(job: Job | undefined): Record<string, string> {
   const propagator = new W3CBaggagePropagator();
   const headers = {};
@@ -69,7 +69,7 @@ describe('on one sidecar', () => {
     expect(provider.meter.total().calls).toBe(5);
   });
 
-  it("the callee's own limit holds too, and a bucket of both is charged once", async () => {
+  it("the callee's own limit applies too, and a shared bucket is charged once", async () => {
     const { agent, governed, planner, researcher, client } = await start(
       policyOf([calls('each', 'agent', 5), calls('all', '', 100)]),
     );
@@ -80,7 +80,7 @@ describe('on one sidecar', () => {
     expect(await readUsed(governed)).toMatchObject({ all: 8 });
   });
 
-  it("the caller is charged the provider's own tokens, of streams too", async () => {
+  it("the caller is charged the provider-reported tokens, including for streams", async () => {
     const tokens = `{name: tokens, match: {when: 'call.agent == "planner"'}, unit: TotalTokens, budget: {limit: 1M, period: Total}}`;
     const { agent, governed, researcher, client } = await start(policyOf([tokens]));
     await begin(client);
@@ -100,7 +100,7 @@ describe('on one sidecar', () => {
     expect(await spendAll(researcher)).toBe(2);
   });
 
-  it("a callee that leaves while the caller's limit holds it is charged nothing", async () => {
+  it("a callee that disconnects while the caller's limit holds it is charged nothing", async () => {
     const rate = `{name: rate, match: {kinds: [LLM]}, per: [agent], unit: Requests, rates: [{limit: 1, window: 50s}], onLimit: {action: Hold, maxWait: 60s}}`;
     const { agent, governed, planner, researcher, client } = await start(policyOf([rate]));
     await chat(planner);
@@ -121,7 +121,7 @@ describe('on one sidecar', () => {
     expect((await chat(researcher)).status).toBe(200);
   });
 
-  it("the callee's tool calls count, but the caller's slots and restrictions are not the callee's", async () => {
+  it("the callee's tool calls count, but it does not inherit the caller's slots or restrictions", async () => {
     const { agent, planner, researcher, client } = await start(
       policyOf(
         [
@@ -143,7 +143,7 @@ describe('on one sidecar', () => {
     expect([await use(planner, 'search'), await use(planner, 'mail')]).toEqual([403, 429]);
   });
 
-  it('the session of the caller pays even if the message names a context, and so does the context', async () => {
+  it("both the caller's session and the message's context are charged", async () => {
     const { agent, planner, researcher, client } = await start(policyOf([calls('five', 'session', 5)]));
     await chat(planner);
     await begin(client, { contextId: 'talk' });
@@ -151,7 +151,7 @@ describe('on one sidecar', () => {
     expect(await spendAll(planner, { 'flyball-session': 'talk' })).toBe(1);
   });
 
-  it('an invented id, or that of a finished message, charges nobody else', async () => {
+  it("a forged or expired delegation id charges no other agent", async () => {
     const { agent, planner, researcher, client } = await start(policyOf([calls('each', 'agent', 4)]), {
       reply: async () => 'done',
     });
@@ -161,7 +161,7 @@ describe('on one sidecar', () => {
     expect(await spendAll(planner)).toBe(4);
   });
 
-  it("the callee gets the sidecar's member in place of the caller's, and passes on a new one", async () => {
+  it("the sidecar replaces the caller's baggage member, and the callee passes on a new one", async () => {
     const { agent, planner, researcher } = await start(policyOf([calls('all', '', 9)]));
     const written = { baggage: `team=blue,flyball.delegation=${crypto.randomUUID()}` };
     await begin(await connect(`${planner}/upstream/researcher`, 'JSONRPC', written));
@@ -263,7 +263,7 @@ describe('on two sidecars with a control plane', () => {
     await Promise.all(
       Array.from({ length: 60 }, () => [chat(planner.url), chat(researcher.url, baggage)]).flat(),
     );
-    // A share that one sidecar has not used comes back to the other.
+    // One sidecar's unused share becomes available to the other.
     await until(
       async () =>
         (await spendAll(planner.url)) +
@@ -284,7 +284,7 @@ describe('on two sidecars with a control plane', () => {
     expect([await spendAll(planner.url), provider.meter.total().calls]).toEqual([0, 5]);
   });
 
-  it("the caller's strict budget of tokens caps the callee's answers, and is never exceeded", async () => {
+  it("the caller's strict budget of tokens caps the callee's responses, and is never exceeded", async () => {
     const { planner, researcher, baggage } = await start(
       '{name: tokens, per: [session], unit: TotalTokens, reserve: Strict, budget: {limit: 3000, period: Total}}',
     );
@@ -299,7 +299,7 @@ describe('on two sidecars with a control plane', () => {
     expect(await readUsed(researcher)).toEqual({});
   });
 
-  it('an agent of another namespace cannot spend from the caller', async () => {
+  it("an agent in another namespace cannot spend the caller's budget", async () => {
     const { planner, researcher, baggage } = await start(calls('three', 'session', 3), {
       calleeNamespace: 'other',
     });
@@ -307,7 +307,7 @@ describe('on two sidecars with a control plane', () => {
     expect(await spendAll(planner.url)).toBe(3);
   });
 
-  it('the id ends with the task, and no list of tasks shows it', async () => {
+  it("the delegation id expires with the task and never appears in task lists", async () => {
     const { agent, planner, baggage, join } = await start(calls('three', 'session', 3));
     agent.jobs[0]?.end('COMPLETED');
     await until(

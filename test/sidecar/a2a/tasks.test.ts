@@ -32,7 +32,7 @@ async function cancel({ url }: Governed) {
 }
 
 describe.each(DIALECTS)('in %s %s', (binding, version) => {
-  it('a task keeps its slot until the agent ends it, although no client asks', async () => {
+  it('a task keeps its slot until the agent ends it, even if no client polls', async () => {
     const { agent, governed, client } = await start({ version }, binding);
     const { id } = await begin(client);
     expect(await listTasks(governed.url)).toMatchObject([
@@ -45,7 +45,7 @@ describe.each(DIALECTS)('in %s %s', (binding, version) => {
     expect(agent.jobs).toHaveLength(1);
   });
 
-  it('a message that the agent does not take is no tool call', async () => {
+  it("a message that the agent rejects does not count as a tool call", async () => {
     const calls = '{name: calls, unit: ToolCalls, rates: [{limit: 100, window: 744h}]}';
     const { agent, governed, client } = await start({ version }, binding, [calls]);
     await expect(begin(client, { taskId: 'unknown' })).rejects.toThrow();
@@ -102,7 +102,7 @@ it('a stream that is read to its end leaves no task', async () => {
   expect(await listTasks(governed.url)).toEqual([]);
 });
 
-it('a task whose stream is left is charged its time until it ends', async () => {
+it("a task whose stream is abandoned is charged for its full run time", async () => {
   const { agent, governed, client } = await start({}, 'JSONRPC', [SLOT, TIME]);
   const leaving = new AbortController();
   await client.sendMessageStream(toMessage('go'), { signal: leaving.signal }).next();
@@ -128,7 +128,7 @@ it('a stop cancels a task, and its client can still read it', async () => {
   expect((await client.getTask({ id, tenant: '' })).status?.state).toBe(TaskState.TASK_STATE_CANCELED);
 });
 
-it('a cancellation that the agent ignores gains no slot', async () => {
+it('a cancellation that the agent ignores does not free the slot', async () => {
   const { agent, governed, client } = await start({ ignoresCancellations: true });
   await begin(client);
   await cancel(governed);

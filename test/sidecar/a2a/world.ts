@@ -22,7 +22,7 @@ export const DIALECTS = [
   ['HTTP+JSON', '0.3'],
 ] as const;
 
-/** A sidecar with these upstreams, by name and URL. It ends with the test. */
+/** A sidecar with these upstreams, by name and URL. It stops when the test ends. */
 export async function govern(
   policies: string | undefined,
   urls: Readonly<Record<string, string>>,

@@ -19,20 +19,20 @@ function refused(call: Parameters<DeniedCallers['numberOf']>[0]): {
   return { callers, number };
 }
 
-describe('a caller that counts its repeats', () => {
-  it('is known again on another connection', () => {
+describe("a caller that sends a retry count", () => {
+  it('is recognized on another connection', () => {
     const { callers, number } = refused(FIRST);
     expect(callers.numberOf(REPEAT, 1)).toBe(number);
     expect(callers.size).toBe(0);
   });
 
-  it('is another one with a first call at the same time, on the same connection too', () => {
+  it("is distinct from a simultaneous first attempt, even on the same connection", () => {
     const { callers, number } = refused(FIRST);
     expect(callers.numberOf(FIRST, 999)).not.toBe(number);
     expect(callers.size).toBe(1);
   });
 
-  it('is the same caller with an equal first call later: some never count on', () => {
+  it("is recognized by a later identical first attempt, since some clients never increment the count", () => {
     const { callers, number } = refused(FIRST);
     expect(callers.numberOf(FIRST, 1_000)).toBe(number);
   });
@@ -61,30 +61,30 @@ describe('a caller that counts its repeats', () => {
   });
 });
 
-describe('a caller that does not count', () => {
+describe("a caller that sends no retry count", () => {
   const uncounted = { digest: 1, connection: OPEN, repeats: undefined };
 
-  it('is known again on its connection', () => {
+  it('is recognized on its connection', () => {
     const { callers, number } = refused(uncounted);
     expect(callers.numberOf(uncounted, 1)).toBe(number);
   });
 
-  it('is known again on a new connection, at once where the old one is closed', () => {
+  it("is recognized immediately on a new connection if the old one is closed", () => {
     const { callers, number } = refused({ ...uncounted, connection: CLOSED });
     expect(callers.numberOf({ ...uncounted, connection: OTHER }, 1)).toBe(number);
   });
 
-  it('is known again on a new connection beside the old one, later', () => {
+  it("is recognized on a new connection after a delay if the old one is still open", () => {
     const { callers, number } = refused(uncounted);
     expect(callers.numberOf({ ...uncounted, connection: OTHER }, 1_000)).toBe(number);
   });
 
-  it('is a caller of its own beside equal ones that were denied together with it', () => {
+  it("is distinct from identical callers that were denied at the same time", () => {
     const { callers, number } = refused(uncounted);
     expect(callers.numberOf({ ...uncounted, connection: OTHER }, 999)).not.toBe(number);
   });
 
-  it('is previewed as the same, and still expected', () => {
+  it("is recognized by a preview without being removed", () => {
     const { callers, number } = refused(uncounted);
     expect(callers.preview(uncounted, 1)).toBe(number);
     expect(callers.preview({ ...uncounted, digest: 2 }, 1)).toBeUndefined();
@@ -93,7 +93,7 @@ describe('a caller that does not count', () => {
   });
 });
 
-describe('the memory of denied callers', () => {
+describe("the table of denied callers", () => {
   it('is bounded', () => {
     const callers = new DeniedCallers();
     for (let digest = 0; digest < 10_000; digest += 1) {
@@ -102,7 +102,7 @@ describe('the memory of denied callers', () => {
     }
   });
 
-  it('gives what a plain list gives, in any order of denials and retries', () => {
+  it("matches a reference list for any order of denials and retries", () => {
     const step = fc.record({
       digest: fc.nat(2),
       repeats: fc.constantFrom(0, 1),

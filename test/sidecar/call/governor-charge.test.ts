@@ -1,4 +1,4 @@
-// Tool calls that have happened are charged whatever is left, here and at a real owner.
+// Completed tool calls are charged regardless of the remaining amount, both locally and on a real owner.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { FinalDecision } from '../../../core/decide/decision.ts';
@@ -59,7 +59,7 @@ async function search(governor: Governor, pod = WORKLOAD.pod): Promise<string> {
   return 'allowed';
 }
 
-describe('tool calls that have happened', () => {
+describe("tool calls charged after the fact", () => {
   it.each([
     {},
     { restrictedTools: ['web_search'] },

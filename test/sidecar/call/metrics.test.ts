@@ -9,7 +9,7 @@ import { parsePrometheusText } from '../../lib/runtime/prometheus-text.ts';
 const DEFINITIONS: readonly MetricDefinition[] = Object.values(METRICS);
 
 describe('the table of metrics', () => {
-  it.each(DEFINITIONS)('names $name as Prometheus wants it', ({ name, type, unit, doc }) => {
+  it.each(DEFINITIONS)("names $name according to Prometheus conventions", ({ name, type, unit, doc }) => {
     expect(name).toMatch(/^flyball_[a-z]+(_[a-z]+)*$/);
     expect(name.endsWith('_total')).toBe(type === 'counter');
     expect(unit === '' || name.replace(/_total$/, '').endsWith(`_${unit}`)).toBe(true);
@@ -24,7 +24,7 @@ describe('the table of metrics', () => {
     }
   });
 
-  it('has buckets that ascend, so few that a histogram stays small', () => {
+  it("has a small number of ascending histogram buckets", () => {
     for (const definition of DEFINITIONS) {
       if (definition.type !== 'histogram') continue;
       expect(definition.buckets.toSorted((a, b) => a - b)).toEqual(definition.buckets);
@@ -120,7 +120,7 @@ describe('the metrics of a process', () => {
     [0, 'none'],
     [600, 'none'],
     [Number.NaN, 'none'],
-  ])('class status %d as %s', (status, expected) => {
+  ])('classify status %d as %s', (status, expected) => {
     expect(toStatusClass(status)).toBe(expected);
   });
 });

@@ -8,15 +8,15 @@ import { call, callMany, startControlled, startScripted } from './controlled.ts'
 const HUNDRED = '{name: all, unit: Requests, rates: [{limit: 100, window: 744h}], onLimit: {action: Deny}}';
 const TWO_AT_ONCE = '{name: slots, unit: Concurrency, max: 2, onLimit: {action: Deny}}';
 
-/** An answer that takes longer than whatever a test does meanwhile. */
+/** A response slow enough to outlast the test's other steps. */
 const SLOW = { 'x-provider-think-ms': '5000' };
 
 describe('a stream that breaks in the middle of calls', () => {
-  it('costs no unit of a limit, and gives none away', async () => {
+  it("neither loses nor over-grants units", async () => {
     const control = await startScripted(policyOf([HUNDRED]));
     const sidecar = await startControlled([control.address]);
     const statuses: number[] = [];
-    // Calls that reach no owner for 2 s are denied and charged nowhere: others come after them.
+    // Calls that reach no owner within 2 s are denied without charge, so keep sending more.
     do {
       const calls = callMany(sidecar, 30);
       if (statuses.length < 90) {
@@ -35,7 +35,7 @@ describe('a stream that breaks in the middle of calls', () => {
 });
 
 describe('slots of running calls', () => {
-  it('are taken at the next owner too, until the calls end', async () => {
+  it("stay occupied under the next owner until the calls end", async () => {
     const control = await startScripted(policyOf([TWO_AT_ONCE]));
     const sidecar = await startControlled([control.address]);
     const running = [call(sidecar, SLOW), call(sidecar, SLOW)];
@@ -77,7 +77,7 @@ describe('limits of several owners', () => {
       `{name: l, match: {upstreams: [${upstream}]}, unit: Requests, rates: [{limit: ${limit}, window: 744h}], onLimit: {action: Deny}}`,
     ]).replace('name: test', `name: ${name}`);
 
-  it('are charged for a call by all of them or by none', async () => {
+  it("are either all charged for a call or not at all", async () => {
     const policies = [ofPolicy('wide', 10, '"*"'), ofPolicy('narrow', 1, 'openai')].join('---\n');
     const control = await startScripted(policies);
     const sidecar = await startControlled([control.address], { upstreams: { mail: '/tools' } });

@@ -1,17 +1,17 @@
-// Sidecars with a control plane, and calls through them. What a test starts here ends with the test.
+// Sidecars with a control plane, and calls through them. Everything is stopped when the test ends.
 
 import { onTestFinished } from 'vitest';
 import { type Governed, type GovernedOptions, startGoverned } from '../governed.ts';
 import { ScriptedControl } from './scripted-control.ts';
 
-/** A control plane that does as the test says. */
+/** Starts a scripted control plane. */
 export async function startScripted(policies: string, name?: string): Promise<ScriptedControl> {
   const control = await ScriptedControl.start(policies, name);
   onTestFinished(() => control.close());
   return control;
 }
 
-/** A sidecar that begins with these replicas, HOST:PORT each. */
+/** Starts a sidecar with these initial replica addresses (HOST:PORT). */
 export async function startControlled(
   addresses: readonly string[],
   options: Partial<GovernedOptions> = {},
@@ -26,19 +26,19 @@ export async function startControlled(
   return governed;
 }
 
-/** The answer to one call, its body read. */
+/** Makes one call and returns the response, with its body read. */
 export async function call({ openaiBaseUrl }: Governed, headers: Record<string, string> = {}) {
   const response = await fetch(`${openaiBaseUrl}/models`, { headers });
   return { status: response.status, headers: response.headers, body: await response.text() };
 }
 
-/** The statuses of as many calls at once, ascending. */
+/** Makes `count` concurrent calls and returns their sorted statuses. */
 export async function callMany(sidecar: Governed, count: number): Promise<number[]> {
   const answers = await Promise.all(Array.from({ length: count }, () => call(sidecar)));
   return answers.map(({ status }) => status).sort();
 }
 
-/** What `/readyz` says: its status, and its sentences by name. */
+/** The status of `/readyz`, and its messages by name. */
 export async function readiness({ sidecar }: Governed) {
   const response = await fetch(`http://127.0.0.1:${sidecar.healthPort}/readyz`);
   const lines = (await response.text()).trimEnd().split('\n');

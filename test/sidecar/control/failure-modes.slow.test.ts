@@ -10,14 +10,14 @@ import type { ScriptedControl } from './scripted-control.ts';
 const THREE = '{name: all, unit: Requests, rates: [{limit: 3, window: 744h}], onLimit: {action: Deny}}';
 const BUDGET = '{name: money, unit: USD, budget: {limit: 5, period: Month}}';
 
-/** How an owner goes missing. */
+/** The ways in which an owner can become unavailable. */
 const LOSSES: readonly (readonly [string, (control: ScriptedControl) => unknown])[] = [
   ['is gone', (control) => control.close()],
   ['says nothing any more', (control) => Object.assign(control, { isFrozen: true })],
   ['owns nothing any more', (control) => control.disown()],
 ];
 
-/** Limits without an owner, as the metrics have them. */
+/** Limits without an owner, according to the metrics. */
 async function ownerless(sidecar: Governed): Promise<readonly (readonly unknown[])[]> {
   const family = parsePrometheusText(await sidecar.metrics()).get('flyball_ownerless_limits');
   return (family?.samples ?? []).map(({ labels, value }) => [labels.limit, labels.calls, value]);
@@ -27,13 +27,13 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
   it.each([
     'Closed',
     'Share',
-  ])('failureMode %s denies after 2 s, says when to come again, and leaves the pod ready', async (mode) => {
+  ])("failureMode %s denies after 2 s with a retry time, and the pod stays ready", async (mode) => {
     const control = await startScripted(policyOf([THREE], `  failureMode: ${mode}\n`));
     const sidecar = await startControlled([control.address]);
     expect((await call(sidecar)).status).toBe(200);
     lose(control);
     const startMs = performance.now();
-    // Unlike a clock, it does not go on while this process stands still.
+    // Unlike a clock, this counter does not advance while the process is stalled.
     let tenths = 0;
     const ticker = setInterval(() => tenths++, 100);
     const { status, headers } = await call(sidecar);
@@ -50,7 +50,7 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
     });
   });
 
-  it('failureMode Open lets the sidecar enforce the limit alone, with the numbers of the limit', async () => {
+  it("failureMode Open lets the sidecar enforce the full limit locally", async () => {
     const control = await startScripted(policyOf([THREE], '  failureMode: Open\n'));
     const sidecar = await startControlled([control.address]);
     expect((await call(sidecar)).status).toBe(200);
@@ -67,7 +67,7 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
 });
 
 describe('without an owner', () => {
-  it('a budget is Closed, whatever its policy says', async () => {
+  it("a budget fails closed regardless of its policy", async () => {
     const control = await startScripted(policyOf([BUDGET], '  failureMode: Open\n'));
     const sidecar = await startControlled([control.address]);
     expect((await call(sidecar)).status).toBe(200);
@@ -82,7 +82,7 @@ describe('without an owner', () => {
     expect(await callMany(sidecar, 5)).toEqual([200, 200, 200, 200, 200]);
   });
 
-  it('limits of the process itself go on as before', async () => {
+  it("local limits keep working", async () => {
     const own =
       '{name: own, per: [session], unit: Requests, rates: [{limit: 3, window: 744h}], onLimit: {action: Deny}}';
     const control = await startScripted(policyOf([own]));
@@ -96,7 +96,7 @@ describe('without an owner', () => {
     );
   });
 
-  it('the record of a call says how long it waited for one', async () => {
+  it("the decision record shows how long the call waited for an owner", async () => {
     const control = await startScripted(policyOf([THREE]));
     const sidecar = await startControlled([control.address]);
     await control.close();

@@ -15,7 +15,7 @@ const FORTY = policyOf([
   '{name: at-owner, match: {models: [gpt-5]}, unit: Concurrency, max: 1}',
 ]);
 
-/** The share of a sidecar with few calls at once. */
+/** The share of a sidecar with few concurrent calls. */
 const SHARE = 8;
 
 /** Makes one call at each sidecar, and resolves once all have their shares. */
@@ -26,7 +26,7 @@ async function lease(world: ControlWorld, sidecars: readonly Governed[]): Promis
     () => store.read(HELD_SHARES_PREFIX),
     ({ entries }) => entries.some(({ value }) => JSON.parse(value).shares.length === sidecars.length),
   );
-  // Saved shares are leased at once, so they arrive before these grants.
+  // Saved shares are leased immediately, so they arrive before these grants.
   for (const sidecar of sidecars) await askChat(sidecar, chatBody({ model: 'gpt-5' }));
 }
 
@@ -54,7 +54,7 @@ async function keepOpen(sidecar: Governed, calls: number, signal: AbortSignal): 
 
 const openAt = ({ provider }: Governed): number => provider.meter.report().openCalls;
 
-it('calls pass while the control plane is gone, and the next owner sets aside the slots of sidecars that cannot reach it', async () => {
+it("allows calls in an outage, and the next owner reserves the slots of unreachable sidecars", async () => {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const first = await world.start(FORTY);

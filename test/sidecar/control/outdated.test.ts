@@ -1,4 +1,4 @@
-// Limits change their names while sidecars have calls under them, and some sidecars cannot take the policies that say so.
+// Limits are renamed while calls are in flight, and some sidecars cannot apply the new policies.
 
 import { expect, it } from 'vitest';
 import { policyOf } from '../governed.ts';
@@ -30,7 +30,7 @@ it('calls at a sidecar that applies the policies a moment later are all counted 
 it.each([
   'Open',
   'Share',
-])('a sidecar that cannot apply the policies has no limit of its own (failureMode %s), and says so', async (mode) => {
+])("a sidecar reports that it cannot apply the policies and uses no local limit (failureMode %s)", async (mode) => {
   const control = await startScripted(limitOf('old', `  failureMode: ${mode}\n`));
   const sidecar = await startControlled([control.address]);
   expect((await call(sidecar)).status).toBe(200);

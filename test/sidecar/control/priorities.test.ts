@@ -16,7 +16,7 @@ function policiesOf(limit: string): string {
   return `${policyOf([`{name: all, unit: Requests, ${limit}}`])}---\n${priority}`;
 }
 
-it('an owner holds calls of a Critical sidecar that would come too late for a Normal one', async () => {
+it("an owner holds a Critical sidecar's calls that would time out at Normal priority", async () => {
   // One call every 10 s, and a minute to wait: six calls.
   const control = await startScripted(
     policiesOf('rates: [{limit: 1, window: 10s, strict: true}], onLimit: {maxWait: 60s}'),
@@ -33,7 +33,7 @@ it('an owner holds calls of a Critical sidecar that would come too late for a No
     () => control.asks.size,
     (asks) => asks >= 7,
   );
-  // Beside an equal agent the fourth would be the eighth in the queue.
+  // Competing with an agent of equal priority, the fourth call would be eighth in the queue.
   const statuses = send(fraud, 4);
   await until(
     () => control.asks.size,
@@ -44,7 +44,7 @@ it('an owner holds calls of a Critical sidecar that would come too late for a No
   await Promise.all(before);
 });
 
-it('a priority is seen in the log, in a metric, and where a denial is explained', async () => {
+it("the priority appears in the log, a metric and the explanation of a denial", async () => {
   const control = await startScripted(
     policiesOf('rates: [{limit: 1, window: 744h, strict: true}], onLimit: {action: Deny}'),
   );

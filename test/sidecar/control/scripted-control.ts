@@ -1,4 +1,4 @@
-// A control plane that does as a test says: it speaks the protocol over real streams, and every shard has a real owner.
+// A scripted control plane that uses real streams and has a real owner for every shard.
 
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
@@ -39,10 +39,10 @@ const TICK_MS = 10;
 export class ScriptedControl {
   /** The sidecars that have connected, oldest first. */
   readonly hellos: Hello[] = [];
-  /** What was acknowledged, oldest first. */
+  /** The acknowledgements received, oldest first. */
   readonly applied: PoliciesApplied[] = [];
   readonly appliedLabels: LabelsApplied[] = [];
-  /** Reports that came so far. */
+  /** The number of reports received. */
   reports = 0;
   /** Reserve requests received so far, each once. */
   readonly asks = new Set<string>();
@@ -98,7 +98,7 @@ export class ScriptedControl {
     return `127.0.0.1:${this.#port}`;
   }
 
-  /** Puts other policies into force, here and at every sidecar; `sent`: documents that sidecars get instead. */
+  /** Activates new policies here and on every sidecar. `sent` overrides the documents that sidecars receive. */
   async publish(policies: string, sent?: readonly string[]): Promise<void> {
     const load = await createTextSource(policies).load();
     if (load.kind === 'broken') throw new Error('the policies of a test are broken');
@@ -106,7 +106,7 @@ export class ScriptedControl {
     this.send(sent ?? load.documents);
   }
 
-  /** Sends documents whatever they are. `isPartial`: the owners know that they could not read them all. */
+  /** Sends documents without validating them. `isPartial` tells the owners that not all of them could be parsed. */
   send(documents: readonly string[], isPartial = false): void {
     this.#documents = documents;
     this.#revision += 1;
@@ -120,7 +120,7 @@ export class ScriptedControl {
     for (const { stream } of this.#sessions) say(stream, { case: 'labels', value });
   }
 
-  /** Every shard gets an owner that knows nothing of the one before. */
+  /** Replaces every shard's owner without a handover. */
   replaceOwners(): void {
     this.#epoch += 1;
     this.#owners.clear();
@@ -134,12 +134,12 @@ export class ScriptedControl {
     for (const { stream } of this.#sessions) say(stream, { case: 'owners', value: this.#ownership() });
   }
 
-  /** So much time passes for the owners at once. */
+  /** Advances the owners' clock by `ms`. */
   advance(ms: number): void {
     this.#aheadMs += ms;
   }
 
-  /** Breaks every connection. Sidecars may come again. */
+  /** Drops every connection. Sidecars may reconnect. */
   cut(): void {
     for (const socket of this.#sockets) socket.destroy();
   }
@@ -229,7 +229,7 @@ export class ScriptedControl {
     this.#answer();
   }
 
-  /** Saves the use of the owners at once, and sends their replies. */
+  /** Saves the owners' usage immediately and sends their replies. */
   #answer(): void {
     for (const owner of this.#owners.values()) {
       const due = owner.takeDueUse();

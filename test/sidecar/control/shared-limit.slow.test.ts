@@ -1,4 +1,4 @@
-// Sidecars in front of a provider and real control replicas, all in this process: what they share is counted once.
+// Sidecars in front of a provider and real control replicas, all in this process: shared usage is counted once.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ControlWorld } from '../../operator/control-world.ts';
@@ -26,7 +26,7 @@ async function useUp(sidecar: Governed, statuses: number[]): Promise<void> {
   while (!statuses.slice(-10).every((status) => status === 429));
 }
 
-/** What reached the providers behind these sidecars. */
+/** The number of calls that reached these sidecars' providers. */
 function arrived(...sidecars: readonly Governed[]): number {
   return sidecars.reduce((sum, { provider }) => sum + provider.meter.total().calls, 0);
 }
@@ -39,7 +39,7 @@ async function startPair(addresses: readonly string[]): Promise<[Governed, Gover
 }
 
 describe('a limit of 100 that two sidecars share', () => {
-  it('allows exactly 100 of 400 calls that come at once', async () => {
+  it("allows exactly 100 of 400 concurrent calls", async () => {
     const { address } = await world.start(HUNDRED);
     const pair = await startPair([address]);
     const statuses = (await Promise.all(pair.map((sidecar) => callMany(sidecar, 200)))).flat();
@@ -48,7 +48,7 @@ describe('a limit of 100 that two sidecars share', () => {
     expect(arrived(...pair)).toBe(100);
   });
 
-  it('is counted on by its next owner, which takes over gracefully', async () => {
+  it("keeps its count through a graceful owner handover", async () => {
     const first = await world.start(HUNDRED);
     const pair = await startPair([first.address]);
     expect(await callMany(pair[0], 40)).toEqual(Array(40).fill(200));
@@ -66,7 +66,7 @@ describe('a limit of 100 that two sidecars share', () => {
 });
 
 describe('a strict budget of 5,000 tokens that two sidecars share', () => {
-  it('is used to its end and never beyond, by calls with a cap of 100,000', async () => {
+  it("is fully used but never exceeded by calls with a cap of 100,000", async () => {
     const { address } = await world.start(
       policyOf(['{name: all, unit: TotalTokens, reserve: Strict, budget: {limit: 5000, period: Total}}']),
     );

@@ -85,7 +85,7 @@ describe('a sidecar', () => {
     expect(JSON.stringify(lines)).not.toContain('secret');
   });
 
-  it('denies a call under a limit per omitted claim, with the cause', async () => {
+  it("denies a call, with the cause, under a limit keyed by an omitted claim", async () => {
     const { status, body } = await call(await start(limitOf(PER_GROUP)), await signed(OVERAGE));
     expect([status, body]).toEqual([401, expect.stringContaining('left out of the user token')]);
   });
@@ -110,7 +110,7 @@ describe('a sidecar', () => {
   });
 });
 
-describe('a denial under a limit per list', () => {
+describe("a denial under a limit keyed by a list claim", () => {
   async function denialOf(usedUp: string[], limit = limitOf(PER_GROUP)): Promise<string> {
     const sidecar = await start(limit);
     await statusesOf(sidecar, { groups: usedUp });
@@ -132,7 +132,7 @@ describe('a denial under a limit per list', () => {
     );
   });
 
-  it('omits a member whose name would make a framework give up, if waiting helps', async () => {
+  it("omits a member from a retryable denial if its name would make a framework give up", async () => {
     expect(await denialOf(['billing'], RATE)).toMatch(/^Rate limit reached(?!.*billing)/);
     expect(await denialOf(['billing'])).toContain('"billing"');
   });
@@ -170,7 +170,7 @@ describe('two sidecars with a control plane', () => {
   it('charge each of 200 groups', async () => {
     const [one, two] = await startPair(limitOf(PER_GROUP));
     const groups = Array.from({ length: 200 }, (_, at) => `g${at}`);
-    // On a busy machine the first 200 reserve requests may time out. They are then charged nowhere.
+    // On a busy machine the first 200 reserve requests may time out. They are then not charged.
     await until(
       () => statusesOf(one, { groups }),
       ([status]) => status === 200,

@@ -31,7 +31,7 @@ const PER_TAG = policyOf([oneEach('tag:project')]);
 const PER_LABEL = policyOf([oneEach('label:team')]);
 const tagged = (project: string) => ({ 'flyball-tag-project': project });
 
-/** Does `ask` for each value in turn. */
+/** Calls `ask` for each value sequentially. */
 async function inTurn<Value, Result>(values: readonly Value[], ask: (value: Value) => Promise<Result>) {
   const results: Result[] = [];
   for (const value of values) results.push(await ask(value));
@@ -65,13 +65,13 @@ describe('a tag', () => {
     expect((await call(world, tagged('c'))).status).toBe(429);
   });
 
-  it('named like a property of every object is missing like any other', async () => {
+  it("named like an Object.prototype property is missing by default like any other", async () => {
     const world = await startWorld(policyOf([oneEach('tag:constructor')]));
     await world.client.reserve({ call: CHAT });
     expect((await call(world)).status).toBe(429);
   });
 
-  it('counts on a WebSocket', async () => {
+  it('applies on a WebSocket', async () => {
     const world = await startSocketWorld({
       policies: policyOf([oneEach('tag:project', ', match: {kinds: [LLM]}')]),
     });
@@ -81,7 +81,7 @@ describe('a tag', () => {
     expect(answers.map(({ type }) => type === 'error')).toEqual([false, true, false]);
   });
 
-  it('counts for a tunnel, and is rejected if it is sent twice', async () => {
+  it('applies to a tunnel, and is rejected if it is sent twice', async () => {
     const world = await startProxy(PER_TAG);
     const heads = await inTurn([['a'], ['a'], ['b'], ['c', 'd']], async (values) => {
       const { socket, head } = await world.tunnel(
@@ -94,7 +94,7 @@ describe('a tag', () => {
     expect(heads).toEqual(['200', '429', '200', '401']);
   });
 
-  it('counts for a task and for MCP, and is not forwarded', async () => {
+  it("applies to tasks and MCP, and is not forwarded", async () => {
     const world = await startTaskWorld({
       policies: taskPolicy({ limits: [oneEach('tag:project', '', 'ToolCalls')] }),
     });
@@ -157,7 +157,7 @@ describe('a claim', () => {
 describe('a label', () => {
   const teamOf = async (governed: Governed) => (await viewOf(governed))?.[0]?.key['label:team'];
 
-  it('counts for MCP over stdio', async () => {
+  it('applies to MCP over stdio', async () => {
     const world = await startWorld(PER_LABEL, { settings: { labels: new Map([['team', 'sales']]) } });
     const ended = new AbortController();
     await new SidecarClient(new URL(world.url), 'office').decide(
@@ -168,7 +168,7 @@ describe('a label', () => {
     expect(await viewOf(world)).toMatchObject([{ key: { 'label:team': 'sales' }, remaining: 0 }]);
   });
 
-  it("is the namespace's, else the pod's, and follows both while the pod runs", async () => {
+  it("comes from the namespace, or else the pod, and tracks changes to both", async () => {
     const api = new FakeApi();
     const NAMESPACE = '/api/v1/namespaces/default';
     const label = (path: string, labels: object): void =>

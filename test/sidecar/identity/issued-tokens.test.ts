@@ -153,7 +153,7 @@ describe('a token with 200 long groups', async () => {
   const POLICY = policyOf([limitOf('Requests')]);
   const withKeys = () => ({ settings: { userKeys: keysFile() } });
 
-  it('counts over HTTP/1.1 and HTTP/2', async () => {
+  it('works over HTTP/1.1 and HTTP/2', async () => {
     const world = await startWorld(POLICY, withKeys());
     expect((await call(world, headers)).status).toBe(200);
     const session = connectHttp2(world.url);
@@ -162,7 +162,7 @@ describe('a token with 200 long groups', async () => {
     expect(response[':status']).toBe(429);
   });
 
-  it('counts on a WebSocket', async () => {
+  it('works on a WebSocket', async () => {
     const policies = policyOf([limitOf('Requests', ', kinds: [LLM]')]);
     const socket = await connect(await startSocketWorld({ policies, ...withKeys() }), RESPONSES, headers);
     expect([await socket.ask(), await socket.ask()].map(({ type }) => type === 'error')).toEqual([
@@ -171,7 +171,7 @@ describe('a token with 200 long groups', async () => {
     ]);
   });
 
-  it('counts for a tunnel', async () => {
+  it('works for a tunnel', async () => {
     const world = await startProxy(POLICY, withKeys());
     const statusOf = async () => {
       const { socket, head } = await world.tunnel('a.test:443', `Flyball-User-Token: ${token}\r\n`);
@@ -181,7 +181,7 @@ describe('a token with 200 long groups', async () => {
     expect([await statusOf(), await statusOf()]).toEqual(['200', '429']);
   });
 
-  it('counts for a task', async () => {
+  it('works for a task', async () => {
     const policies = taskPolicy({ limits: [limitOf('ToolCalls')] });
     const world = await startTaskWorld({ policies, ...withKeys() });
     await world.submit(headers);

@@ -7,7 +7,10 @@ export type TokenIssuer = {
   /** Its public key, in the form of a key set. */
   readonly jwk: JWK;
   readonly publicKey: KeyObject;
-  /** A token of these claims; undefined takes a claim away. By default it is alice's and ends in an hour. */
+  /**
+   * Signs a token with these claims. Set a claim to undefined to omit it. By default, the token is alice's and expires
+   * in an hour.
+   */
   sign(
     claims?: Readonly<Record<string, unknown>>,
     header?: { readonly alg?: string; readonly kid?: string | undefined },

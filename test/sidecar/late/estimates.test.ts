@@ -68,7 +68,7 @@ it("a payer's strict budget is charged no more than the output cap that it has i
   expect((await untilOpenJob(state))?.spendMicros).toBeLessThanOrEqual(500_000);
 });
 
-it('a job on an own server stays charged for its compute time', async () => {
+it('a job on a self-hosted server stays charged for its compute time', async () => {
   const state = temporaryFolder();
   const policies = policyOf(['{name: gpu, unit: ComputeSeconds, budget: {limit: 1000, period: Total}}']);
   const provider = await createProvider({});

@@ -1,4 +1,4 @@
-// Background responses that one process starts and another fetches. The provider's meter is the judge.
+// Background responses that one process starts and another fetches. Results are checked against the provider's meter.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -104,7 +104,7 @@ it('without a state folder, reports what the budget was charged as an estimate a
   expect(sidecar.sidecar.usage()).toMatchObject([{ spendMicros: all, estimatedCalls: 1 }]);
 });
 
-it('denies a job at the bound under a budget, until a result is fetched, and not under other limits', async () => {
+it("at job capacity, denies new jobs only under a budget, until a result is fetched", async () => {
   const { folder, start } = await createMachine();
   const sidecar = await start('a');
   const id = await startJob(sidecar);

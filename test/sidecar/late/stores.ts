@@ -20,7 +20,7 @@ import { SILENT } from '../../silent-log.ts';
 
 export type StoreWorld = {
   readonly store: LateStore;
-  /** What a replica does every few seconds. */
+  /** Runs the refresh that a replica performs every few seconds. */
   refresh(): Promise<void>;
   /** The queued corrections of BUCKET. Call it once. */
   corrections(): Promise<Correction[]>;

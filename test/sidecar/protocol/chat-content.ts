@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 
-/** Text whose bytes JSON.stringify writes as they are, but for quotes, backslashes and line breaks. */
+/** Text that JSON.stringify leaves unescaped, except for quotes, backslashes and line breaks. */
 export const text = fc.string({ unit: fc.constantFrom(...'ab 1{}[]":,\\\né蒸🚂'), maxLength: 40 });
 
 const data = fc.stringMatching(/^[A-Za-z0-9+/]{0,60}$/);

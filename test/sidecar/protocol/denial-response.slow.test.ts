@@ -23,7 +23,10 @@ const CONTEXT: DenialContext = {
 
 const UPSTREAM_TIMEOUT: Reason = 'UPSTREAM_TIMEOUT';
 
-/** What each dialect says natively, written a second time: OpenAI status/type/code | Anthropic | problem type | Google status. */
+/**
+ * An independent copy of each dialect's native errors: OpenAI status/type/code | Anthropic | problem type | Google
+ * status.
+ */
 const NATIVE: Readonly<
   Record<DenyClass, readonly [openai: string, anthropic: string, http: string, gemini: string]>
 > = {
@@ -107,7 +110,7 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
     expectGolden(import.meta.url, `answers-${name}.txt`, toTranscript(name));
   });
 
-  it('is of valid headers and a JSON body of at most 2 KiB whatever the denial holds', () => {
+  it("has valid headers and a JSON body of at most 2 KiB for any denial", () => {
     fc.assert(
       fc.property(anyDenial, (denial) => {
         const answer = toDenialResponse(denial, CONTEXT);
@@ -124,7 +127,7 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
     );
   });
 
-  it('holds the longest legal names within 2 KiB, however many limits were violated', () => {
+  it('fits the longest legal names within 2 KiB, however many limits were violated', () => {
     const longest = sampleViolation({
       policy: { namespace: 'n'.repeat(63), name: 'p'.repeat(253), revision: Number.MAX_SAFE_INTEGER },
       quota: 999_999_999_999_999,
@@ -148,7 +151,7 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
     }
   });
 
-  it('reads nothing of a denial but what the contract lists', () => {
+  it("reads only the denial fields that the contract lists", () => {
     const canary = 'CANARY-prompt-or-key';
     const violation = {
       ...sampleViolation(),
@@ -166,25 +169,25 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
     }
   });
 
-  it('does not say the name of a limit where it would end the waiting', () => {
+  it("omits a limit's name if it would make a client stop retrying", () => {
     const violations = [sampleViolation({ policy: { namespace: 'agents', name: 'billing', revision: 1 } })];
     expect(textOf(bodyOf(toDenialResponse(sampleDenial({ violations }), CONTEXT)))).not.toContain('billing');
   });
 
-  it.each(DENY_CLASSES)('answers %s natively', (denyClass) => {
+  it.each(DENY_CLASSES)("renders %s in the native format", (denyClass) => {
     const reason = CARRIED.find(([candidate]) => candidate === denyClass)?.[1] ?? UPSTREAM_TIMEOUT;
     expect(nativeOf(toDenialResponse(denialOf(denyClass, reason, 1), CONTEXT))).toBe(
       NATIVE[denyClass][NAMES.indexOf(name)],
     );
   });
 
-  it('answers 504 where the upstream did not answer in time', () => {
+  it("returns 504 for an upstream timeout", () => {
     const answer = toDenialResponse(denialOf('UPSTREAM_FAILED', UPSTREAM_TIMEOUT, 0), CONTEXT);
     expect(answer.status).toBe(504);
     expect(bodyOf(answer).title).toBe(name === 'http' ? 'Gateway Timeout' : undefined);
   });
 
-  it('says the same text as the other dialects', () => {
+  it("has the same message as the other dialects", () => {
     const denial = denialOf('DEFERRED', 'SPEND_RATE_EXCEEDED', 1);
     const texts = NAMES.map((dialect) =>
       textOf(JSON.parse(DIALECTS[dialect].toDenialResponse(denial, CONTEXT).body)),
@@ -196,7 +199,7 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
 describe('the headers of every denial', () => {
   const anyDialect = fc.constantFrom(...NAMES);
 
-  it('say whose decision it is and why, and forbid storing it', () => {
+  it("identify the decision and its reason, and forbid caching", () => {
     for (const name of NAMES) {
       expect(headersOf(DIALECTS[name].toDenialResponse(sampleDenial(), CONTEXT))).toMatchObject({
         'flyball-decision': CONTEXT.decisionId,
@@ -208,7 +211,7 @@ describe('the headers of every denial', () => {
     }
   });
 
-  it('announce waits as their class says: whole numbers of at least 1, the seconds never shorter', () => {
+  it("report waits by class as positive integers, with seconds rounded up", () => {
     fc.assert(
       fc.property(anyDenial, anyDialect, (denial, name) => {
         const headers = headersOf(DIALECTS[name].toDenialResponse(denial, CONTEXT));
@@ -258,7 +261,7 @@ describe('the headers of every denial', () => {
     );
   });
 
-  it('carry no levels where these are not the cause', () => {
+  it("omit bucket levels when they are not the cause", () => {
     for (const name of NAMES) {
       const answer = DIALECTS[name].toDenialResponse(
         denialOf('FORBIDDEN', 'MODEL_WITHOUT_PRICE', 1),
@@ -269,7 +272,7 @@ describe('the headers of every denial', () => {
     }
   });
 
-  it('challenge with a 401, and only then', () => {
+  it("include an authentication challenge only with a 401", () => {
     for (const [denyClass, reason] of CARRIED) {
       const headers = headersOf(http.toDenialResponse(denialOf(denyClass, reason, 0), CONTEXT));
       expect(headers['www-authenticate']).toBe(denyClass === 'UNAUTHENTICATED' ? 'Flyball' : undefined);
@@ -277,7 +280,7 @@ describe('the headers of every denial', () => {
   });
 });
 
-describe('the rate headers of the providers', () => {
+describe("provider rate limit headers", () => {
   const violations = [
     sampleViolation({ unit: 'Requests', quota: 5, remaining: 0 }),
     sampleViolation({ unit: 'USD' }),
@@ -287,7 +290,7 @@ describe('the rate headers of the providers', () => {
   const rateHeaders = (answer: HttpResponse) =>
     answer.headers.filter(([header]) => header.includes('-ratelimit-'));
 
-  it('of OpenAI give the first violated limit of each family, and the reset of the binding one', () => {
+  it("for OpenAI report the first violated limit of each family and the binding limit's reset", () => {
     expect(rateHeaders(openai.toDenialResponse(sampleDenial({ violations }), CONTEXT))).toEqual([
       ['x-ratelimit-limit-requests', '5'],
       ['x-ratelimit-remaining-requests', '0'],
@@ -297,7 +300,7 @@ describe('the rate headers of the providers', () => {
     ]);
   });
 
-  it('of Anthropic keep input and output tokens apart, and reset at a whole second', () => {
+  it("for Anthropic separate input and output tokens, and reset on a whole second", () => {
     expect(rateHeaders(anthropic.toDenialResponse(sampleDenial({ violations }), CONTEXT))).toEqual([
       ['anthropic-ratelimit-requests-limit', '5'],
       ['anthropic-ratelimit-requests-remaining', '0'],
@@ -309,14 +312,14 @@ describe('the rate headers of the providers', () => {
     ]);
   });
 
-  it('of Anthropic have no reset where no wait is announced', () => {
+  it("for Anthropic omit the reset if there is no wait", () => {
     const denial: Denial = denialOf('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', 1);
     const names = rateHeaders(anthropic.toDenialResponse(denial, CONTEXT)).map(([header]) => header);
     expect(names.some((header) => header.endsWith('-reset'))).toBe(false);
   });
 });
 
-describe('the details of Google', () => {
+describe("Google error details", () => {
   const detailsOf = (denial: Denial) => {
     const { details } = JSON.parse(gemini.toDenialResponse(denial, CONTEXT).body).error;
     return Object.fromEntries(
@@ -327,7 +330,7 @@ describe('the details of Google', () => {
     );
   };
 
-  it('name the reason, the wait and the limits, whatever these are called', () => {
+  it("include the reason, the wait and the limits, for any limit names", () => {
     const violations = [sampleViolation({ limit: 'PerDay' })];
     expect(detailsOf({ ...sampleDenial({ violations }), waitMs: 3141 })).toEqual({
       ErrorInfo: { reason: 'TOKEN_RATE_EXCEEDED', domain: 'flyball.dev' },
@@ -336,11 +339,11 @@ describe('the details of Google', () => {
     });
   });
 
-  it('have no wait where waiting does not help', () => {
+  it("omit the wait for non-retryable denials", () => {
     expect(detailsOf(denialOf('EXHAUSTED', 'BUDGET_EXHAUSTED', 1))).not.toHaveProperty('RetryInfo');
   });
 
-  it('come with the words after which Gemini CLI stops where a budget does not come back', () => {
+  it("include the phrase that stops Gemini CLI if a budget never resets", () => {
     const { body } = gemini.toDenialResponse(denialOf('EXHAUSTED', 'BUDGET_EXHAUSTED', 1), CONTEXT);
     expect(JSON.parse(body).error.message).toMatch(/\b(spending|spend)\s+cap\b/i);
   });
@@ -353,7 +356,7 @@ type Body = {
   readonly error?: {
     readonly type: string;
     readonly code?: string;
-    /** Google's. */
+    /** Only in Google's errors. */
     readonly status?: string;
     readonly message: string;
     readonly flyball?: unknown;
@@ -375,7 +378,7 @@ function textOf(body: Body): string | undefined {
   return body.detail ?? body.error?.message;
 }
 
-/** Status and names of the answer in its own dialect, as NATIVE writes them. */
+/** The response's status and error names in its own dialect, formatted as in NATIVE. */
 function nativeOf(answer: HttpResponse): string {
   const { type, title, error } = bodyOf(answer);
   const name =

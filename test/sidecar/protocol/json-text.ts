@@ -1,4 +1,4 @@
-// JSON documents for property tests: any value, spaced and escaped in any way that means the same.
+// JSON documents for property tests: any value, with arbitrary equivalent whitespace and escapes.
 
 import fc from 'fast-check';
 

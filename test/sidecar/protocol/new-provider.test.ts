@@ -8,7 +8,7 @@ import { injectionSettings } from '../../operator/inject/settings.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { parrot } from './parrot/protocol.ts';
 
-/** All that the code knows of it. */
+/** The provider's entire definition. */
 const PARROT: Provider = {
   ...OTHER_SERVICE,
   name: 'parrot',
@@ -56,7 +56,7 @@ async function post(path: string, body: string, session = 'a') {
   return response.ok ? response.status : [response.status, text];
 }
 
-describe('a provider that is a folder and a row', () => {
+describe("a provider added with one folder and one table entry", () => {
   it('has its tokens counted, by the model that its path names', async () => {
     expect([await post('/v1beta/models/macaw-2:squawk', 'hello'), asked]).toEqual([
       200,
@@ -67,7 +67,7 @@ describe('a provider that is a folder and a row', () => {
     ]);
   });
 
-  it('has denials in its own words', async () => {
+  it("returns denials in its own error format", async () => {
     expect(await post('/v1beta/models/macaw-2:squawk', 'x'.repeat(400))).toEqual([
       418,
       'Squawk! TOKEN_RATE_EXCEEDED',
@@ -84,7 +84,7 @@ describe('a provider that is a folder and a row', () => {
     expect(asked).toHaveLength(3);
   });
 
-  it('has its SDKs led to the sidecar of a pod', () => {
+  it("has its SDKs pointed at the pod's sidecar", () => {
     const pod = {
       metadata: { labels: { 'flyball.dev/inject': 'enabled' } },
       spec: { containers: [{ name: 'a' }] },

@@ -1,4 +1,4 @@
-// Kept notes in the APIs that the mock provider lacks. The others are in steps/budget-notes/.
+// Retained budget notes in the APIs that the mock provider lacks. The others are in steps/budget-notes/.
 
 import { expect, it } from 'vitest';
 import { turns as converse } from '../../../sidecar/protocol/bedrock/converse/turns.ts';
@@ -31,7 +31,7 @@ it.each([
       { role: 'tool', content: [{ toolCallId, output: { type: 'text', value: 'ok' } }] },
     ],
   },
-])('a longer history in $field starts with the noted one, also under reasoning', ({
+])("a longer history in $field keeps the annotated history as its prefix, even with reasoning", ({
   field,
   dialect,
   toTurn,

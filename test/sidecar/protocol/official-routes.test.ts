@@ -1,5 +1,5 @@
-// Every route that the official SDKs know, and what it is here. A new version of an SDK may bring new ones: the author
-// of the update decides what they cost, and `make generate` and `REWRITE=1` write that down.
+// Classifies every route in the official SDKs. When an SDK update adds routes, decide what they cost, and record that
+// with `make generate` and `REWRITE=1`.
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
@@ -12,7 +12,7 @@ import { expectGolden } from '../../golden-file.ts';
 const PAGE = readFileSync(new URL('../../../docs/reference/routes.md', import.meta.url), 'utf8');
 const READ = /^(?:GET|DELETE) /;
 
-/** Fewer routes than these mean that an SDK now writes them in a way that is not recognized. */
+/** Finding fewer routes means that an SDK now declares them in an unrecognized way. */
 const LEAST_ROUTES: Readonly<Record<string, number>> = {
   openai: 300,
   anthropic: 200,
@@ -35,7 +35,7 @@ const kinds = BUILT_IN_PROVIDERS.map((provider) => ({
 describe.each(kinds)('the official SDK of $name', ({ name, routes }) => {
   const paid = routes.filter(({ kind }) => kind !== 'free' && kind !== 'report');
 
-  it('reads and deletes for free', () => {
+  it("is not charged for reads and deletes", () => {
     expect(routes.length).toBeGreaterThanOrEqual(LEAST_ROUTES[name] ?? 1);
     expect(paid.filter(({ route }) => READ.test(route))).toEqual([]);
   });
@@ -52,7 +52,7 @@ it('a denial has room for the whole reason', () => {
   );
 });
 
-it('the routes that write for free are those that were found to be free', () => {
+it("only write routes that are known to be free are treated as free", () => {
   const lines = kinds.flatMap(({ name, routes }) =>
     routes
       .filter(({ route, kind }) => kind === 'free' && !READ.test(route))

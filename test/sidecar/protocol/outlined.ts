@@ -23,7 +23,7 @@ export const ENDPOINTS = {
   batch: embedContents('gemini'),
 };
 
-/** Without `stepBytes` it has no outline. */
+/** Without `stepBytes`, the scan has no outline. */
 export function outlined(body: Buffer, stepBytes: number | undefined): JsonScan {
   return new JsonScan(
     body,

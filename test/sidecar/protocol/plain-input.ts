@@ -39,7 +39,10 @@ const MEDIA = new Set([
   'encrypted_content',
 ]);
 
-/** What is counted of a value that was written by JSON.stringify, whose strings need no escape for a control character. */
+/**
+ * Counts the content of a value serialized by JSON.stringify. Its strings must have no control characters that need
+ * escaping.
+ */
 export function countContent(value: unknown): { textBytes: number; media: number } {
   const counted = { textBytes: 0, media: 0 };
   visit(value, counted);
@@ -50,7 +53,7 @@ export function countContent(value: unknown): { textBytes: number; media: number
 export function reorder<Value extends object>(value: fc.Arbitrary<Value>): fc.Arbitrary<Value> {
   return value.chain((object) => {
     const entries = Object.entries(object);
-    // The same members make the same type.
+    // Reordering members does not change the type.
     const all = { minLength: entries.length, maxLength: entries.length };
     return fc.shuffledSubarray(entries, all).map((shuffled) => Object.fromEntries(shuffled) as Value);
   });

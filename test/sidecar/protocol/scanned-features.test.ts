@@ -1,4 +1,4 @@
-// Sampled features must be good enough for the estimator: the promise of 15 % is kept from the bytes of real bodies on.
+// Sampled features must keep the estimator within its 15 % error bound, starting from the bytes of real bodies.
 
 import { describe, expect, it } from 'vitest';
 import { Estimator } from '../../../core/estimate/estimator.ts';
@@ -18,7 +18,7 @@ import {
 import { median } from '../../median.ts';
 import { factsOf } from './transcript.ts';
 
-/** Goes through a class in another order than it was recorded in. */
+/** Visits a class's samples in a different order than they were recorded in. */
 const STRIDE = 7;
 
 function scan(sample: Sample): InputFeatures {
@@ -27,7 +27,7 @@ function scan(sample: Sample): InputFeatures {
 }
 
 describe.each(CLASSES)('the features of %s requests', (corpusClass) => {
-  it('hold every byte of text, and nearly every digit', () => {
+  it("account for every byte of text and nearly every digit", () => {
     const sum = { text: 0, recordedText: 0, digits: 0, recordedDigits: 0 };
     for (const sample of samplesOf(corpusClass, STRIDE)) {
       const { proseBytes, codeBytes, nonAsciiBytes, digitBytes = 0 } = scan(sample);

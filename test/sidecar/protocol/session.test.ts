@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { IN_BODY, OTHER_SERVICE, PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { sessionOf } from '../../../sidecar/protocol/session.ts';
 
-/** In the order in which they win. */
+/** In order of precedence. */
 const NAMES = {
   openai: 'x-claude-code-session-id session-id session_id x-session-id flyball-session body mcp-session-id',
   anthropic:
@@ -15,7 +15,7 @@ describe.each(Object.entries(NAMES))('the session of a call to %s', (provider, o
   const { sessionNames } = PROVIDERS.find(({ name }) => name === provider) ?? OTHER_SERVICE;
   const names = order.split(' ');
 
-  /** The session when these name one each, their own name as its value. */
+  /** The resolved session when each given source is set, with its own name as the value. */
   const sessionFrom = (given: readonly string[]): string | undefined => {
     const headers = new Map(given.filter((name) => name !== IN_BODY).map((name) => [name, name]));
     return sessionOf(sessionNames, headers, given.includes(IN_BODY) ? IN_BODY : undefined);
@@ -23,11 +23,11 @@ describe.each(Object.entries(NAMES))('the session of a call to %s', (provider, o
 
   it.each(
     names.map((name, rank) => [name, names.slice(rank)] as const),
-  )('is %s before all later ones', (name, later) => {
+  )("comes from %s in preference to later sources", (name, later) => {
     for (const other of later) expect(sessionFrom([name, other])).toBe(name);
   });
 
-  it('is unknown when nothing names one, and an empty header names nothing', () => {
+  it("is unknown if no source sets it, and an empty header is ignored", () => {
     expect(sessionFrom([])).toBeUndefined();
     expect(
       sessionOf(

@@ -1,4 +1,4 @@
-// Answers as providers send them, and what a reader makes of their chunks.
+// Sample provider responses, and helpers that feed their chunks to a reader.
 
 import { readFileSync } from 'node:fs';
 import type { Usage } from '../../../core/call/usage.ts';
@@ -19,15 +19,15 @@ export const STREAM: AnswerHead = {
 };
 export const PLAIN: AnswerHead = { status: 200, contentType: 'application/json', contentEncoding: '' };
 
-/** How an answer was asked for: no stream, unless it is said. */
+/** Request facts. Non-streaming by default. */
 export function factsWith(asked: Partial<Asked> = {}): Asked {
   return { stream: false, usageSpliced: false, ...asked };
 }
 
-/** What a request says, and what it says of its one call. */
+/** The facts of a request and of its single call. */
 export type ModelFacts = RequestFacts & CallFacts & { readonly features: InputFeatures };
 
-/** Throws for a request that is not valid, or does not make just one call of a model. */
+/** Throws unless the request is valid and makes exactly one model call. */
 export function factsOf(parsed: ParsedRequest): ModelFacts {
   if (parsed.kind === 'invalid') throw new Error(parsed.problem);
   const [call, ...others] = parsed.facts.calls;
@@ -45,9 +45,9 @@ export type Reading = {
   readonly outputBytes: number;
 };
 
-/** Sends an answer through a reader. `out` is what the caller gets, in latin1. */
+/** Sends a response through a reader. `out` is what the caller gets, in latin1. */
 export function readThrough(reader: UsageReader, chunks: readonly Buffer[]): Reading {
-  // Chunks come from sockets, whose memory is used again: a reader must not rely on it.
+  // Sockets reuse their buffers, so a reader must not retain a chunk.
   const out = chunks.map((chunk) => {
     const own = Buffer.from(chunk);
     const passed = reader.push(own).toString('latin1');

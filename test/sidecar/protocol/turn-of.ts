@@ -1,11 +1,11 @@
-// The turn of a request, read as a sidecar does: from the bounds that its endpoint has noted.
+// The turn of a request, read as a sidecar does: from the bounds that its endpoint has recorded.
 
 import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
 import type { TurnDialect } from '../../../sidecar/protocol/turns/turn-dialect.ts';
 import { type ReadTurn, readTurnInSteps } from '../../../sidecar/protocol/turns/turn-reader.ts';
 import { ENDPOINTS, outlined } from './outlined.ts';
 
-/** Without `stepBytes` the body has no outline. Throws where the endpoint rejects it. */
+/** Without `stepBytes` the body has no outline. Throws if the endpoint rejects it. */
 export function turnSteps(
   body: Buffer,
   dialect: TurnDialect,

@@ -14,7 +14,7 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history 
   const read = (steps: readonly Step[], task?: string) =>
     readTurn(toBody(historyOf(api, steps, task)), DIALECTS[api]);
 
-  it('adds its last result, whatever the id of its call', () => {
+  it("yields its last result, regardless of the call id", () => {
     expect(read([POLL])).toMatchObject({ length: 3, tool: 'process_log', news: [{ failure: 0 }] });
     expect(read([{ args: {}, result: 'other' }, POLL])?.news).toEqual(read([POLL])?.news);
     expect(read([])?.news).toEqual([]);
@@ -30,7 +30,7 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history 
     expect(read([], 'Another task.')?.opening).not.toBe(read([])?.opening);
   });
 
-  it('takes a message together with what the model said, or with its action alone', () => {
+  it("pairs a message with the model's text, or only with its action", () => {
     const reply = (said: string) => {
       const [[field = '', [task] = []] = []] = Object.entries(historyOf(api, [], 'yes'));
       const answer =
@@ -41,7 +41,7 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history 
     expect(reply('I look.\n```\nls\n```')).toBe(reply('Once more.\n```\nls\n```'));
   });
 
-  it('takes a note at its end, and keeps all before it', () => {
+  it("accepts an appended note and preserves earlier content", () => {
     const [items = []] = Object.values(historyOf(api, [POLL]));
     const text = '[Flyball] a "note"';
     const last = {
@@ -54,7 +54,7 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history 
     expect(Object.values(noted)).toEqual([[...items.slice(0, 2), ...last[api]]]);
   });
 
-  it('adds nothing where its last item cannot be parsed', () => {
+  it("yields nothing if its last item cannot be parsed", () => {
     const body = Buffer.from(JSON.stringify(historyOf(api, [POLL])).replace(POLL.result, '\\x'));
     expect(readTurn(body, DIALECTS[api])?.news).toEqual([]);
   });
@@ -95,19 +95,19 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history 
   });
 });
 
-it('a mark for the prompt cache makes no other conversation', () => {
+it("a prompt cache marker does not change a conversation's identity", () => {
   const opening = (content: unknown) =>
     readTurn(toBody({ messages: [{ role: 'user', content }] }), anthropic)?.opening;
   expect(opening([{ type: 'text', text: 'Go.', cache_control: { type: 'ephemeral' } }])).toBe(opening('Go.'));
 });
 
-it('a text in place of a history is its first message', () => {
+it("a plain string input counts as the first message", () => {
   const opening = (input: unknown) => readTurn(toBody({ input }), responses)?.opening;
   expect(opening('Go.')).toBe(opening([{ role: 'user', content: 'Go.' }]));
   expect(opening('Go.')).not.toBe(opening('Stay.'));
 });
 
-it('a reminder beside a result is the same whatever its numbers, and whatever the model said', () => {
+it("a reminder next to a result is compared without its numbers or the model's text", () => {
   const newsOf = (text: string, tokens: number) => {
     const messages = [
       { role: 'assistant', content: text, tool_calls: [{ id: 'c', function: { name: 'look' } }] },
@@ -120,7 +120,7 @@ it('a reminder beside a result is the same whatever its numbers, and whatever th
   expect(newsOf('I look.', 900)).toEqual(newsOf('Once more.', 1_000));
 });
 
-it('a reply to the notice of a withheld call is the same whatever the ids in the notice', () => {
+it("a reply to a withheld call's notice is compared without the ids in the notice", () => {
   const newsOf = (tool: string, digit: string) => {
     const ids = `flyball ${digit.repeat(24)}, decision ${digit.repeat(26)}`;
     const messages = [
@@ -133,7 +133,7 @@ it('a reply to the notice of a withheld call is the same whatever the ids in the
   expect(newsOf('rm', '1')).not.toEqual(newsOf('mail', '1'));
 });
 
-it('messages in one long template differ by what is filled in', () => {
+it("messages with the same long template are distinguished by their variable parts", () => {
   const shape = (question: string) => {
     const content = `${'Rules. '.repeat(200)}${question}${' Be brief.'.repeat(200)}`;
     const messages = [
@@ -163,7 +163,7 @@ it.each([
   [{ thinking: { type: 'adaptive' } }, 'text', false],
   [{ thinking: { type: 'disabled' } }, 'text', true],
   [{ thinking: null }, 'text', true],
-])('a request to Anthropic with %j and a block of %s takes a note: %s', (more, type, isNoted) => {
+])('a request to Anthropic with %j and a block of %s accepts a note: %s', (more, type, isNoted) => {
   const answer = { role: 'assistant', content: [{ type }] };
   const messages = [{ role: 'user', content: 'Go.' }, answer, { role: 'user', content: 'On.' }];
   expect(
@@ -178,7 +178,7 @@ it('a result that is neither text nor a list is not replaced by a note', () => {
   expect(readTurn(body, chat)?.notes.write({ kept: [], transient: 'x' })).toBe(body);
 });
 
-it('a result whose call the provider keeps is not judged', () => {
+it("ignores a result whose call is stored at the provider", () => {
   const input = [{ type: 'function_call_output', call_id: 'c', output: 'ok' }];
   expect(readTurn(toBody({ previous_response_id: 'r', input }), responses)?.news).toEqual([]);
 });

@@ -1,4 +1,4 @@
-// Servers that speak like a provider, and are not it, put usage and its price where the provider does not.
+// Compatible servers may report usage and cost in different places than the original provider.
 
 import { describe, expect, it } from 'vitest';
 import { messages } from '../../../sidecar/protocol/anthropic/messages/endpoint.ts';
@@ -21,7 +21,7 @@ function readPlain(endpoint: Endpoint, answer: object): Reading {
   return readThrough(endpoint.createUsageReader(factsWith(), PLAIN), [Buffer.from(JSON.stringify(answer))]);
 }
 
-describe('a later report takes nothing back with a count that is 0 or left out', () => {
+describe("a zero or missing count in a later report does not reduce usage", () => {
   const COUNTED = { inputTokens: 40, cacheReadTokens: 10, outputTokens: 7 };
 
   it.each<[string, Endpoint, (input?: number, cached?: number, output?: number) => object]>([
@@ -58,7 +58,7 @@ describe('a later report takes nothing back with a count that is 0 or left out',
 });
 
 describe('usage is read', () => {
-  it('of web searches that a message reports by themselves', () => {
+  it("for web searches that a message reports separately", () => {
     const { usage } = readEvents(messages, [
       { usage: { input_tokens: 50, output_tokens: 7 } },
       { usage: { server_tool_use: { web_search_requests: 2 } } },
@@ -69,7 +69,7 @@ describe('usage is read', () => {
   it.each([
     'cached_tokens',
     'prompt_cache_hit_tokens',
-  ])('of a cache that is counted as %s beside the prompt', (name) => {
+  ])("for cached tokens reported as %s separately from the prompt", (name) => {
     const { usage } = readPlain(chat, { usage: { prompt_tokens: 50, completion_tokens: 7, [name]: 10 } });
     expect(usage).toMatchObject({ inputTokens: 40, cacheReadTokens: 10 });
   });
@@ -77,7 +77,7 @@ describe('usage is read', () => {
   it.each([
     { total_tokens: 50 },
     { prompt_tokens: 0, total_tokens: 50 },
-  ])('as input from embeddings that say %j', (usage) => {
+  ])('as input from embeddings that report %j', (usage) => {
     expect(readPlain(embeddings, { data: [], usage }).usage).toMatchObject({
       inputTokens: 50,
       outputTokens: 0,
@@ -89,7 +89,7 @@ describe('usage is read', () => {
     { input_tokens: 50, output_tokens: 7, input_tokens_details: { cached_tokens: 10 } },
     { prompt_tokens: 50, completion_tokens: 7, cached_tokens: 10, input_tokens: 0, output_tokens: 0 },
     { prompt_tokens: 50, completion_tokens: 7, cached_tokens: 10, input_tokens: 50, output_tokens: 7 },
-  ])('from a chat or a response that says %j', (usage) => {
+  ])('from a chat or a response that reports %j', (usage) => {
     for (const reading of [
       readPlain(chat, { usage }),
       readEvents(chat, [{ usage }]),
@@ -111,13 +111,13 @@ describe('usage is read', () => {
       x_groq: { usage },
       usage: null,
     }),
-  ])('beside text, where a null of the same name follows (%#)', (toChunk) => {
+  ])("next to text, even if a null field with the same name follows (%#)", (toChunk) => {
     const first = { choices: [{ delta: { content: 'a' } }], usage: null };
     const { usage } = readEvents(chat, [first, toChunk({ prompt_tokens: 50, completion_tokens: 7 })]);
     expect(usage).toMatchObject({ inputTokens: 50, outputTokens: 7 });
   });
 
-  it('from a response whose tools and metadata have the names of our fields', () => {
+  it("from a response whose tools and metadata reuse the usage field names", () => {
     const response = {
       tools: [{ parameters: { properties: { delta: { description: 'how far' } } } }],
       metadata: { response: 'short' },
@@ -129,7 +129,7 @@ describe('usage is read', () => {
     });
   });
 
-  it('with the model and the tier that only the chunks with text name', () => {
+  it("with a model and tier that appear only in text chunks", () => {
     const { usage } = readEvents(chat, [
       { model: '', choices: [] },
       { model: 'gpt-5-mini', service_tier: 'flex', choices: [{ delta: { content: 'Yes' } }] },
@@ -159,7 +159,7 @@ describe('the web searches of a response', () => {
   });
 });
 
-describe('the text of an event that is too long to be kept counts as output', () => {
+describe('the text of an event that is too long to buffer counts as output', () => {
   const text = 'a'.repeat(100_000);
 
   it.each<[string, Endpoint, object]>([
@@ -178,7 +178,7 @@ describe.each([
   ['openai-plain.json', chat, PLAIN],
   ['anthropic-text.sse', messages, STREAM],
   ['anthropic-plain.json', messages, PLAIN],
-])('the answer %s', (fixture, endpoint, head) => {
+])("the response %s", (fixture, endpoint, head) => {
   const body = Buffer.concat([Buffer.from('\n'), readFixture(fixture)]);
   const labelled = readThrough(endpoint.createUsageReader(factsWith({ stream: head === STREAM }), head), [
     body,
@@ -188,7 +188,7 @@ describe.each([
     [true, 'application/json'],
     [true, 'text/plain'],
     [false, 'text/event-stream'],
-  ])('is read as what it is, where a stream is asked for (%s) and its type is %s', (stream, contentType) => {
+  ])("is parsed by its actual format, with stream set to %s and content type %s", (stream, contentType) => {
     expect(labelled.usage).toBeDefined();
     for (const chunks of coarseAndFine(body)) {
       const reader = endpoint.createUsageReader(factsWith({ stream }), { ...head, contentType });

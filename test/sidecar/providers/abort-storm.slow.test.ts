@@ -1,5 +1,5 @@
-// No cancelled stream may leave anything behind. These are the forms of streams that have no storm of their own; chat
-// completions, responses, messages and Gemini's events are in model-tools/abort-storm.slow.test.ts.
+// A cancelled stream must not leak resources. Covers the stream formats without their own abort test; chat completions,
+// responses, messages and Gemini's events are in model-tools/abort-storm.slow.test.ts.
 
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
@@ -22,7 +22,7 @@ const POLICIES = policyOf(
   '  restrictedTools: [delete_file]\n',
 );
 
-/** A request, and the type and the first bytes of an answer that never ends. Each has the word "flow". */
+/** A request, and the content type and first bytes of an endless response. Each contains the word "flow". */
 type Stream = {
   readonly path: string;
   /** Sent as JSON. A string is a form with `FORM_TYPE`. */
@@ -69,7 +69,7 @@ const PROTOCOLS: readonly Stream[] = [
   },
 ];
 
-/** Protocols with a storm of their own, at another provider or path. */
+/** Protocols that have their own abort test, served here by another provider or path. */
 const OTHER_NAMES: readonly Stream[] = [
   { path: `${GEMINI}?alt=sse`, asked: { contents: [] }, begun: event(CANDIDATES) },
   {
@@ -86,7 +86,10 @@ const OTHER_NAMES: readonly Stream[] = [
   },
 ];
 
-/** Google continues a call whose client has left, and the sidecar reads on. So its streams break a little later. */
+/**
+ * Google continues a call after its client disconnects, and the sidecar keeps reading, so these streams are closed
+ * slightly later.
+ */
 async function startStalling({ path, type = 'text/event-stream', begun }: Stream) {
   const open = new Set<Socket>();
   const head = `HTTP/1.1 200 OK\r\ncontent-type: ${type}\r\ntransfer-encoding: chunked\r\n\r\n`;
@@ -135,7 +138,7 @@ it.each([
     };
     await Promise.all(Array.from({ length: AT_ONCE }, work));
     await untilNothingOpen(governed);
-    // A connection that was made for a call that has left stays in the pool, unused.
+    // A connection opened for an aborted call stays in the pool, unused.
     await until(
       () => governed.sidecar.openCalls + [...open].filter(({ bytesRead }) => bytesRead > 0).length,
       (count) => count === 0,

@@ -17,7 +17,10 @@ const ASKED = { model: 'gpt-4o-mini', max_tokens: 50, stream: false, messages: [
 const CLAUDE = 'anthropic.claude-sonnet-4-5-20250929-v1:0';
 const CHAT = '"prompt_tokens":5,"completion_tokens":5';
 
-/** A path and its answer, in which N stands for the count. Every answer has it in the headers of Bedrock too. */
+/**
+ * A path and its response, with N as a placeholder for the count. Every response also has the count in Bedrock's
+ * headers.
+ */
 const REPORTS = [
   ['/openai/v1/chat/completions', '{"usage":{"prompt_tokens":N,"completion_tokens":5}}'],
   ['/openai/v1/chat/completions', `{"usage":{${CHAT},"total_tokens":N}}`],
@@ -43,7 +46,7 @@ const REPORTS = [
   ['/openrouter/v1/chat/completions', `{"usage":{${CHAT},"cost":N}}`],
 ] as const;
 
-/** A sidecar whose upstreams all give the answer that the request has in a header. */
+/** A sidecar whose upstreams return the response specified in a request header. */
 async function start() {
   const server = createServer(({ headers }, response) => {
     const count = String(headers['x-count']);

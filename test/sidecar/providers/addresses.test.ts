@@ -80,7 +80,10 @@ const CHAT = '/chat/completions';
 const GROQ = `https://api.groq.com/openai/v1${CHAT}`;
 const BOTH_OLLAMA = { OLLAMA_HOST: 'gpu', OLLAMA_BASE_URL: 'http://gpu:11434/v1' };
 
-/** The environment, the variable that an SDK reads, the path that it appends, where that went, and `--upstream`. */
+/**
+ * The environment, the variable that an SDK reads, the path that it appends, the resulting destination, and
+ * `--upstream`.
+ */
 const CALLS: readonly (readonly [Env, string, string, string, string?])[] = [
   [{ GROQ_API_KEY: 'k' }, 'GROQ_BASE_URL', `/openai/v1${CHAT}`, GROQ],
   [{ GROQ_API_KEY: 'k' }, 'GROQ_API_BASE', `/openai/v1${CHAT}`, GROQ],
@@ -151,7 +154,7 @@ describe.each([onLaptop, inPod])('%o', (govern) => {
   });
 });
 
-it('an address that is not certain gets a warning, and does not fail the run', () => {
+it("an ambiguous address triggers a warning but does not fail the run", () => {
   const env = { VLLM_BASE_URL: 'not a URL' };
   expect(allUpstreams(env, 0).kind).toBe('found');
   expect(describeUnclearProviders(env)).toMatch(
@@ -165,13 +168,13 @@ it('a plain upstream with the name of a provider gets a hint', () => {
   expect(describeUnclearProviders({}, namedOf('groq=groq+https://gw.test'))).toBe('');
 });
 
-it('the container of an Ollama server keeps listening where it did', () => {
+it("an Ollama server's container keeps its listen address", () => {
   const annotations = { 'flyball.dev/upstreams': 'ollama=ollama+http://127.0.0.1:11434' };
   expect(inject({ image: 'ollama/ollama:0.12' }, annotations).agent.OLLAMA_HOST).toBeUndefined();
   expect(inject({ image: 'acme/agent' }, annotations).agent.OLLAMA_HOST).toMatch(/\/ollama$/);
 });
 
-it('the key of Azure goes to the sidecar alone, for the address of the container', () => {
+it("only the sidecar gets the Azure key, bound to the container's endpoint", () => {
   const env = [{ name: 'AZURE_OPENAI_ENDPOINT', value: 'https://a.test' }];
   const { agent, sidecar } = inject({ env }, { 'flyball.dev/provider-keys': 'azure=llm' });
   expect(agent.AZURE_OPENAI_API_KEY).toMatch(/flyball/);
@@ -200,7 +203,7 @@ it.each([
   expect(hosts).toEqual([host]);
 });
 
-it('only the usual address of Vertex AI has regions: a gateway gets every call', () => {
+it("routes by region only for the default Vertex AI address, not for a gateway", () => {
   const gateway = new Map([['vertex', new URL('https://gw.test')]]);
   const { upstreams: all } = openUpstreams(defaultSettings(), PROVIDERS, gateway, SILENT);
   expect(all.get('vertex-anthropic')?.dispatcher).toBeInstanceOf(RegionalDispatcher);

@@ -1,9 +1,9 @@
-// The answers of the mock in hosts.ts, in each format. Every one reads 100 tokens and writes 20.
+// The responses of the mock in hosts.ts, in each format. Each has 100 input and 20 output tokens.
 
 /** What the model does: says hello, or calls the tool `delete_file`. */
 export type Turn = { readonly model: string; readonly callsTool: boolean };
 
-/** `events` is the answer as a stream. */
+/** `events` is the response as a stream. */
 export type Answer = { readonly whole: object; readonly events: readonly string[] };
 
 export const INPUT_TOKENS = 100;

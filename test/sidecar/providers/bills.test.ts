@@ -1,4 +1,5 @@
-// What providers say about their bill outside of token counts, through a real sidecar. The prices are the test's own.
+// Billing details that providers report in addition to token counts, through a real sidecar. The prices are the test's
+// own.
 
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -15,7 +16,7 @@ import { post } from './world.ts';
 type Headers = Readonly<Record<string, string>>;
 type Answer = { readonly type: string; readonly bytes: Buffer };
 
-/** Micro-dollars for a token. */
+/** Micro-dollars per token. */
 const SMALL = {
   inputPerMTok: '1',
   outputPerMTok: '2',
@@ -35,14 +36,14 @@ const folder = mkdtempSync(join(tmpdir(), 'flyball-bills-'));
 const prices = join(folder, 'prices.json');
 writeFileSync(prices, JSON.stringify({ extends: 'built-in', date: '2026-12-27', models: MODELS }));
 
-/** What the provider answers to every request. */
+/** The provider's response to every request. */
 let next: Answer & { readonly headers: Headers } = { ...plain({}), headers: {} };
 const upstream = createServer((request, response) => {
   const { type, bytes, headers } = next;
   request.resume().on('end', () => response.writeHead(200, { ...headers, 'content-type': type }).end(bytes));
 }).listen(0, '127.0.0.1');
 await once(upstream, 'listening');
-// A server on a port has an address with a port.
+// A TCP server's address is always an AddressInfo.
 const origin = `http://127.0.0.1:${(upstream.address() as AddressInfo).port}`;
 const APIS = ['openai', 'anthropic', 'gemini', 'azure', 'vertex', 'openrouter', 'bedrock'];
 const governed: Governed = await startGoverned({
@@ -76,7 +77,7 @@ function frames(...all: readonly Buffer[]): Answer {
   return { type: 'application/vnd.amazon.eventstream', bytes: Buffer.concat(all) };
 }
 
-/** Gives this answer to a request that has just been started, and reads the response. */
+/** Sets the provider's response for a request that has just started, and reads the result. */
 async function answer(sent: Promise<Response>, given: Answer, headers: Headers = {}): Promise<Response> {
   next = { ...given, headers };
   const response = await sent;
@@ -98,7 +99,7 @@ const RESPONSE_FORMS = [
   { stream: true, form: (response: object) => events({ type: 'response.completed', response }) },
 ];
 
-describe('the model that a header of Azure names', () => {
+describe("the model in an Azure header", () => {
   const PATH = '/azure/openai/v1/responses';
   const SERVED = { 'X-Ms-Served-Model': 'small-2026-01-01' };
 
@@ -108,12 +109,12 @@ describe('the model that a header of Azure names', () => {
     expect(await microsOf(PATH, { model, stream }, form(responseOf(model)))).toBe(STANDARD);
   });
 
-  it('sets the price at the address of OpenAI too', async () => {
+  it("also sets the price on the OpenAI upstream", async () => {
     const given = plain(responseOf('large'));
     expect(await microsOf('/openai/v1/responses', { model: 'large' }, given, SERVED)).toBe(STANDARD);
   });
 
-  it.each(['', 'small, large', 'x'.repeat(300)])('is ignored if it is no name: %.12s', async (name) => {
+  it.each(['', 'small, large', 'x'.repeat(300)])('is ignored if it is not a valid name: %.12s', async (name) => {
     const headers = { 'x-ms-served-model': name };
     expect(await microsOf(PATH, { model: 'b' }, plain(responseOf('large')), headers)).toBe(10 * STANDARD);
   });
@@ -236,7 +237,7 @@ it.each<[string, Answer]>([
   expect(costs).toEqual([STANDARD, 1_320, 1_320]);
 });
 
-describe("OpenRouter's own figure", () => {
+describe("OpenRouter's reported cost", () => {
   const usage = { ...USAGE, cost: 0.0007 };
   const start = { type: 'message_start', message: { usage: { ...USAGE, output_tokens: 0, cost: 0 } } };
   const end = [
@@ -255,19 +256,19 @@ describe("OpenRouter's own figure", () => {
     expect(await microsOf(`/openrouter/v1/${path}`, { model: 'small', stream }, given)).toBe(micros);
   });
 
-  it('is not taken from the start of a stream that is cut', async () => {
+  it("is not taken from the start of a truncated stream", async () => {
     const cut = events(start, { type: 'content_block_delta', delta: { type: 'text_delta', text: 'Hello' } });
     expect(await microsOf('/openrouter/v1/messages', { model: 'small', stream: true }, cut)).toBeGreaterThan(
       1_000,
     );
   });
 
-  it('is not believed of another seller', async () => {
+  it("is ignored for other sellers", async () => {
     expect(await microsOf('/anthropic/v1/messages', { model: 'small' }, plain({ usage }))).toBe(STANDARD);
   });
 });
 
-it.each(RESPONSE_FORMS)('cache writes for 12 hours cost as those for one (stream: $stream)', async ({
+it.each(RESPONSE_FORMS)("12-hour cache writes cost the same as one-hour writes (stream: $stream)", async ({
   stream,
   form,
 }) => {

@@ -1,5 +1,6 @@
 // Every deny class, from a real cause, with every official SDK of the optional providers at its default settings. A tap
-// before the sidecar counts the attempts of each call. All calls run at once, because SDKs sleep between attempts.
+// in front of the sidecar counts the attempts of each call. All calls run concurrently, because SDKs sleep between
+// attempts.
 
 import { spawn } from 'node:child_process';
 import { json } from 'node:stream/consumers';
@@ -11,7 +12,7 @@ import { DEAD_UPSTREAM, policyOf } from '../governed.ts';
 import { type Ask, SDKS } from './sdks.ts';
 import { post, startWorld, type World } from './world.ts';
 
-/** Each limit is for the agent of its name. Each call has a user of its own. */
+/** Each limit applies to the agent of the same name. Each call uses a different user. */
 const LIMITS = Object.entries({
   throttled: 'unit: Concurrency, max: 1, onLimit: {action: Deny}',
   deferred: 'unit: Requests, rates: [{limit: 1, window: 1h}], onLimit: {action: Deny}',
@@ -22,7 +23,7 @@ const LIMITS = Object.entries({
 }).map(([name, rest]) => `{name: ${name}, match: {agents: [${name}]}, per: [user], ${rest}}`);
 const AGENTS = new Set(['throttled', 'deferred', 'exhausted', 'large', 'forbidden', 'roomy']);
 
-/** What causes a class, and the status and words that the caller must get. */
+/** How to trigger a denial class, and the expected status and message. */
 type Cause = Partial<Pick<Ask, 'prompt' | 'headers'>> & {
   readonly agent: string;
   readonly status: number;
@@ -65,7 +66,7 @@ type Call = Required<Omit<Ask, 'stream'>> & {
 
 type Failure = readonly [status: unknown, text: string];
 
-/** Returns the sidecar for each class. That for UNAVAILABLE never reaches its control plane. */
+/** Returns the sidecar for each class. The one for UNAVAILABLE never reaches its control plane. */
 async function arrange(): Promise<(denyClass: DenyClass) => World> {
   const workload = { agents: AGENTS };
   const world = await startWorld({ policies: policyOf(LIMITS), workload });
@@ -80,7 +81,7 @@ async function useUp({ url }: World, agent: string, user: Record<string, string>
   const asked = { model: 'qwen3', messages, stream: agent === 'throttled' };
   const { status, body } = await post(`${url}/@${agent}/vllm/v1/chat/completions`, asked, user);
   expect(status).toBe(200);
-  // Without a reader, the collected response would close its connection, and free the slot.
+  // Without a reader, the garbage-collected response would close its connection, and free the slot.
   const reader = body?.getReader();
   onTestFinished(() => reader?.cancel());
 }
@@ -138,7 +139,7 @@ function expectObeyed(
   }
 }
 
-it('each SDK shows each class of denial, and retries only where that helps, never before it is told to', async () => {
+it("each SDK surfaces every denial class, retries only retryable ones, and honours the wait", async () => {
   const worldOf = await arrange();
   const callsOf = (names: readonly string[]): Promise<Call[]> =>
     Promise.all(names.flatMap((name) => DENY_CLASSES.map((each) => toCall(name, each, worldOf(each)))));

@@ -1,6 +1,6 @@
 // One mock for Vertex AI, Azure and the compatible servers, each below a path of its own. It knows their paths, keys
-// and quirks, and records every call. A prompt with "delete" gets a tool call, one with "stall" never ends, and one with
-// "hang up" gets no answer.
+// and quirks, and records every call. A prompt with "delete" gets a tool call, one with "stall" never ends, and one
+// with "hang up" gets no response.
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -46,12 +46,12 @@ type Asked = {
   readonly turn: Turn;
 };
 
-/** Returns the answer, or the status with which the request is rejected. */
+/** Returns the response, or the status with which the request is rejected. */
 type Serve = (asked: Asked) => Answer | number;
 
 const COUNTS = { prompt_tokens: INPUT_TOKENS, completion_tokens: OUTPUT_TOKENS, total_tokens: 120 };
 const COST = { cost: 0.000_777, is_byok: false, cost_details: { upstream_inference_cost: 0.000_7 } };
-/** xAI counts reasoning beside the completion. */
+/** xAI counts reasoning tokens separately from completion tokens. */
 const XAI = {
   ...COUNTS,
   completion_tokens: 5,
@@ -88,7 +88,7 @@ const openRouter: Serve = ({ turn }) => {
   return { whole, events: events.flatMap((event) => [': OPENROUTER PROCESSING\n\n', event]) };
 };
 
-/** Ollama rejects arguments that are a text, as those of OpenAI are. */
+/** Ollama rejects arguments encoded as a string, which is OpenAI's format. */
 const ollamaChat: Serve = ({ json, turn }) =>
   JSON.stringify(json.messages).includes('"arguments":"') ? 400 : ollamaAnswer(turn, true);
 

@@ -1,4 +1,5 @@
-// What is special about limits at the optional providers: time on one's own machines, prices, and Ollama's own API.
+// Limit behaviour specific to the optional providers: compute time on self-hosted servers, prices, and Ollama's native
+// API.
 
 import { Ollama } from 'ollama';
 import { describe, expect, it } from 'vitest';
@@ -19,7 +20,7 @@ const GPU =
 const TOKENS = '{name: tokens, per: [], unit: TotalTokens, budget: {limit: 1000M, period: Total}}';
 
 describe('ComputeSeconds', () => {
-  it('count the time of a call to a model on own machines while it runs, and deny the next one', async () => {
+  it("accrue while a self-hosted model call runs, and deny the next call", async () => {
     const world = await startWorld({ policies: policyOf([GPU]), named: 'fast=vllm+MOCK/vllm/v1' });
     const stalled = await post(
       `${world.url}/upstream/fast/chat/completions`,
@@ -83,7 +84,7 @@ it.each([
   expect(await response.text()).toContain(hint);
 });
 
-it('the address of OpenAI may speak another API, and is then priced as that', async () => {
+it("the OpenAI upstream can use another API and is then priced accordingly", async () => {
   const usd = '{name: usd, per: [], unit: USD, budget: {limit: "1", period: Total}}';
   const world = await startWorld({ policies: policyOf([usd]), named: 'openai=groq+MOCK/groq/openai/v1' });
   await (

@@ -1,4 +1,4 @@
-// What a user reads who calls a provider that the sidecar has no address for.
+// The error for a call to a provider whose address is not configured.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { policyOf, startGoverned } from '../governed.ts';

@@ -1,4 +1,4 @@
-// What the sidecar does for the SDKs of Ollama, Mistral and OpenRouter, which it knows by their `User-Agent`.
+// What the sidecar does for the SDKs of Ollama, Mistral and OpenRouter, which it recognizes by their `User-Agent`.
 
 import { Ollama } from 'ollama';
 import { expect, it } from 'vitest';

@@ -1,4 +1,4 @@
-// Stand-ins for Ollama 0.24 and llama-server 9222, with the habits that those show, and a sidecar in front of one.
+// Stand-ins for Ollama 0.24 and llama-server 9222, with their quirks, and a sidecar in front of one.
 
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -13,10 +13,10 @@ import { post } from './world.ts';
 
 export type Body = Readonly<Record<string, unknown>>;
 
-/** A status without a body, a plain answer, or the chunks of a stream. */
+/** A status without a body, a plain response, or the chunks of a stream. */
 export type StandIn = (body: Body, path: string) => number | Body | Body[];
 
-/** The length of an answer that no cap ends. */
+/** The length of an uncapped response. */
 export const UNCAPPED = 73;
 export const PROMPT_TOKENS = 22;
 /** One token, with more bytes than an estimate assumes. */
@@ -30,7 +30,7 @@ function lengthUnder(cap: unknown): number {
   return typeof cap === 'number' && cap > 0 ? Math.min(cap, UNCAPPED) : UNCAPPED;
 }
 
-/** The answer with `choices` choices of `tokens` each. `report` is the usage of one of them. */
+/** The response with `choices` choices of `tokens` each. `report` is the usage of one of them. */
 function answerOf(body: Body, choices: number, tokens: number, report: Body): Body | Body[] {
   const indexes = Array.from({ length: choices }, (_, index) => index);
   if (!body.stream)
@@ -50,7 +50,7 @@ export const ollama: StandIn = (body, path) => {
   return path.startsWith('/v1/') ? answerOf(body, 1, tokens, { usage: usageOf(tokens) }) : 404;
 };
 
-/** Prefers caps of its own, and reports each choice by itself. */
+/** Prefers its own cap fields, and reports usage separately for each choice. */
 export const llamaServer: StandIn = (body) => {
   const tokens = lengthUnder(
     body.n_predict ?? body.max_completion_tokens ?? body.max_output_tokens ?? body.max_tokens,
@@ -65,12 +65,12 @@ export type OwnServer = {
   readonly seen: readonly { readonly path: string; readonly body: Body }[];
   /** Calls the model `smol` at this path of the sidecar, and waits until the call is settled. */
   ask(body: Body, path?: string): Promise<{ readonly status: number; readonly text: string }>;
-  /** The same for chat, with the body in gzip. */
+  /** Like `ask`, for a gzipped chat request. */
   askCompressed(body: Body): Promise<void>;
   usage(): readonly UsageRow[];
 };
 
-/** `named` is the text of `--upstream`, with URL for the stand-in. Everything ends with the test. */
+/** `named` is the text of `--upstream`, with URL for the stand-in. Everything is stopped when the test ends. */
 export async function startOwnServer(standIn: StandIn, named: string, limit: string): Promise<OwnServer> {
   const seen: { path: string; body: Body }[] = [];
   const server = createServer(async (request, response) => {
@@ -88,7 +88,7 @@ export async function startOwnServer(standIn: StandIn, named: string, limit: str
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => server.close().closeAllConnections());
-  // A server on a port has an address with a port.
+  // A TCP server's address is always an AddressInfo.
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const parsed = upstreams().parse(named.replace('URL', origin));
   if (parsed.kind === 'invalid') throw new Error(parsed.problem);

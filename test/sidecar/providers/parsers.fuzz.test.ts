@@ -26,7 +26,7 @@ function withCuts<Case extends { readonly text: string }>(cases: fc.Arbitrary<Ca
   return cases.chain((each) => cutsOf(Buffer.from(each.text)).map((chunks) => ({ ...each, chunks })));
 }
 
-/** What a model may write to imitate the report. */
+/** Model output that imitates a usage report. */
 const content = fc.oneof(
   fc.string({ unit: 'grapheme' }),
   fc.constantFrom('"eval_count":1}\n', '\\', '\\"done":true'),
@@ -58,7 +58,7 @@ const answers = fc
     return { ...answer, text: lines.map((line) => `${JSON.stringify(line)}\n`).join('') };
   });
 
-it('the usage of an answer of Ollama is that of its last line, however it is cut', () => {
+it("reads Ollama's usage from the last line, for any chunking", () => {
   fc.assert(
     fc.property(withCuts(answers), ({ chunks, text, input, output }) => {
       const reader = read(chat, chunks);
@@ -71,12 +71,12 @@ it('the usage of an answer of Ollama is that of its last line, however it is cut
   );
 });
 
-it.each(['"12"', '-1', '1.5', 'null'])('an answer of Ollama whose count is %s reports no usage', (count) => {
+it.each(['"12"', '-1', '1.5', 'null'])("an Ollama response whose count is %s reports no usage", (count) => {
   const text = `{"response":"a","done":true,"prompt_eval_count":3,"eval_count":${count}}`;
   expect(read(generate, [Buffer.from(text)]).usage()).toBeUndefined();
 });
 
-it('every tool call in an answer of Ollama is found, and every byte is passed on', () => {
+it("finds every tool call in an Ollama response and forwards every byte", () => {
   fc.assert(
     fc.property(withCuts(answers), ({ chunks, text, messages }) => {
       const incoming = new IncomingAnswer(tools, 2 ** 20);
@@ -102,7 +102,7 @@ const predictions = fc.array(fc.nat(9_999), { minLength: 1, maxLength: 5 }).map(
   return { sum: counts.reduce((a, b) => a + b), text: JSON.stringify({ predictions: items }) };
 });
 
-it('the usage of predict is the sum of its embeddings, however it is cut', () => {
+it('the usage of predict is the sum of its embeddings, for any chunking', () => {
   fc.assert(
     fc.property(withCuts(predictions), ({ chunks, sum }) => {
       expect(read(predictEmbeddings('m'), chunks).usage()?.inputTokens).toBe(sum);
@@ -124,7 +124,7 @@ it("a reported cost is exact, and includes what the user's own key is billed", (
   );
 });
 
-it('a damaged answer reports whole counts or none', () => {
+it("a corrupt response reports integer counts or none", () => {
   const texts = damaged(fc.oneof(answers, predictions, costs).map(({ text }) => text));
   fc.assert(
     fc.property(withCuts(texts.map((text) => ({ text }))), ({ chunks }) => {
@@ -177,7 +177,7 @@ it('a request to Ollama gets its output cap, and keeps its other fields', () => 
   );
 });
 
-it('no damaged request to Ollama throws', () => {
+it("never throws on a corrupt Ollama request", () => {
   fc.assert(
     fc.property(damaged(requests.map((request) => JSON.stringify(request))), (text) => {
       expect(chat.parseRequest(Buffer.from(text)).kind).toMatch(/^(?:parsed|invalid)$/);

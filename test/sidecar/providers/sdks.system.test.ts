@@ -29,7 +29,7 @@ async function spentIn(world: World): Promise<readonly number[]> {
 }
 
 describe.each(SDKS)('$name', (sdk) => {
-  it('gets the answer that it gets without Flyball, and is charged the tokens and the price of the provider', async () => {
+  it("gets the same response as without Flyball, and is charged the provider's tokens and price", async () => {
     const world = await startWorld({ policies: policyOf(BUDGETS) });
     const { calls } = world.hosts;
     const direct = { ...ownVariables(world.hosts.url), AZURE_OPENAI_ENDPOINT: `${world.hosts.url}/azure` };
@@ -45,7 +45,7 @@ describe.each(SDKS)('$name', (sdk) => {
     expect(await spentIn(world)).toEqual([200, 40, 2 * sdk.micros]);
   });
 
-  it('never sees a restricted tool call: the model is told why, and answers again', async () => {
+  it('never sees a restricted tool call: the model is told why, and responds again', async () => {
     const world = await startWorld({ policies: policyOf(BUDGETS, '  restrictedTools: [delete_file]\n') });
     for (const stream of [false, true]) {
       const said = await sdk.said({ env: world.env, prompt: 'please delete it', stream });

@@ -14,7 +14,7 @@ export type Ask = {
   readonly headers?: Record<string, string>;
 };
 
-/** `said` is the answer as JSON, with all its events. `micros` is the published price of 100 tokens in and 20 out. */
+/** `said` is the response as JSON, with all its events. `micros` is the published price of 100 tokens in and 20 out. */
 export type Sdk = { readonly name: string; readonly micros: number; said(ask: Ask): Promise<string> };
 
 async function toText(answer: unknown): Promise<string> {
@@ -49,7 +49,7 @@ export function azureOf(env: NodeJS.ProcessEnv, hasToken = false): AzureOpenAI {
   return new AzureOpenAI({ endpoint: env.AZURE_OPENAI_ENDPOINT, apiVersion: '2024-10-21', ...key });
 }
 
-/** Without a location it is in express mode. */
+/** Without a location, the client uses express mode. */
 export function genAiOf(env: NodeJS.ProcessEnv, location?: string): GoogleGenAI {
   const httpOptions = { baseUrl: env.GOOGLE_VERTEX_BASE_URL ?? '' };
   return new GoogleGenAI({
@@ -73,7 +73,7 @@ function geminiSdk(name: string, location?: string): Sdk {
 }
 
 export function claudeOf(env: NodeJS.ProcessEnv, region: string): AnthropicVertex {
-  // It stands for Google's credentials, of which the SDK needs only this.
+  // A minimal stub for Google's credentials.
   const authClient = {
     getRequestHeaders: async () => new Headers({ authorization: `Bearer ${KEY}` }),
   } as never;

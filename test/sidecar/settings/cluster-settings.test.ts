@@ -20,7 +20,7 @@ const POLICIES = policyOf([
 ]);
 const issuer = createIssuer('one');
 
-/** A thousand tokens cost so many dollars. */
+/** A price file that charges `dollars` per thousand tokens. */
 function pricesOf(dollars: number): string {
   const price = { inputPerMTok: `${dollars}000`, outputPerMTok: `${dollars}000` };
   return JSON.stringify({ date: '2026-12-24', models: { 'gpt-*': price } });
@@ -46,7 +46,7 @@ const firstPrice = (sidecar: Governed): Promise<number | undefined> =>
   );
 
 describe('the prices of the control plane', () => {
-  it('hold from the first call on, and change with its replicas', async () => {
+  it("apply from the first call and follow changes on the replicas", async () => {
     const { world, replica } = await startReplica({ prices: pricesOf(1) });
     const { replica: next } = await startReplica({ prices: pricesOf(1) }, world);
     const sidecar = await startControlled([replica.address, next.address]);
@@ -60,7 +60,7 @@ describe('the prices of the control plane', () => {
     await expect.poll(() => dollarsPerThousand(sidecar), { timeout: 50_000 }).toBe(2);
   });
 
-  it('hold after a restart while no replica can be reached', async () => {
+  it('still apply after a restart while no replica can be reached', async () => {
     const folder = createFolder();
     onTestFinished(folder.remove);
     const { replica } = await startReplica({ prices: pricesOf(1) });
@@ -152,7 +152,7 @@ it('the user keys of the control plane verify users, with its header, claim and 
   expect((await ask('them')).status).toBe(401);
 });
 
-it('settings do not change back and forth while replicas differ, and those that cannot be used are logged once', () => {
+it("settings do not flap while replicas differ, and invalid ones are logged once", () => {
   const seen: string[] = [];
   const sent = new SentSettings(undefined, { ...SILENT, error: (message) => void seen.push(message) });
   sent.onChange((text) => {
@@ -176,6 +176,6 @@ it.each([
   [{ userKeysUrl: 'https://id.example/keys' }, 'give sidecar.userAudience'],
   [{ withoutPolicy: 'block' }, 'sidecar.withoutPolicy: the value "block"'],
   [{ prices: 1 }, 'not a JSON object of strings'],
-])('%j is denied by the name of its value', (given, problem) => {
+])("rejects %j and names the invalid value", (given, problem) => {
   expect(() => parseClusterSettings(JSON.stringify(given))).toThrow(problem);
 });

@@ -1,21 +1,21 @@
-// Every point at which a crash finds the state directory in another condition. The process kills itself there, as
-// kill -9 would: nothing runs afterwards.
+// Every crash point that leaves the state folder in a distinct state. The process kills itself there without cleanup,
+// like kill -9.
 
 import { DatabaseSync } from 'node:sqlite';
 
-/** Points of a write. Between them nothing of the directory changes. */
+/** Crash points in a write. The folder does not change between them. */
 export const WRITE_POINTS = ['before a write', 'inside a write', 'after a write'] as const;
 
-/** Points of a call between its writes, which the test that makes the calls and is their upstream reaches itself. */
+/** Crash points between a call's writes. The test triggers these, since it is both the caller and the upstream. */
 export const CALL_POINTS = ['at the upstream', 'inside the answer', 'after the answer'] as const;
 
 /**
- * Dies at the n-th time that the point is reached, or at the first time after the signal to stop. The first write makes
- * the file.
+ * Crashes the n-th time that the point is reached, or the first time after the stop signal. The first write creates the
+ * file.
  */
 export type Crash = { readonly point: (typeof WRITE_POINTS)[number]; readonly at: number | 'stop' };
 
-/** Makes this process die there. */
+/** Makes this process crash at the given point. */
 export function armCrash({ point, at }: Crash): void {
   const exec = DatabaseSync.prototype.exec;
   let reached = 0;

@@ -51,10 +51,10 @@ async function call(tool: string): Promise<{ readonly status: number; readonly t
 }
 
 describe('a disk that is full', () => {
-  it('denies what would spend more of a budget than is saved, and nothing else, until there is room', async () => {
+  it("denies only calls that would exceed the persisted budget usage, until space is free", async () => {
     expect((await call('paid')).status).toBe(200);
     await fillDisk();
-    // What is saved ahead may be spent.
+    // Usage that was persisted in advance can still be spent.
     let admitted = 1;
     let answer = await call('paid');
     for (; answer.status === 200; admitted++) answer = await call('paid');

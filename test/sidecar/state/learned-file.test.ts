@@ -27,8 +27,8 @@ function taught(...agents: readonly string[]): Estimator {
   return estimator;
 }
 
-describe('what was learned of answers', () => {
-  it('is there for the next process, with what others learned meanwhile', () => {
+describe("the learned response length data", () => {
+  it("persists for the next process, merged with data from other processes", () => {
     writeLearned(folder.path, taught('a', 'b').learnedAnswers());
     writeLearned(folder.path, taught('c').learnedAnswers());
     const next = new Estimator();
@@ -45,14 +45,14 @@ describe('what was learned of answers', () => {
     ['of another format', '{"format":2,"answers":[]}'],
     ['no list', '{"format":1,"answers":{}}'],
     ['full of other things', '{"format":1,"answers":[7,{"agent":"a","model":"m"},null]}'],
-  ])('is forgotten where the file is %s, and written again', (_, text) => {
+  ])("is discarded and rewritten if the file is %s", (_, text) => {
     if (text !== undefined) folder.write('learned.json', text);
     expect(readLearned(folder.path)).toEqual([]);
     writeLearned(folder.path, taught('a').learnedAnswers());
     expect(readLearned(folder.path)).toHaveLength(1);
   });
 
-  it('is kept of the newest 256 pairs of agent and model', () => {
+  it("is kept for the 256 most recent agent-model pairs", () => {
     const agents = Array.from({ length: 300 }, (_, i) => `a${i}`);
     const estimator = new Estimator();
     for (const agent of agents) estimator.learn(callOf(agent), USAGE);
@@ -62,7 +62,7 @@ describe('what was learned of answers', () => {
     expect(readFileSync(folder.pathOf('learned.json')).length).toBeLessThan(256 * 1_024);
   });
 
-  it('is kept beside the state of a sidecar', async () => {
+  it("is stored with the sidecar's state", async () => {
     const provider = await createProvider();
     const policies = policyOf(['{name: day, unit: TotalTokens, budget: {limit: 100k, period: Day}}']);
     const upstreams = { openai: provider.openaiBaseUrl };

@@ -1,4 +1,4 @@
-// A use store that forgets everything with the process: what the contract is compared with.
+// An in-memory usage store, used as the reference in contract tests.
 
 import type { BucketName, UseRecord } from '../../../core/key/durable-use.ts';
 import type { UseStore } from '../../../sidecar/state/use-store.ts';

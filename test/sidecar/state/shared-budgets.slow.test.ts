@@ -44,19 +44,19 @@ function endAll(): void {
   open = [];
 }
 
-/** What is saved as used of each budget. */
+/** The persisted usage of each budget. */
 function savedUse(): number[] {
   return listUse(folder.pathOf('state')).map(({ used }) => used);
 }
 
-/** As `flyball usage --reset all` of an earlier version does. */
+/** Simulates `flyball usage --reset all` from an earlier version. */
 function reset(): void {
   const database = new DatabaseSync(folder.pathOf('state/use.db'));
   database.exec('DELETE FROM bucket_use; DELETE FROM open_call');
   database.close();
 }
 
-/** The next step fails, since another process takes too long, and the one after it does not. */
+/** Makes only the next step fail, as if another process held the lock too long. */
 function lockOnce(): void {
   const stopped = new DatabaseSync(folder.pathOf('state/use.db'));
   stopped.exec('BEGIN IMMEDIATE');
@@ -66,7 +66,7 @@ function lockOnce(): void {
   };
 }
 
-/** One flyball among several of the same user. */
+/** One of several flyball processes run by the same user. */
 class Process {
   readonly governor: Governor;
   readonly #spending: SharedBudgets;
@@ -112,7 +112,7 @@ type OpenCall = {
   readonly period: string;
 };
 
-/** Three processes, and a sum of all that ever happened. */
+/** Three processes, and a running total of their usage. */
 class World {
   readonly used = new Map<string, number>();
   readonly #rules: readonly LimitRule[];
@@ -140,7 +140,7 @@ class World {
     this.#charge(call, used);
   }
 
-  /** What it has open counts as used. Its file is closed by nobody who could write anything. */
+  /** Kills a process without a final write. Its in-flight calls count as used. */
   kill(at: number): void {
     const killed = this.#processes[at] as Process;
     for (const call of this.#calls.filter(({ process }) => process === killed))
@@ -149,19 +149,19 @@ class World {
     this.#processes[at] = new Process(this.#rules);
   }
 
-  /** Whatever was used is forgotten, and what open calls will have used. */
+  /** Clears all usage, including the eventual usage of in-flight calls. */
   reset(): void {
     reset();
     this.used.clear();
     this.#calls = this.#calls.map((call) => ({ ...call, period: 'reset' }));
   }
 
-  /** Ends all calls as they were reserved. */
+  /** Settles all calls at their reserved cost. */
   end(): void {
     while (this.#calls.length > 0) this.settle(0, 1);
   }
 
-  /** What each process lets a user have at once. */
+  /** The amount that each process would allow the user immediately. */
   leftOf(user: string): number[] {
     return this.#processes.map((process) => {
       for (let amount = LIMIT; amount > 0; amount--) {
@@ -220,7 +220,7 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe('a budget that several processes spend', () => {
-  it('is never overspent, and nothing of it is lost but what killed processes had open', () => {
+  it("is never overspent, and loses only the open reservations of killed processes", () => {
     let run = 0;
     fc.assert(
       fc.property(fc.array(steps, { maxLength: 60 }), (list) => {
@@ -240,7 +240,7 @@ describe('a budget that several processes spend', () => {
     );
   });
 
-  it('makes a call wait for what calls of another process will give back, and lets it go on then', async () => {
+  it("holds a call until another process's calls refund enough", async () => {
     const rules = [{ ...ruleOf('day', budgetOf(100)), maxWaitMs: 1_000, maxEndWaitMs: 60_000 }];
     const [first, second] = [new Process(rules), new Process(rules)];
     const running = first.call(90) ?? -1;
@@ -253,7 +253,7 @@ describe('a budget that several processes spend', () => {
     expect(await decided).toBe('allow');
   });
 
-  it('is read again for a call that was held so long that its unused budget was forgotten here', () => {
+  it("is reloaded for a held call if it was evicted from memory during the hold", () => {
     vi.useFakeTimers();
     const day = ruleOf('day', budgetOf(100));
     const all = createRule({ ...ruleOf('all', budgetOf(100)), per: [], maxWaitMs: 60_000 });
@@ -270,7 +270,7 @@ describe('a budget that several processes spend', () => {
     expect(savedUse()).toContain(60);
   });
 
-  it('counts what a process that is gone had open as used: no call waits for it', () => {
+  it("counts a dead process's open reservations as used instead of waiting for them", () => {
     const rules = [ruleOf('day', budgetOf(100))];
     const [first, second] = [new Process(rules), new Process(rules)];
     first.call(90);
@@ -283,10 +283,10 @@ describe('a budget that several processes spend', () => {
     expect(reasonOf()).toBe('DEFERRED');
   });
 
-  it('ends with one last call, not with one of each process', () => {
+  it("allows one final call in total, not one per process", () => {
     const rules = [ruleOf('day', budgetOf(100))];
     const [first, second] = [new Process(rules), new Process(rules)];
-    // A call holds 80, and typically uses 10.
+    // A call reserves 80, and typically uses 10.
     const cost = Float64Array.from(costOf({ TotalTokens: 80 }, {}));
     cost[TYPICAL + UNIT_INDEX.TotalTokens] = 10;
     const request = { ...requestOf(80), cost };
@@ -302,7 +302,7 @@ describe('a budget that several processes spend', () => {
   it.each([
     ['its own process', 0],
     ['another one', 1],
-  ])('gets nothing back of a call that was open when it was reset, whichever process spends first: %s', (_, next) => {
+  ])("gets no refund from a call that was open during a reset, whichever process spends first: %s", (_, next) => {
     const rules = [ruleOf('day', budgetOf(100))];
     const processes = [new Process(rules), new Process(rules)];
     const open = processes[0]?.call(90) ?? -1;
@@ -315,7 +315,7 @@ describe('a budget that several processes spend', () => {
     expect(processes[0]?.call(95)).toBeDefined();
   });
 
-  it('gets back no debt that was reset before the call of the last period that made it ends', () => {
+  it("does not refund debt that was reset before the previous period's call ended", () => {
     const process = new Process([ruleOf('hour', budgetOf(100))]);
     const open = process.call(50) ?? -1;
     process.governor.topUp(open, amounts({ TotalTokens: 150 }));
@@ -328,7 +328,7 @@ describe('a budget that several processes spend', () => {
     expect(savedUse()).toEqual([1]);
   });
 
-  it('has the extra amount that another process was given, once', () => {
+  it("applies a top-up from another process once", () => {
     const rule = ruleOf('day', budgetOf(100));
     const [first, second] = [new Process([rule]), new Process([rule])];
     second.governor.settle(second.call(100) ?? -1, undefined);
@@ -345,7 +345,7 @@ describe('a budget that several processes spend', () => {
     ]);
   });
 
-  it('forgets a key once it was idle at every process, and leaves no row of it', () => {
+  it("deletes a key once it has been idle in every process", () => {
     vi.useFakeTimers();
     const shape = { ...budgetOf(100), calendar: { period: 'Total', timeZone: 'UTC' } } as const;
     const rules = [{ ...ruleOf('total', shape), idleMs: HOUR_MS }];
@@ -366,7 +366,7 @@ describe('a budget that several processes spend', () => {
     expect([first.call(100), second.call(1)]).toEqual([expect.any(Number), undefined]);
   });
 
-  it('is not spent by a process that cannot look what the others have used', () => {
+  it("is not spent by a process that cannot read the others' usage", () => {
     const rules = [ruleOf('day', budgetOf(100))];
     const [first, second] = [new Process(rules), new Process(rules)];
     for (const process of [first, second]) process.governor.settle(process.call(10) ?? -1, amounts({}));
@@ -380,7 +380,7 @@ describe('a budget that several processes spend', () => {
     expect(failures.splice(0).length).toBeGreaterThan(0);
   });
 
-  it('gets back what a call gave back while that could not be saved', () => {
+  it("applies a refund that could not be saved at the time", () => {
     vi.useFakeTimers();
     const process = new Process([ruleOf('day', budgetOf(100))]);
     const running = process.call(90) ?? -1;
@@ -388,7 +388,7 @@ describe('a budget that several processes spend', () => {
     lockOnce();
     process.governor.settle(running, amounts({}));
     expect([failures.splice(0).length, savedUse()]).toEqual([1, [90]]);
-    // Full buckets are forgotten every 5 s.
+    // Full buckets are evicted every 5 s.
     vi.advanceTimersByTime(1);
     expect(savedUse()).toEqual([0]);
   });
@@ -405,7 +405,7 @@ describe('a budget that several processes spend', () => {
     expect(failures.splice(0).length).toBeGreaterThan(0);
   });
 
-  it('keeps what others have used when it can be looked at only after a call was charged here', () => {
+  it("keeps other processes' usage if it becomes readable only after a local charge", () => {
     const rules = [ruleOf('day', budgetOf(100))];
     const [first, second] = [new Process(rules), new Process(rules)];
     first.governor.settle(first.call(30) ?? -1, amounts({ TotalTokens: 30 }));
@@ -416,7 +416,7 @@ describe('a budget that several processes spend', () => {
   });
 });
 
-describe('a budget of several runs, under a clock that swings', () => {
+describe("a budget shared by several runs under clock jumps", () => {
   const rules = [ruleOf('budget', budgetOf(LIMIT))];
   const YEAR_MS = 365 * 24 * HOUR_MS;
   /** How many halves of the budget the process can spend. */
@@ -447,7 +447,7 @@ describe('a budget of several runs, under a clock that swings', () => {
     expect(spend(new Process(rules))).toBe(0);
   });
 
-  it('is counted once by runs that go on meanwhile', () => {
+  it("is counted once by runs that continue through the jump", () => {
     const startMs = clock.wallMs();
     clock.setWall(startMs + YEAR_MS);
     const [first, second] = [new Process(rules), new Process(rules)];
@@ -462,7 +462,7 @@ describe('a budget of several runs, under a clock that swings', () => {
   });
 });
 
-it('does not forecast a runaway from what another process spent before the first call of a key here', () => {
+it("does not forecast a runaway from another process's earlier spending on a key", () => {
   const rules = [ruleOf('day', budgetOf(100))];
   const [here, other] = [new Process(rules), new Process(rules)];
   const spend = (process: Process, amount: number, user: string): void => {

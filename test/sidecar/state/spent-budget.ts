@@ -1,4 +1,4 @@
-// A budget that calls spend until it denies them, and the tool behind it, whose own count is the judge.
+// Spends a budget until it denies calls, checked against the tool server's own count.
 
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -10,13 +10,13 @@ export const LIMIT = 128;
 export const POLICIES = policyOf([
   `{name: month, unit: Requests, budget: {limit: ${LIMIT}, period: Month}, onLimit: {action: Deny}}`,
 ]);
-/** Calls under way at the same time: what is open at a crash counts as used, too. */
+/** The number of concurrent calls. Those in flight at a crash also count as used. */
 export const PARALLEL = 4;
 
 /** A tool server that counts every call that reaches it: the independent meter. */
 export class Upstream {
   arrived = 0;
-  /** Called with the number of each call: on arrival, and in the middle of its answer. */
+  /** Called with the number of each call: on arrival, and in the middle of its response. */
   onArrival: (count: number) => void = () => undefined;
   onAnswer: (count: number) => void = () => undefined;
   readonly #server: Server = createServer((_, response) => {
@@ -41,7 +41,7 @@ export class Upstream {
   }
 }
 
-/** Calls until a call is denied or the sidecar is gone; `answered` is called after each answer. */
+/** Calls until a call is denied or the sidecar is gone; `answered` is called after each response. */
 export async function drain(
   sidecar: SidecarProcess,
   answered: () => void = () => undefined,

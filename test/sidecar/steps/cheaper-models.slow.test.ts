@@ -1,4 +1,5 @@
-// Budgets with `cheaperModels`, through real sidecars. The provider says which model it was asked for, and its books what that cost.
+// Budgets with `cheaperModels`, through real sidecars. The provider reports the requested model, and its meter records
+// the cost.
 
 import { gzipSync } from 'node:zlib';
 import Anthropic from '@anthropic-ai/sdk';
@@ -26,7 +27,7 @@ const entry = (percent: number, replace: string, model: string): string =>
 
 const LADDER = [entry(30, 'claude-opus-*', SONNET), entry(60, 'claude-*', HAIKU)];
 
-/** One dollar. */
+/** A budget of one dollar. */
 function budgetOf(entries: readonly string[], more = '', budget = 'period: Total'): string {
   return `{name: all, unit: USD, budget: {limit: "1.00", ${budget}}, cheaperModels: [${entries.join(', ')}], ${more}}`;
 }
@@ -53,7 +54,7 @@ function post({ url }: Governed, path: string, body: object | Buffer, more = {})
   });
 }
 
-/** On a machine that stands still for seconds an owner answers too late: the call was charged nowhere, and is repeated. */
+/** If the machine stalls, the owner may reply too late. The call is then not charged, so it is retried. */
 function ask(governed: Governed, model: string, body = {}, headers = {}): Promise<Response> {
   const whole = { model, max_tokens: 100, messages, ...body };
   return until(
@@ -62,16 +63,16 @@ function ask(governed: Governed, model: string, body = {}, headers = {}): Promis
   );
 }
 
-/** The model that the provider says has answered; the status of a denial. */
+/** The model named in the provider's response, or the status of a denial. */
 async function modelOf(asked: Promise<Response>): Promise<string | number> {
   const answer = await asked;
   const { model } = (await answer.json()) as { model: string };
   return answer.ok ? model : answer.status;
 }
 
-/** Spends so many cents, and a few millionths of a dollar, on a model that no entry replaces. */
+/** Spends the given cents, plus a few millionths of a dollar, on a model that no entry replaces. */
 async function spend(governed: Governed, cents: number): Promise<void> {
-  // In halves: it writes 64,000 tokens at most.
+  // Use two calls, because the model generates at most 64,000 tokens.
   for (const tokens of [1_000 * cents, 1_000 * cents]) {
     const answer = ask(governed, HAIKU, { max_tokens: tokens }, { 'x-provider-output-tokens': `${tokens}` });
     expect(await modelOf(answer)).toBe(HAIKU);
@@ -79,7 +80,7 @@ async function spend(governed: Governed, cents: number): Promise<void> {
   await untilOpen(governed, 0);
 }
 
-/** A scrape may be that of a moment ago. */
+/** A scrape may return slightly stale values. */
 function firstCount(...metric: Parameters<typeof readMetric>): Promise<number> {
   return until(
     () => readMetric(...metric),
@@ -147,7 +148,7 @@ describe('the official SDKs', () => {
 });
 
 describe('a call under a budget with cheaper models', () => {
-  it('gets the model of the highest entry whose share is spent', async () => {
+  it("gets the model of the highest threshold reached", async () => {
     const governed = await start([budgetOf(LADDER)]);
     const models = [];
     for (const cents of [29, 1, 29, 1]) {
@@ -162,7 +163,7 @@ describe('a call under a budget with cheaper models', () => {
     ]);
   });
 
-  it('says so in a header, a metric and its explanation', async () => {
+  it("reports the switch in a header, a metric and its explanation", async () => {
     const governed = await start([budgetOf(LADDER)]);
     expect((await ask(governed, OPUS)).headers.get('flyball-model')).toBeNull();
     await spend(governed, 35);
@@ -177,7 +178,7 @@ describe('a call under a budget with cheaper models', () => {
     expect(await firstCount(governed, 'flyball_model_changes_total', labels)).toBe(1);
   });
 
-  it('in Shadow keeps its model, and is counted', async () => {
+  it("keeps its model in Shadow mode, and the would-be switch is counted", async () => {
     const governed = await start([budgetOf(LADDER, 'mode: Shadow')]);
     await spend(governed, 35);
     const answer = await ask(governed, OPUS);
@@ -191,7 +192,7 @@ describe('a call under a budget with cheaper models', () => {
     expect(await firstCount(governed, 'flyball_model_changes_total', { mode: 'Shadow' })).toBe(1);
   });
 
-  it('does not count as spent what open calls hold', async () => {
+  it("does not count open reservations as spent", async () => {
     const governed = await start([budgetOf(LADDER, 'reserve: Strict')], { settings: { grace: 0 } });
     const open = ask(governed, OPUS, { max_tokens: 30_000 }, { 'x-provider-think-ms': '600000' });
     open.catch(() => undefined);
@@ -199,7 +200,7 @@ describe('a call under a budget with cheaper models', () => {
     expect(await modelOf(ask(governed, OPUS))).toBe(OPUS);
   });
 
-  it('gets the dearest model that fits where the budget would deny its own, and no denial is recorded', async () => {
+  it("gets the most expensive model that fits instead of a denial", async () => {
     const governed = await start([budgetOf(LADDER, 'reserve: Strict')], { settings: { strictCaps: 'keep' } });
     expect(await modelOf(ask(governed, OPUS, { max_tokens: 50_000 }))).toBe(SONNET);
     await spend(governed, 28);
@@ -207,7 +208,7 @@ describe('a call under a budget with cheaper models', () => {
     expect(sumUsage(governed.sidecar.usage()).refused).toBe(0);
   });
 
-  it('gets a model that fits before a person is asked for more', async () => {
+  it("gets a model that fits before approval is requested", async () => {
     const budget = budgetOf(LADDER, 'reserve: Strict, onLimit: {action: Ask}');
     const governed = await start([budget], { settings: { strictCaps: 'keep' } });
     await spend(governed, 28);
@@ -223,13 +224,13 @@ describe('a call under a budget with cheaper models', () => {
     expect(await readMetric(governed, 'flyball_model_changes_total')).toBe(0);
   });
 
-  it('keeps its model where another limit denies it', async () => {
+  it('keeps its model if another limit denies it', async () => {
     const once = `{name: once, match: {models: [${OPUS}]}, unit: Requests, budget: {limit: 1, period: Total}}`;
     const governed = await start([budgetOf(LADDER), once]);
     expect([await modelOf(ask(governed, OPUS)), await modelOf(ask(governed, OPUS))]).toEqual([OPUS, 429]);
   });
 
-  it('has its cap lowered to the most that the cheaper model writes', async () => {
+  it("has its cap lowered to the cheaper model's maximum output", async () => {
     const governed = await start([budgetOf([entry(1, '*', HAIKU)])]);
     await spend(governed, 1);
     const answer = await ask(
@@ -241,7 +242,7 @@ describe('a call under a budget with cheaper models', () => {
     expect(await answer.json()).toMatchObject({ model: HAIKU, usage: { output_tokens: 64_000 } });
   });
 
-  it('is changed where its body is compressed, too', async () => {
+  it("is switched even if its body is compressed", async () => {
     const governed = await start([budgetOf(LADDER)]);
     await spend(governed, 30);
     const body = gzipSync(JSON.stringify({ model: OPUS, max_tokens: 100, messages }));
@@ -250,7 +251,7 @@ describe('a call under a budget with cheaper models', () => {
   });
 });
 
-it('a call that is ahead of the pace gets a model that is not, or a denial that names the pace', async () => {
+it("a call ahead of the budget's pace gets a model that fits, or a denial that cites the pace", async () => {
   const day = `period: Day, timeZone: "${middayZone()}", pace: {headStartPercent: 10}`;
   const governed = await start([budgetOf([entry(90, OPUS, HAIKU)], 'reserve: Strict', day)], {
     settings: { strictCaps: 'keep' },
@@ -275,25 +276,25 @@ describe('a call keeps its model', () => {
       [budgetOf(LADDER)],
       { max_tokens: 90_000, thinking: { budget_tokens: 64_000 } },
     ],
-  ])('where the other one %s', async (_, limits, body) => {
+  ])("if the cheaper model %s", async (_, limits, body) => {
     const governed = await start(limits);
     await spend(governed, 30);
     expect(await modelOf(ask(governed, OPUS, body))).toBe(OPUS);
   });
 
-  it('where a budget of the other one is used up', async () => {
+  it("if the cheaper model's budget is exhausted", async () => {
     const governed = await start([budgetOf(LADDER), limitOf(SONNET, 1)]);
     await spend(governed, 30);
     expect([await modelOf(ask(governed, OPUS)), await modelOf(ask(governed, OPUS))]).toEqual([SONNET, OPUS]);
   });
 
-  it('and is denied where that is forbidden', async () => {
+  it("and is denied if that model is forbidden", async () => {
     const governed = await start([budgetOf(LADDER), limitOf(OPUS, 0)]);
     await spend(governed, 30);
     expect(await modelOf(ask(governed, OPUS))).toBe(403);
   });
 
-  it('where its prompt is too long for the other one', async () => {
+  it("if its prompt is too long for the cheaper model", async () => {
     const governed = await start([budgetOf([entry(1, '*', HAIKU)]).replace('1.00', '10.00')]);
     await spend(governed, 10);
     const promptOf = (words: number) => ({ messages: [{ role: 'user', content: 'word '.repeat(words) }] });
@@ -301,13 +302,13 @@ describe('a call keeps its model', () => {
     expect(await modelOf(ask(governed, OPUS, promptOf(220_000)))).toBe(OPUS);
   });
 
-  it('where it asks for a tier that the other one does not have', async () => {
+  it("if it requests a tier that the cheaper model lacks", async () => {
     const governed = await start([budgetOf(LADDER)]);
     await spend(governed, 30);
     expect(await modelOf(ask(governed, 'claude-opus-4-8', { speed: 'fast' }))).toBe('claude-opus-4-8');
   });
 
-  it('where it lists fallbacks, which the other one may reject', async () => {
+  it("if it lists fallbacks, which the cheaper model may reject", async () => {
     const governed = await start([budgetOf([entry(1, '*', HAIKU)])]);
     await spend(governed, 1);
     const modelFor = async (fallbacks: unknown): Promise<string | null> =>
@@ -318,7 +319,7 @@ describe('a call keeps its model', () => {
     ]);
   });
 
-  it('where it names content that Google has cached for its own', async () => {
+  it("if it references content that Google cached for that model", async () => {
     const governed = await start([budgetOf([entry(1, 'gemini-*', 'gemini-4-hydrogen')])]);
     await spend(governed, 1);
     const modelFor = async (more: object): Promise<string | null> => {
@@ -332,7 +333,7 @@ describe('a call keeps its model', () => {
     ]);
   });
 
-  it('where it is one of embeddings', async () => {
+  it("if it is an embeddings call", async () => {
     const governed = await start([budgetOf([entry(1, 'text-*', 'text-embedding-3-small')])]);
     await spend(governed, 1);
     const body = { model: 'text-embedding-3-large', input: 'hello' };
@@ -352,8 +353,8 @@ it.each([
     { ...PLAIN.gemini, body: { ...PLAIN.gemini.body, generationConfig: { maxOutputTokens: 60_000 } } },
     'gemini-2.5-flash-lite',
   ],
-])('a model that is asked again for a withheld tool call is the cheaper one again: $name', async (form, cheaper) => {
-  // No call fits with its own model.
+])("the follow-up to a withheld tool call also uses the cheaper model: $name", async (form, cheaper) => {
+  // No call fits the budget with its original model.
   const budget = budgetOf([entry(99, '*', cheaper)], 'reserve: Strict').replace(
     '1.00',
     form.api === 'gemini' ? '0.05' : '0.003',
@@ -378,7 +379,7 @@ describe('under a control plane', () => {
   it.each([
     ['a budget', budgetOf(LADDER)],
     ['a budget with a pace', budgetOf(LADDER, '', 'period: Month, pace: {headStartPercent: 99}')],
-  ])('the first call of a sidecar goes by what others have spent of %s', async (_, limit) => {
+  ])("a sidecar's first call accounts for what others have spent of %s", async (_, limit) => {
     const world = new ControlWorld();
     onTestFinished(() => world.close());
     const { address, shares } = await world.start(policyOf([limit]));

@@ -1,4 +1,4 @@
-// A call is judged by the rules that are active when it leaves, and an answer by those that are active when it begins.
+// A call is checked against the rules active when it is forwarded, and a response against those active when it begins.
 
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
@@ -40,7 +40,7 @@ describe('a rule that arrives while a model call is held', () => {
   it.each([
     ['a restriction', '  restrictedTools: [delete_file]\n'],
     ['a stop', '  stops: [{tool: delete_file}]\n'],
-  ])('withholds the tool call in its answer: %s', async (_, fields) => {
+  ])('withholds the tool call in its response: %s', async (_, fields) => {
     const busy = await startBusy();
     const answering = ask(busy, PLAIN.anthropic, {}, { headers: PATIENT });
     await busy.untilHeld();
@@ -51,7 +51,7 @@ describe('a rule that arrives while a model call is held', () => {
     expect(await answering).not.toContain('"tool_use"');
   });
 
-  it('hides a tool from its compressed request, and one that is lifted leaves the request as it came', async () => {
+  it("hides a tool in its compressed request, and a lifted rule leaves the request unchanged", async () => {
     const HIDES = '  restrictedTools: [delete_file]\n  hideRestrictedTools: true\n';
     const tools = ['delete_file', 'read_file'].map((name) => ({ name, input_schema: {} }));
     const body = gzipSync(JSON.stringify({ ...PLAIN.anthropic.body, tools }));
@@ -73,7 +73,7 @@ describe('a rule that arrives while a model call is held', () => {
   });
 });
 
-it('a rule that arrives before the answer of a call in flight withholds its tool call', async () => {
+it("a rule that arrives while a call is in flight withholds the tool call in its response", async () => {
   const governed = await startScripted(policyOf([ALONE]));
   const answering = ask(governed, PLAIN.anthropic);
   await until(() => governed.upstream.calls, Boolean);
@@ -92,7 +92,7 @@ describe('the model of a held call', () => {
   const askOpus = (busy: { url: string }) =>
     post(busy, PLAIN.anthropic, { model: OPUS }, { headers: PATIENT });
 
-  it('follows what was spent while it waited', async () => {
+  it("reflects spending during the hold", async () => {
     const busy = await startBusy('', [budget(30)]);
     await busy.free();
     const first = askOpus(busy);
@@ -134,7 +134,7 @@ describe('the model of a held call', () => {
 });
 
 describe('a held tool call', () => {
-  it('waits for a person under a new requireApproval', async () => {
+  it('waits for approval under a new requireApproval', async () => {
     const busy = await startBusy();
     const paying = busy.payment({ amount: 500 });
     await busy.untilHeld();

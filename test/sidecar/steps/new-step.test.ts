@@ -1,4 +1,4 @@
-// A new admission step is this much code, and a row in sidecar/steps/steps.ts.
+// A new admission step needs only this code and a row in sidecar/steps/steps.ts.
 
 import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -11,7 +11,7 @@ import { REPEATABLE, startAdmitting } from '../admitting.ts';
 
 const CLOSED = denial('FORBIDDEN', 'TOOL_RESTRICTED', 'Deploys wait for the window.');
 
-/** Holds deploys until a time, and denies those that cannot wait so long. */
+/** Holds deploys until `opensMs`, and denies those that cannot wait that long. */
 function deployWindow(nowMs: () => number, opensMs: number): AdmissionStep {
   return {
     judgesTools: true,
@@ -64,7 +64,7 @@ it('the example in the documentation of AdmissionStep is the step that is tested
   expect(example).toBe(tested);
 });
 
-it('a new step holds and denies, and other calls pass at once', () => {
+it('a new step holds and denies, and other calls pass immediately', () => {
   const { results, send, pass } = startWindow();
   send(['deploy']);
   send(['deploy'], 5_000);
@@ -73,7 +73,7 @@ it('a new step holds and denies, and other calls pass at once', () => {
   expect(results).toEqual(['TOOL_RESTRICTED at 0', 'allowed at 0', 'allowed at 10']);
 });
 
-it('a step that judges tools has tool calls read, also those in answers', () => {
+it("a step that checks tools enables tool call parsing, including in responses", () => {
   const { active } = startWindow({ limits: [{ name: 'a', unit: 'Concurrency', max: 1 }] }).governor;
   expect([
     active.policies.toolPolicies.hasToolRules,
@@ -82,7 +82,7 @@ it('a step that judges tools has tool calls read, also those in answers', () => 
   ]).toEqual([false, true, true]);
 });
 
-it('its hold ends when the caller leaves, and is followed by the rules that are active then', () => {
+it("a step's hold ends when the caller disconnects, and the current rules apply after it", () => {
   const { governor, results, send, pass } = startWindow();
   const timers = vi.getTimerCount();
   send(['deploy']).abandon();
@@ -93,7 +93,7 @@ it('its hold ends when the caller leaves, and is followed by the rules that are 
   expect(results).toEqual(['TOOL_RESTRICTED at 10']);
 });
 
-it('its hold and the holds of all calls of a request share one deadline', () => {
+it("a step's hold shares one deadline with the request's other holds", () => {
   const { results, send, pass } = startWindow({
     limits: [{ name: 'slow', unit: 'ToolCalls', per: ['tool'], rates: [{ limit: 1, window: '10s' }] }],
   });

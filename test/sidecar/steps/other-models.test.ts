@@ -24,7 +24,7 @@ const MODELS = {
   large: { inputPerMTok: '10', outputPerMTok: '20' },
   painter: { inputPerMTok: '100', outputPerMTok: '200' },
 };
-/** The micro-dollars of TOKENS. */
+/** The cost of TOKENS in micro-dollars. */
 const [SMALL, LARGE] = [1_200, 12_000];
 const TOKENS = { input_tokens: 1_000, output_tokens: 100 };
 
@@ -39,7 +39,7 @@ const upstream = createServer(async (request, response) => {
   response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(reply));
 }).listen(0, '127.0.0.1');
 await once(upstream, 'listening');
-// A server on a port has an address with a port.
+// A TCP server's address is always an AddressInfo.
 const origin = `http://127.0.0.1:${(upstream.address() as AddressInfo).port}`;
 
 afterAll(() => {
@@ -120,12 +120,12 @@ describe('a model that a limit of 0 forbids', () => {
   });
 });
 
-describe('the bill of a request with several models', () => {
+describe("the cost of a request with several models", () => {
   it.each([
     ['small', { all: SMALL, small: SMALL, large: 0 }],
     ['large-2026-01-01', { all: LARGE, small: 0, large: LARGE }],
     ['an-alias', { all: SMALL, small: SMALL, large: SMALL }],
-  ])('goes to the limits of the model that ran: %s', async (served, expected) => {
+  ])('is charged to the limits of the model that ran: %s', async (served, expected) => {
     const governed = await start(...BUDGETS);
     await chat(governed, { models: ['large'] }, served);
     expect(await readUsed(governed)).toEqual(expected);
@@ -143,13 +143,13 @@ describe('the bill of a request with several models', () => {
     expect([await outputOf('small'), await outputOf('large')]).toEqual([100, 100]);
   });
 
-  it('goes in full to the limits of a helper whose usage is not reported', async () => {
+  it('is charged in full to the limits of a helper whose usage is not reported', async () => {
     const governed = await start(...BUDGETS);
     await chat(governed, { tools: [{ type: 'openrouter:advisor', parameters: { model: 'large' } }] });
     expect(await readUsed(governed)).toEqual({ all: SMALL, small: SMALL, large: SMALL });
   });
 
-  it('goes to the limits that match the model that a router chose', async () => {
+  it("is charged to the limits of the model that a router chose", async () => {
     const governed = await start(...BUDGETS);
     await chat(governed, { preset: 'mine' }, 'large');
     expect((await readUsed(governed)).large).toBe(LARGE);
@@ -182,7 +182,7 @@ describe('a limit in dollars', () => {
     expect(withFallback).toBeLessThan(5_000);
   });
 
-  it('denies a helper, whose cost no cap bounds, if it is strict', async () => {
+  it("denies a helper model with an unbounded cost if it is strict", async () => {
     const governed = await start(budget('all', '9.00', 'reserve: Strict'));
     const tools = [{ type: 'openrouter:subagent', parameters: { model: 'large' } }];
     expect((await chat(governed, { tools })).reason).toBe('COST_NOT_BOUNDED');
@@ -207,7 +207,7 @@ describe('the limits of a fallback', () => {
     expect(await send(one, { model: 'gpt-5', models: ['gpt-4o'] })).toBe('BUDGET_EXHAUSTED');
   });
 
-  it('ask a person about the budget of that model', async () => {
+  it("request approval for that model's budget", async () => {
     const asking = await startAsking({ policies: policyOf([`{${ONE_EACH}, onLimit: {action: Ask}}`]) });
     await send(asking, { model: 'gpt-4o' });
     const result = send(asking, { model: 'gpt-5', models: ['gpt-4o'] }, PATIENT);

@@ -29,7 +29,9 @@ const withBudget = (calls: number) =>
     ],
   });
 
-/** Room for the task and one more call. With --state any crash also costs the one unit that was saved ahead. */
+/**
+ * Room for the task and one more call. With --state any crash also costs the one unit that was persisted in advance.
+ */
 const POLICIES = { etcd: withBudget(2), state: withBudget(3) };
 
 const POINTS = TASK_WRITES.flatMap((write) =>
@@ -66,7 +68,7 @@ async function startCrashing(plan: CrashPlan) {
   return { ...callerAt(String(url)), exited };
 }
 
-/** Whether the tool's answer is stored when the process is dead, or no task is and the repeat runs it. */
+/** Whether the tool's response was stored before the crash, or no task was stored and the retry runs it. */
 function succeeds(when: string, write: TaskWrite): boolean {
   return (
     ['before create', 'after end'].includes(`${when} ${write}`) || write === 'claim' || write === 'notified'

@@ -6,7 +6,7 @@ import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { TaskRecords } from '../../../sidecar/tasks/store/task-records.ts';
 import { type GovernedOptions, startGoverned } from '../governed.ts';
 
-/** Its first argument, as JSON. */
+/** Passed as JSON in the first argument. */
 export type CrashPlan = Pick<GovernedOptions, 'policies' | 'workload'> & {
   readonly when: 'before' | 'after';
   readonly write: TaskWrite;

@@ -1,4 +1,4 @@
-// The official clients, in front of official servers that know nothing of tasks.
+// The official clients, in front of official servers that do not support tasks.
 
 import { randomUUID } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
@@ -30,7 +30,7 @@ const INFO = { name: 'test', version: '1' };
 const DONE = { content: [{ type: 'text' as const, text: 'done' }] };
 const REPORT = { name: 'report', arguments: {} };
 
-/** A tool that ends when the test says so. */
+/** A tool that finishes when the test tells it to. */
 function createTool() {
   const runs: { signal: AbortSignal | undefined; finish(): void }[] = [];
   return {
@@ -75,7 +75,7 @@ describe('revision 2025-11-25', () => {
     return { tool, client, submit, tasks: client.experimental.tasks };
   }
 
-  test('a client learns which tools are long, and polls their tasks by itself', async () => {
+  test("a client discovers long-running tools and polls their tasks automatically", async () => {
     const { tool, client, tasks } = await connect();
     const { tools } = await client.listTools();
     expect(tools.filter(({ execution }) => execution?.taskSupport === 'optional')).toMatchObject([
@@ -112,7 +112,7 @@ describe('revision 2025-11-25', () => {
     expect(await result).toMatchObject(DONE);
   });
 
-  test('a tool gets an answer to its ping, and an error where it asks its client', async () => {
+  test("a tool gets a response to its ping, and an error for other requests to the client", async () => {
     const { submit, tasks } = await connect();
     expect(await tasks.getTaskResult(await submit('report_asking'), CallToolResultSchema)).toMatchObject({
       isError: true,
@@ -250,7 +250,7 @@ describe('a request in the tasks extension', () => {
     ['has no tasks', 404, { error: { code: -32_601 } }, { status: 200, error: { code: -32_602 } }],
     ['has lost the session', 404, { error: { code: -32_001 } }, { status: 404, error: { code: -32_001 } }],
     ['has that task', 200, { result: { taskId: 'own' } }, { status: 200, result: { taskId: 'own' } }],
-  ])('with a foreign task id is answered for a server that %s', async (_, status, reply, expected) => {
+  ])('with a foreign task id is handled on behalf of a server that %s', async (_, status, reply, expected) => {
     const { tool, ask } = await start();
     const answer = ask('tasks/get', { taskId: 'own', ...DECLARED });
     (await tool.call(1)).response.writeHead(status).end(withId(JSON.stringify({ id: 1, ...reply }), LONG_ID));
@@ -285,14 +285,14 @@ describe('the response of a server', () => {
       'is compressed unasked',
       (response) => response.writeHead(200, { 'content-encoding': 'gzip' }).end(gzipSync(ANSWER)),
     ],
-  ])('gives its result though it %s', async (_, respond) => {
+  ])("yields its result even though it %s", async (_, respond) => {
     const { response, ask, idle } = await start();
     respond(response);
     expect(await ask()).toMatchObject({ result: DONE });
     await idle();
   });
 
-  test('that asks for input fails the task, which says to call without one', async () => {
+  test("that asks for input fails the task, with a hint to call without a task", async () => {
     const { response, ask } = await start();
     response.end(JSON.stringify({ id: 1, result: { resultType: 'input_required' } }));
     expect((await ask()).error).toMatchObject({
@@ -317,7 +317,7 @@ describe('the response of a server', () => {
     expect([body.includes('/tasks'), (await answer).body]).toEqual([false, events]);
   });
 
-  test('is resumed in its session, behind its last whole event', async () => {
+  test("is resumed in its session after the last complete event", async () => {
     const { tool, response, ask, idle } = await start();
     response
       .writeHead(200, EVENTS)

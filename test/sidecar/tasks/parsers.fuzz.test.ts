@@ -10,7 +10,7 @@ import { sampleTask } from '../../core/tasks/sample-task.ts';
 const textOf = (...pieces: string[]) =>
   fc.string({ unit: fc.oneof(fc.constantFrom(...pieces), fc.string({ maxLength: 1 })) });
 
-test('a task with any value in any field is denied, or can be shown', () => {
+test("a task with arbitrary field values is either rejected or displayable", () => {
   const sample = sampleTask(1, 0, {
     state: 'failed',
     reason: 'X',
@@ -28,7 +28,7 @@ test('a task with any value in any field is denied, or can be shown', () => {
   );
 });
 
-test('any Prefer header gives a bounded wait, and leaves the upstream nothing about tasks', () => {
+test("any Prefer header yields a bounded wait, and task preferences are not forwarded", () => {
   fc.assert(
     fc.property(textOf('respond-async', 'wait=', 'wait=99999', '1', ',', ';', '"', '\\', ' '), (header) => {
       const { waitMs = 0, others } = parsePrefer(header);
@@ -38,7 +38,7 @@ test('any Prefer header gives a bounded wait, and leaves the upstream nothing ab
   );
 });
 
-test('text in quotes is no preference', () => {
+test("quoted text is not parsed as a preference", () => {
   fc.assert(
     fc.property(textOf(',', 'respond-async', ',wait=1,', '"'), fc.nat(3_600), (text, seconds) => {
       const others = `note=${JSON.stringify(text)}`;
@@ -51,7 +51,7 @@ test('text in quotes is no preference', () => {
   );
 });
 
-test('taking the task out of a call changes no argument, and no digit of a number', () => {
+test("removing the task field from a call preserves its arguments and numbers exactly", () => {
   fc.assert(
     fc.property(fc.json(), fc.bigInt(), (json, number) => {
       const args = `"arguments":{"a":${json},"n":${number}.10}`;
@@ -60,7 +60,7 @@ test('taking the task out of a call changes no argument, and no digit of a numbe
   );
 });
 
-test('the result of a call is found behind any other events', () => {
+test('the result of a call is found after any other events', () => {
   fc.assert(
     fc.property(fc.array(fc.json()), fc.constantFrom('\n\n', '\r\n\r\n'), fc.json(), (others, gap, json) => {
       const answer = `{"id":"ours","result":{"content":${json}}}`;
@@ -71,7 +71,7 @@ test('the result of a call is found behind any other events', () => {
   );
 });
 
-test('however a stream is cut into pieces, its whole events are read once, and a partial one is not', () => {
+test("reads each complete event once and skips a partial one, for any chunking", () => {
   const kinds = fc.array(fc.constantFrom('"method":"ping"', '"result":{}', '"other":1'));
   const cuts = fc.array(fc.nat(300));
   fc.assert(
@@ -90,7 +90,7 @@ test('however a stream is cut into pieces, its whole events are read once, and a
   );
 });
 
-test('no response of a server makes its readers throw', () => {
+test("the readers never throw on any server response", () => {
   const key = fc.constantFrom('result', 'error', 'capabilities', 'extensions', 'tools', 'name', 'execution');
   const message = fc.object({ key }).map((result) => JSON.stringify({ id: 1, result }));
   fc.assert(

@@ -1,4 +1,4 @@
-// Moments that a whole sidecar cannot be brought to: the test plays the exchange, and moves the time.
+// States that cannot be reproduced with a complete sidecar. The test simulates the exchange and controls the clock.
 
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { SharedCapacity } from '../../../core/common/member-share.ts';
@@ -32,7 +32,7 @@ const REQUEST: TaskRequest = {
   toOutcome: (response) => ({ state: 'succeeded', executed: true, response }),
 };
 
-/** `denials` answer the first attempts, and the tool the next. */
+/** The first attempts get `denials`, and the next one reaches the tool. */
 async function run(denials: readonly Denial[], { freeBytes = 1_000, isOpen = true } = {}) {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
@@ -61,7 +61,7 @@ async function run(denials: readonly Denial[], { freeBytes = 1_000, isOpen = tru
   return { running, clock, store, attempts: () => attempts };
 }
 
-test('a queued call does not start while other sidecars may take its task for lost', async () => {
+test("a queued call does not start while other sidecars may consider its task lost", async () => {
   const { clock, store, attempts } = await run([WAIT]);
   store.close();
   clock.advance(LEASE_MS);
@@ -69,18 +69,18 @@ test('a queued call does not start while other sidecars may take its task for lo
   expect(attempts()).toBe(1);
 });
 
-test('a queued call whose lease was over starts once that is renewed', async () => {
+test("a queued call starts once its expired lease is renewed", async () => {
   const { clock, running } = await run([WAIT]);
   clock.suspend(LEASE_MS);
   await vi.advanceTimersByTimeAsync(5_000);
   expect(running.task.state).toBe('succeeded');
 });
 
-test('a throttled call is queued also where other tasks have taken all memory', async () => {
+test('a throttled call is queued even if other tasks have taken all memory', async () => {
   expect((await run([WAIT], { freeBytes: 0 })).running.task.state).toBe('queued');
 });
 
-test('a call with a key is made though its caller left while the task was stored', async () => {
+test("a call with a key still runs if its caller disconnects while the task is being stored", async () => {
   expect((await run([], { isOpen: false })).running.task.state).toBe('succeeded');
 });
 

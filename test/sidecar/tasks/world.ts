@@ -1,4 +1,4 @@
-// A tool that answers when the test says so, and a caller of tasks. What is started here ends with the test.
+// A tool that responds when the test tells it to, and a task client. Everything is stopped when the test ends.
 
 import { createServer, type IncomingHttpHeaders, type RequestListener, type ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';

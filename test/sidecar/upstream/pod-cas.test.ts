@@ -1,4 +1,4 @@
-// The CAs of a pod, through a whole sidecar.
+// The CAs of a pod, tested through a complete sidecar.
 
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, readFileSync, rmSync } from 'node:fs';
@@ -18,7 +18,7 @@ let authority: Authority;
 let server: ReturnType<typeof createServer>;
 let port: number;
 
-/** It is an upstream, and a proxy to itself. */
+/** The server acts as both the upstream and its proxy. */
 beforeAll(async () => {
   authority = await createAuthority();
   const { certFile, keyFile } = await authority.issue('private');
@@ -56,7 +56,7 @@ async function start(path: string) {
 it.each([
   ['a file', 'ca.pem'],
   ['a folder', '.'],
-])('a CA in %s counts from when it is written until it is removed', async (_what, path) => {
+])('a CA in %s is trusted from when it is written until it is removed', async (_what, path) => {
   const { folder, logged, ask } = await start(path);
   expect(await ask()).toEqual(UNTRUSTED);
   expect(logged).toContainEqual(expect.stringContaining('no CA certificate can be read'));
@@ -66,7 +66,7 @@ it.each([
   expect(await ask()).toEqual(UNTRUSTED);
 });
 
-it('what is no certificate does not hide one, nor stop the sidecar', async () => {
+it("invalid content neither hides valid certificates nor stops the sidecar", async () => {
   const { folder, ask } = await start('.');
   const broken = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n';
   folder.write('bundle.pem', `${broken}# Company\n${readFileSync(authority.certFile, 'utf8')}`);
@@ -74,7 +74,7 @@ it('what is no certificate does not hide one, nor stop the sidecar', async () =>
   expect(await ask()).toBe('200 private');
 });
 
-it('a proxy with such a certificate is trusted too, and named where it is not', async () => {
+it("trusts a proxy signed by a pod CA, and names an untrusted proxy in the error", async () => {
   vi.stubEnv('FLYBALL_1_HTTPS_PROXY', `https://localhost:${port}`);
   const { folder, ask } = await start('ca.pem').finally(() => vi.unstubAllEnvs());
   expect(await ask()).toEqual(UNTRUSTED);

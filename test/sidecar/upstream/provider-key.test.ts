@@ -1,4 +1,4 @@
-// A key that the sidecar alone has, through a whole sidecar.
+// A provider key that only the sidecar has, tested through a complete sidecar.
 
 import { mkdirSync, rmSync } from 'node:fs';
 import Anthropic from '@anthropic-ai/sdk';
@@ -43,7 +43,7 @@ async function start(options: Partial<GovernedOptions> = {}, addresses = PROVIDE
   };
 }
 
-/** In front of an upstream that shows what it gets. */
+/** Starts a sidecar in front of an upstream that records its requests. */
 async function startScripted() {
   const upstream = await createScriptedUpstream();
   onTestFinished(() => upstream.close());
@@ -85,7 +85,7 @@ describe('the placeholder', () => {
     expect(accounts()).toEqual([keyOf('openai'), keyOf('openai'), ...Array(3).fill(KEY_PLACEHOLDER)]);
   });
 
-  it('moves from the query of Gemini to its header, and stays where no key belongs', async () => {
+  it("moves from Gemini's query string to its header, and is not replaced elsewhere", async () => {
     const { governed, upstream } = await startScripted();
     const headers = { 'x-goog-user-project': KEY_PLACEHOLDER };
     const answer = fetch(`${governed.geminiBaseUrl}/v1beta/models?key=${KEY_PLACEHOLDER}&pageSize=1`, {

@@ -4,7 +4,7 @@ import { createProxyDispatcher } from '../../../sidecar/upstream/proxy-dispatche
 import { createScriptedUpstream, type ScriptedUpstream } from '../front-ends/http/scripted-upstream.ts';
 import { OK, POOL_OPTIONS, send } from '../transport/http1/transfers.ts';
 
-/** It is the upstream and the proxy: the request line shows as which it was asked. */
+/** Acts as both upstream and proxy. The request line shows which role was used. */
 let server: ScriptedUpstream;
 beforeEach(async () => {
   server = await createScriptedUpstream();
@@ -22,16 +22,16 @@ async function isAskedAsProxy(proxy: Partial<ProxySettings>): Promise<boolean> {
   return call.requestLine.startsWith('POST http://');
 }
 
-describe('a proxy is read as the clients of Python read it', () => {
+describe("proxy settings are parsed as Python clients parse them", () => {
   it.each([
     '',
     'user:secret@',
     'user:100%sure@',
-  ])('without a scheme it speaks HTTP: %sHOST:PORT', async (login) => {
+  ])("the scheme defaults to HTTP: %sHOST:PORT", async (login) => {
     expect(await isAskedAsProxy({ httpProxy: login + new URL(server.url).host })).toBe(true);
   });
 
-  it('socks5h is a scheme', async () => {
+  it("socks5h is supported", async () => {
     expect(await isAskedAsProxy({ httpsProxy: server.url.replace('http', 'socks5h') })).toBe(true);
   });
 

@@ -5,7 +5,7 @@ function failure(fields: object): Error {
   return Object.assign(new Error('SECRET of the system'), fields);
 }
 
-describe('an upstream that gave no answer', () => {
+describe("an upstream that did not respond", () => {
   it.each([
     ['an unknown name', { code: 'ENOTFOUND' }, 'UPSTREAM_UNREACHABLE', 'cannot be resolved'],
     ['a closed port', { code: 'ECONNREFUSED' }, 'UPSTREAM_UNREACHABLE', 'nothing listens'],
@@ -28,9 +28,9 @@ describe('an upstream that gave no answer', () => {
     ['a slow handshake', { code: 'CONNECT_TIMEOUT' }, 'UPSTREAM_UNREACHABLE', '--connect-timeout'],
     ['a malformed head', { code: 'MALFORMED_RESPONSE' }, 'UPSTREAM_BROKEN', 'no HTTP/1.1'],
     ['a reset', { code: 'ECONNRESET' }, 'UPSTREAM_BROKEN', 'broke off'],
-    // A connection that was used before may be refused only now: what was sent on it is not known.
+    // A refusal may follow an earlier use of the connection, so it is unknown what was sent.
     ['a refusal after the request', { code: 'ECONNREFUSED' }, 'UPSTREAM_BROKEN', 'broke off'],
-  ])('is named by its cause: %s', (_cause, fields, reason, text) => {
+  ])("is reported with the cause: %s", (_cause, fields, reason, text) => {
     const denial = upstreamFailed(failure(fields), reason !== 'UPSTREAM_UNREACHABLE');
     expect(denial).toMatchObject({
       class: 'UPSTREAM_FAILED',
@@ -40,7 +40,7 @@ describe('an upstream that gave no answer', () => {
     expect(denial.detail).not.toContain('SECRET');
   });
 
-  it('may fail with anything', () => {
+  it("is handled for any thrown value", () => {
     for (const thrown of [undefined, null, 'text', { code: 7 }])
       expect(upstreamFailed(thrown, false).reason).toBe('UPSTREAM_UNREACHABLE');
   });

@@ -36,9 +36,9 @@ describe('an upstream', () => {
 
   it.each([
     ['google', '', gemini],
-    // It speaks the words of both.
+    // Gemini's host serves both APIs.
     ['openai', '/v1beta/openai', openai],
-  ])('%s at the host of Gemini is read, as it may have been named before', async (name, path, protocol) => {
+  ])("%s at Gemini's host is still accepted for backward compatibility", async (name, path, protocol) => {
     const url = new URL(`https://generativelanguage.googleapis.com${path}`);
     const { upstreams, close } = openUpstreams(defaultSettings(), PROVIDERS, new Map([[name, url]]), SILENT);
     expect(upstreams.get(name)?.service.protocol).toBe(protocol);
@@ -48,7 +48,7 @@ describe('an upstream', () => {
   it.each([
     '/openai.1/v1/chat/completions',
     '/upstream/openai.1/v1/chat/completions',
-  ])('that is a further address of a provider has its limits and its words: %s', async (path) => {
+  ])("that is an additional address of a provider uses its limits and error format: %s", async (path) => {
     governed = await startGoverned({
       policies: policyOf([
         '{name: calls, match: {upstreams: [openai]}, unit: Requests, rates: [{limit: 1, window: 744h}]}',
@@ -63,7 +63,7 @@ describe('an upstream', () => {
     expect((await ask('/openai/v1/chat/completions')).status).toBe(429);
   });
 
-  it('is reached by the proxy that a container of the pod had', async () => {
+  it("is reached through the proxy that the pod's container originally used", async () => {
     const proxy = createProxy((_request, response) => response.end());
     const asked = new Promise((resolve) => {
       proxy.on('connect', ({ url }, socket) => {
@@ -87,7 +87,7 @@ describe('an upstream', () => {
     ['https://far.example', 407, '(407): write them into HTTPS_PROXY'],
     ['http://far.example', 407, '(407): write them into HTTPS_PROXY'],
     ['https://far.example', 403, 'denies connections to the upstream (403): ask its owner'],
-  ])('at %s behind a proxy that answers %i is rejected with the fix', async (address, status, fix) => {
+  ])('at %s behind a proxy that returns %i is rejected with the fix', async (address, status, fix) => {
     const proxy = createProxy((_request, response) => response.writeHead(status).end());
     proxy.on('connect', (_request, socket) => socket.end(`HTTP/1.1 ${status} No\r\n\r\n`));
     await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
@@ -106,7 +106,7 @@ describe('an upstream', () => {
     proxy.closeAllConnections();
   });
 
-  it('with a certificate of a private authority is trusted when that is named, and not otherwise', async () => {
+  it("with a certificate from a private CA is trusted only if that CA is configured", async () => {
     const folder = createFolder();
     const { keyFile: key, certFile: cert } = await createCertificate(folder, 'private', 'DNS:localhost');
     const server = createServer({ key: readFileSync(key), cert: readFileSync(cert) }, (_request, response) =>

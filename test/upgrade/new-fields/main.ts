@@ -1,5 +1,5 @@
-// `make upgrade-test`: sidecars of the released version get policies with fields that they do not know.
-// Exit code 1 where one exceeded a limit, or the control plane does not show it.
+// `make upgrade-test`: sidecars of the released version get policies with fields that they do not know. Exits with 1 if
+// one exceeded a limit, or the control plane does not show it.
 // Its argument is a built checkout of the released version, named after its commit.
 
 import assert from 'node:assert/strict';
@@ -67,7 +67,7 @@ async function spend(sidecar: string, tool: string): Promise<{ allowed: number; 
   return { allowed: 10 };
 }
 
-/** Resolves once the replica serves, and shows each of these sidecars so. */
+/** Resolves once the replica is serving and reports the expected state for each sidecar. */
 function untilShown(expected: Readonly<Record<string, 'reads all' | 'outdated'>>): Promise<unknown> {
   return until(
     async () => (await cluster.viewsOf('control')).control,

@@ -1,4 +1,4 @@
-// What people do on the page, and who may.
+// Actions in the web UI, and the permissions that they require.
 
 import { describe, expect, it } from 'vitest';
 import { until } from '../../sidecar/until.ts';
@@ -10,7 +10,7 @@ import { useStages } from './staged.ts';
 const open = useStages();
 const ALLOW = 'Allow $5.00 more for researcher';
 
-/** The message has said it and has the focus. */
+/** Expects the status message to show this text and have focus. */
 const said = ({ page }: Stage, text: string) =>
   until(
     () => focused(page),
@@ -19,8 +19,8 @@ const said = ({ page }: Stage, text: string) =>
 const stopped = ({ source }: Stage) => source.activeStops().flatMap(({ target }) => target.agent ?? []);
 const extras = ({ source }: Stage) => source.budgets.map(({ result }) => 'extra' in result && result.extra);
 
-describe('by keyboard alone', () => {
-  it('one allows, resumes, and takes both back', async () => {
+describe("using only the keyboard", () => {
+  it("a user can approve, resume and undo both", async () => {
     const stage = await open(busyScene());
     const { page } = stage;
     await stage.visit();
@@ -44,7 +44,7 @@ describe('by keyboard alone', () => {
     expect(await focused(page)).not.toBe('nothing');
   });
 
-  it('one denies, stops an agent for an hour, and finds both in Activity', async () => {
+  it("a user can deny, stop an agent for an hour, and find both in Activity", async () => {
     const stage = await open(busyScene());
     const { page, source } = stage;
     await stage.visit();
@@ -81,7 +81,7 @@ describe('by keyboard alone', () => {
     );
   });
 
-  it('one allows more, and sees what is wrong with an amount', async () => {
+  it("a user can top up a budget and sees an error for an invalid amount", async () => {
     const stage = await open(busyScene());
     const { page } = stage;
     await stage.visit();
@@ -96,7 +96,7 @@ describe('by keyboard alone', () => {
     expect(extras(stage)).toEqual([7_500_000]);
   });
 
-  it('the focus stays while lines come and go, and goes to their heading when its own does', async () => {
+  it("focus is kept as rows change, and moves to the heading when its row is removed", async () => {
     const stage = await open(busyScene());
     const { page, source } = stage;
     await stage.visit();
@@ -119,7 +119,7 @@ describe('by keyboard alone', () => {
   });
 });
 
-it('the second of two who answer reads who was first', async () => {
+it("the second of two approvers sees who decided first", async () => {
   const stage = await open(busyScene());
   const { page, source } = stage;
   await stage.visit();
@@ -144,7 +144,7 @@ it('the second click of a double click does nothing, whatever has moved under th
   expect(stopped(stage)).toEqual(['test-fixer']);
 });
 
-it('on a laptop each action asks for the code of the terminal, and a wrong one does nothing', async () => {
+it("on a laptop, each action requires the confirmation code, and a wrong code has no effect", async () => {
   const stage = await open(busyScene(), { access: ACCESS.code });
   const { page } = stage;
   await stage.visit();
@@ -165,7 +165,7 @@ it('on a laptop each action asks for the code of the terminal, and a wrong one d
 });
 
 describe('signing in', () => {
-  it('by a link takes its token out of the address before anything is sent, and no URL has it', async () => {
+  it("with a link removes the token from the URL before any request is sent", async () => {
     const stage = await open(busyScene(), { access: ACCESS.signInToRead });
     const { page, requests } = stage;
     const addresses: string[] = [];
@@ -184,7 +184,7 @@ describe('signing in', () => {
     expect(await page.locator('body').innerText()).not.toContain('daily-spend');
   });
 
-  it('says why a link has failed, takes a pasted one, and is asked for again when it has ended', async () => {
+  it("explains a failed link, accepts a pasted one, and prompts again after expiry", async () => {
     const stage = await open(busyScene(), { access: ACCESS.signInToRead });
     const { page } = stage;
     await stage.visit('#link=old');
@@ -198,7 +198,7 @@ describe('signing in', () => {
     await shows(page.locator('h1'), 'Sign in.');
   });
 
-  it('brings the buttons to somebody who could only read', async () => {
+  it("shows the action buttons to a previously read-only user", async () => {
     const stage = await open(busyScene(), { access: ACCESS.signInToAnswer });
     const { page } = stage;
     await stage.visit();

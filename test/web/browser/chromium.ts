@@ -1,10 +1,10 @@
-// Chromium for the tests of the page: tabs that note what they ask for and what goes wrong in them.
+// Chromium for web UI tests, with tabs that record their requests and errors.
 
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
 
-/** Less than a test has, and enough for a machine that stalls. */
+/** Shorter than the test timeout, but long enough for a stalled machine. */
 const WAIT_MS = 60_000;
 
 export const DESKTOP = { width: 1440, height: 900 };
@@ -29,7 +29,7 @@ export function startChromium(): Promise<Browser> {
   return chromium.launch({ executablePath, args });
 }
 
-/** With cookies of its own. Close it with `page.context().close()`. */
+/** Opens a tab with isolated cookies. Close it with `page.context().close()`. */
 export async function openTab(browser: Browser, options: BrowserContextOptions): Promise<Tab> {
   const context = await browser.newContext({ viewport: DESKTOP, reducedMotion: 'reduce', ...options });
   context.setDefaultTimeout(WAIT_MS);

@@ -1,4 +1,4 @@
-// How the page reads: what it asks for and when, and what stays while figures change.
+// How the web UI refreshes: what it requests and when, and which state survives an update.
 
 import { expect, it } from 'vitest';
 import { until } from '../../sidecar/until.ts';
@@ -36,7 +36,7 @@ it('the first screen says who is blocked, why, until when, what the month will c
   }
 });
 
-it('times are those of the reader', async () => {
+it("shows times in the viewer's time zone", async () => {
   const stage = await open(busyScene(), { timezoneId: 'Asia/Tokyo' });
   await stage.visit();
   await shows(stage.page.locator('.blocked li', { hasText: 'test-fixer' }), 'at 22:40');
@@ -62,7 +62,7 @@ it('rows keep their places while figures change, until the reader sorts', async 
   );
 });
 
-it('view, grouping, order, search and open agent are in the address, and Back returns', async () => {
+it("the URL stores view, grouping, order, search and selected agent, and Back restores them", async () => {
   const stage = await open(busyScene());
   const { page } = stage;
   await stage.visit('?by=nonsense&order=up&view=none');
@@ -84,7 +84,7 @@ it('view, grouping, order, search and open agent are in the address, and Back re
   expect(await page.getByLabel('Find an agent').inputValue()).toBe('TRI');
 });
 
-it('an answer that still holds is not sent again, and a hidden tab asks for nothing', async () => {
+it("unchanged responses are not resent, and a hidden tab sends no requests", async () => {
   const stage = await open(oneAgentScene());
   const { page, requests } = stage;
   await stage.visit();
@@ -96,7 +96,7 @@ it('an answer that still holds is not sent again, and a hidden tab asks for noth
   await stage.pass(10_000);
   await unchanged;
 
-  // Chromium without a screen hides no tab by itself. Effects run after the next frame.
+  // Headless Chromium never hides a tab by itself. Effects run after the next frame.
   const setHidden = (isHidden: boolean) =>
     page.evaluate(`Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true });
       document.dispatchEvent(new Event('visibilitychange'))`);
@@ -114,7 +114,7 @@ it('an answer that still holds is not sent again, and a hidden tab asks for noth
   await shows(page.locator('h1'), 'Today cost $1.00 so far.');
 });
 
-it('figures that are not confirmed stay, and are called old until they are', async () => {
+it("keeps showing figures that cannot be refreshed, marked as stale", async () => {
   const stage = await open(busyScene());
   const { page } = stage;
   await stage.visit();
@@ -133,7 +133,7 @@ it('figures that are not confirmed stay, and are called old until they are', asy
   await shows(page.locator('.live'), 'Live');
 });
 
-it('10,000 agents need three routes and small answers, and no request for a row', async () => {
+it("10,000 agents need three routes with small responses and no per-row requests", async () => {
   const stage = await open(crowdScene());
   const { page, requests } = stage;
   const overview = page.waitForResponse('**/overview?*');

@@ -1,5 +1,5 @@
-// Each state of the page for every reader: axe finds nothing, and nothing scrolls sideways. With REWRITE=1 it writes the pictures of the
-// docs, whose font is Inter (on Debian: fonts-inter).
+// Checks every web UI state for axe violations and horizontal scrolling. REWRITE=1 regenerates the docs' screenshots,
+// which use the Inter font (on Debian: fonts-inter).
 
 import { fileURLToPath } from 'node:url';
 import type { Page } from 'playwright-core';
@@ -21,7 +21,7 @@ import { useStages } from './staged.ts';
 
 const open = useStages();
 
-/** Each side of each width at which the layout changes. */
+/** Widths on both sides of each layout breakpoint. */
 const WIDTHS = [360, 760, 761, 960, 961, 1_080, 1_081, 1_180, 1_181, 1_240, 1_241, 1_400, 1_401];
 
 /** Colours do not depend on the width, so two runs of axe see both themes and both layouts. */
@@ -51,7 +51,7 @@ async function picture(page: Page, name: string): Promise<void> {
   });
 }
 
-describe('axe finds nothing, and nothing scrolls sideways', () => {
+describe("no axe violations or horizontal scrolling", () => {
   it('for a busy team: overview, an agent, its dialogs, a message, limits and activity', async () => {
     const stage = await open(busyScene());
     const { page } = stage;
@@ -59,7 +59,7 @@ describe('axe finds nothing, and nothing scrolls sideways', () => {
     await shows(page.locator('.spend'), 'researcher');
     await shows(page.locator('.asks .when'), 'Answer by 00:00 then it expires');
     await picture(page, 'page-overview');
-    // A phone leaves out some columns.
+    // The phone layout hides some columns.
     await page.emulateMedia({ colorScheme: 'dark' });
     expect(await flawsOf(page)).toEqual([]);
     await expectFlawless(page);
@@ -102,7 +102,7 @@ describe('axe finds nothing, and nothing scrolls sideways', () => {
     await expectFlawless(stage.page);
   });
 
-  it('for somebody who only reads, when figures are old', async () => {
+  it("for a read-only user with stale figures", async () => {
     const stage = await open(oddScene(), { access: ACCESS.signInToAnswer });
     await stage.visit();
     await shows(stage.page.locator('.spend'), 'plain');
@@ -115,7 +115,7 @@ describe('axe finds nothing, and nothing scrolls sideways', () => {
   });
 });
 
-it('odd names stay text, keep to their line and fit at every width', async () => {
+it("unusual names are escaped, stay on one line and fit every width", async () => {
   const stage = await open(oddScene());
   const { page } = stage;
   await stage.visit();
@@ -144,7 +144,7 @@ it('odd names stay text, keep to their line and fit at every width', async () =>
   expect(await page.locator('body script, [style]').count()).toBe(0);
 });
 
-it('a phone follows its system into the dark, and keeps what its reader chooses', async () => {
+it("a phone follows the system's dark mode and remembers the user's choice", async () => {
   const stage = await open(busyScene(), { viewport: PHONE, colorScheme: 'dark' });
   const { page } = stage;
   const background = () => page.evaluate('getComputedStyle(document.body).backgroundColor');
@@ -166,7 +166,7 @@ it('spend at a guessed price has a ~ and a footnote', async () => {
   await expectToFit(stage.page);
 });
 
-it('a laptop spells limits as budget add does, and labels an unused limit and a denied tool', async () => {
+it("on a laptop, limit names match `budget add`, and unused limits and denied tools are labelled", async () => {
   const [scene, coder] = [oneAgentScene(), { agent: 'coder', namespace: 'default', today: 0, budget: 1 }];
   const denied = { ...sumOf(coder, NOW_MS - (NOW_MS % 3_600_000), 0), denied: 1_200 };
   scene.sums.push({ ...denied, tool: 'wipe', model: 'unknown' }, { ...denied, inputTokens: 9 });
@@ -178,7 +178,7 @@ it('a laptop spells limits as budget add does, and labels an unused limit and a 
   await expectFlawless(page);
 });
 
-it('saved usage claims no state of an agent, and no room in a budget', async () => {
+it("the saved usage view shows no live agent state or remaining budget", async () => {
   const scene = { ...busyScene(), stops: [], approvals: [], savedNote: 'This is the usage saved in /state.' };
   const { page, visit } = await open(scene, { access: ACCESS.readOnly });
   await visit();

@@ -1,4 +1,4 @@
-// How long does somebody with 10,000 agents wait for the first screen, and for a search? `node test/web/browser/main.ts` prints it.
+// Measures the time to the first screen and to search results with 10,000 agents. Run `node test/web/browser/main.ts`.
 
 import { median } from '../../median.ts';
 import { startChromium } from './chromium.ts';
@@ -7,7 +7,7 @@ import { openStage } from './stage.ts';
 
 const [RUNS, DAYS] = [7, 13];
 
-/** A script: milliseconds by the tab's clock from `start` until the table has the text. */
+/** A browser script that measures the milliseconds from `start` until the table contains the text. */
 const timeOf = (text: string, start: string): string => `new Promise((resolve) => {
   const startMs = ${start};
   const look = () => document.querySelector('.spend tbody')?.textContent.includes('${text}')
@@ -19,12 +19,12 @@ const typing = (text: string): string =>
 
 const browser = await startChromium();
 const stage = await openStage(browser, crowdScene(DAYS));
-// The tab of the stage has a clock that stands.
+// Use a new tab, because the stage's tab has a frozen clock.
 const page = await browser.newPage({ timezoneId: 'UTC' });
 const measure = async (run: (at: number) => Promise<number>): Promise<string> => {
   const times: number[] = [];
   for (let at = 0; at <= RUNS; at++) {
-    // The server keeps an answer for a second.
+    // The server caches responses for a second.
     stage.clock.advance(2_000);
     times.push(await run(at));
   }

@@ -1,4 +1,4 @@
-// Invented teams at one moment, for the tests and the pictures of the page.
+// Snapshots of fictional teams, for web UI tests and screenshots.
 
 import type { Approval } from '../../../core/approvals/approval.ts';
 import type { Unit } from '../../../core/call/unit.ts';
@@ -16,7 +16,7 @@ const [MINUTE_MS, DAY_MS] = [60_000, 24 * HOUR_MS];
 const TODAY_MS = NOW_MS - (NOW_MS % DAY_MS);
 const MIDNIGHT_MS = TODAY_MS + DAY_MS;
 
-/** It stands in prompts and keys, which the web UI must never show. */
+/** A marker placed in prompts and keys, which the web UI must never show. */
 export const CANARY = 'canary-7f3a91';
 export const ODD_NAMES = ['<script>alert(1)</script>', 'w'.repeat(200), 'وكيل البحث الأول'] as const;
 
@@ -49,7 +49,7 @@ export type Scene = {
 type Member = {
   readonly agent: string;
   readonly namespace: string;
-  /** Dollars of today, of a past working day, and of its daily budget. */
+  /** Dollar amounts for today, for a past working day, and for the daily budget. */
   readonly today: number;
   readonly usual?: number;
   readonly budget?: number;
@@ -68,7 +68,7 @@ const LOOP = 'The same tool was called 61 times with the same arguments';
 const MODELS = ['claude-sonnet-4-5', 'gpt-5.1', 'claude-haiku-4-5', 'gpt-5-mini'];
 const USERS = ['lead', 'sre', 'analyst', 'on-call'];
 const micros = (dollars: number): number => Math.round(1e6 * dollars);
-/** From 0 to 1, the same for the same words. */
+/** Deterministic noise from 0 to 1, derived from a string. */
 const noise = (words: string): number => ((hashString(words) >>> 0) % 1_000) / 1_000;
 
 export function emptyScene(): Scene {
@@ -81,7 +81,7 @@ export function oneAgentScene(): Scene {
   return sceneOf([{ agent: 'coder', namespace: 'default', today: 0.0042, budget: 5 }]);
 }
 
-/** Fourteen agents with four weeks behind them. One asks, one is denied, two are stopped. */
+/** Fourteen agents with four weeks of history. One awaits approval, one is denied, and two are stopped. */
 export function busyScene(): Scene {
   const scene = sceneOf([
     { agent: 'researcher', namespace: 'research', usual: 21, today: 24.87, budget: 25, state: 'asks' },
@@ -127,7 +127,7 @@ export function busyScene(): Scene {
   return scene;
 }
 
-/** Agents whose names could be taken for markup, or could break a line, and one that asks for a tool. */
+/** Agents whose names look like markup or could break a line, and one that awaits approval of a tool call. */
 export function oddScene(): Scene {
   const states = ['asks', 'stopped', 'denied'] as const;
   return sceneOf([
@@ -149,7 +149,10 @@ export function paymentScene(shown: string): Scene {
   return { ...sceneOf([member]), approvals: [{ ...questionOf(member), what: 'pay at bank', shown }] };
 }
 
-/** 10,000 agents in 40 namespaces, 250 of them stopped with theirs and 13 asking. Each has `days` of history. */
+/**
+ * 10,000 agents in 40 namespaces, of which 250 are in a stopped namespace and 13 await approval. Each has `days` of
+ * history.
+ */
 export function crowdScene(days = 0): Scene {
   const kinds = ['support', 'crawler', 'review', 'sql-runner', 'translator', 'writer', 'planner'];
   const scene = { ...emptyScene(), sidecars: { connected: 2_000, silent: 0, behind: 0 } };
@@ -296,7 +299,7 @@ function denialOf(member: Member, atMs: number): LimitedDecision {
   };
 }
 
-/** Of a member of a scene. */
+/** The daily budget of one scene member. */
 export function dayBudget({ agent, namespace, today, budget = 0, state }: Member): SceneLimit {
   return {
     policy: `${namespace}/agents`,
@@ -312,7 +315,7 @@ export function dayBudget({ agent, namespace, today, budget = 0, state }: Member
   };
 }
 
-/** Of all agents of the scene together. */
+/** The monthly budget that all agents of the scene share. */
 export function monthBudget({ sums }: Scene, dollars: number): SceneLimit {
   const [fromMs, toMs] = [Date.UTC(2026, 11), Date.UTC(2027, 0)];
   const used = sums.reduce((sum, { hourMs, spendMicros }) => sum + (hourMs >= fromMs ? spendMicros : 0), 0);

@@ -1,20 +1,21 @@
-// What a tab shows, and a keyboard to work it with. Scripts for the tab are text: the tests have no types of the DOM.
+// Helpers that inspect a tab and operate it by keyboard. Browser scripts are strings, because the tests have no DOM
+// types.
 
 import axe from 'axe-core';
 import type { Locator, Page } from 'playwright-core';
 import { until } from '../../sidecar/until.ts';
 
-/** More stops of the focus than any screen has. */
+/** More tab stops than any screen has. */
 const MAX_TABS = 80;
 
-/** Resolves once the first of these has the text. */
+/** Resolves once the first matching element has the text. */
 export async function shows(locator: Locator, text: string | RegExp): Promise<void> {
   const read = async (): Promise<string> =>
     (await locator.allInnerTexts())[0]?.replace(/\s+/g, ' ').trim() ?? '';
   await until(read, (shown) => (typeof text === 'string' ? shown.includes(text) : text.test(shown)));
 }
 
-/** The name of what has the focus; of the body, where nothing has, `nothing`. */
+/** The name of the focused element, or `nothing` if the body has focus. */
 export function focused(page: Page): Promise<string> {
   return page.evaluate(`(({ activeElement: it, body }) =>
     it === body ? 'nothing' : (it.ariaLabel ?? it.labels?.[0]?.textContent ?? it.textContent).trim())(document)`);
@@ -31,7 +32,7 @@ export async function pressByKeys(page: Page, name: string): Promise<void> {
   await page.keyboard.press('Enter');
 }
 
-/** What axe finds, and whatever scrolls sideways. */
+/** Returns axe violations and elements that scroll horizontally. */
 export async function flawsOf(page: Page): Promise<string[]> {
   if (await page.evaluate('window.axe === undefined')) await page.evaluate(axe.source);
   return page.evaluate(`axe.run({ resultTypes: ['violations'], preload: false }).then(({ violations }) => [
@@ -44,12 +45,12 @@ const SIDEWAYS = `[document.documentElement, ...document.querySelectorAll('dialo
   .filter((it) => it.scrollWidth > it.clientWidth)
   .map((it) => it.tagName + ' of ' + it.clientWidth + ' px scrolls to ' + it.scrollWidth)`;
 
-/** The page and its dialogs, where they are wider than their window. */
+/** Lists the page and any dialogs that overflow horizontally. */
 export function sidewaysOf(page: Page): Promise<string[]> {
   return page.evaluate(SIDEWAYS);
 }
 
-/** The names in the table of who spends what, without its sum. */
+/** The row names in the spend table, excluding the total. */
 export function rowNames(page: Page): Promise<string[]> {
   return page.locator('.spend tbody tr:not(.sum) th').allInnerTexts();
 }

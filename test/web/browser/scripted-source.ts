@@ -1,4 +1,4 @@
-// What the page reads and changes, in plain lists. Stops and answers follow the laws of core.
+// An in-memory data source for the web UI. Stops and verdicts follow the rules in core.
 
 import type { Approval, PersonAnswer } from '../../../core/approvals/approval.ts';
 import { type AnswerOutcome, answer } from '../../../core/approvals/approval-list.ts';
@@ -88,7 +88,7 @@ export class ScriptedSource implements PageSource {
     return result;
   }
 
-  /** What people have added. */
+  /** The bucket's total top-ups. */
   extraOf(bucket: BucketName): number {
     const last = this.budgets.findLast(({ act }) => isSame(act.bucket, bucket))?.result;
     return last !== undefined && 'extra' in last ? last.extra : 0;

@@ -1,4 +1,5 @@
-// The whole way: agents call the mock provider through `flyball serve`, and a person looks at its page and acts with the terminal's code.
+// End to end: agents call the mock provider through `flyball serve`, and a user acts in its web UI with the terminal's
+// confirmation code.
 
 import type { Page } from 'playwright-core';
 import { expect, it, onTestFinished } from 'vitest';
@@ -16,7 +17,7 @@ import { shows } from './screen.ts';
 
 const POLICY = policyOf(['{name: calls, per: [agent], unit: Requests, budget: {limit: 3, period: Total}}']);
 
-/** Their tokens cost whole millionths of a dollar, so that no rounding parts the two books. */
+/** Their tokens cost whole millionths of a dollar, so that rounding cannot make the two totals differ. */
 const MODELS = { coder: 'claude-haiku-4-5', writer: 'claude-sonnet-4-5' } as const;
 type Agent = keyof typeof MODELS;
 
@@ -63,7 +64,7 @@ async function startAll() {
   };
 }
 
-/** Today, 7 days and the month in millionths, which the pointer shows, and the calls. */
+/** Spend for today, 7 days and the month in micro-dollars (from the tooltips), and the call count. */
 async function figuresOf(page: Page, name: string): Promise<number[]> {
   const row = page.locator('.spend tbody tr', { hasText: name }).first();
   const titles = await Promise.all(
@@ -73,7 +74,7 @@ async function figuresOf(page: Page, name: string): Promise<number[]> {
   return [...titles.map((title) => Math.round(1e6 * Number(title?.slice(1)))), Number(calls)];
 }
 
-it('the figures on the screen are those of the provider, and the code of the terminal allows more and stops', async () => {
+it("displayed figures match the provider's, and the confirmation code authorizes top-ups and stops", async () => {
   const { page, requests, errors, meter, call, url, code } = await startAll();
   const statuses: number[] = [];
   for (const agent of ['coder', 'coder', 'writer', 'writer', 'writer', 'writer'] as const)
@@ -92,7 +93,7 @@ it('the figures on the screen are those of the provider, and the code of the ter
   for (const by of ['Agent', 'Model', 'User', 'Session', 'Tool']) {
     await page.getByLabel('Group by').getByRole('button', { name: by }).click();
     await shows(page.locator('.spend thead th'), by);
-    // The first row is the sum, or the only one.
+    // The first row is the total, or the only row.
     await agrees('', meter.total());
   }
 

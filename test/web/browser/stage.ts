@@ -1,4 +1,4 @@
-// A scene behind the real server and the real history, and a tab on it. Both have a clock that stands still.
+// Serves a scene with the real server and history, and opens a tab on it. Both clocks are frozen.
 
 import type { IncomingMessage } from 'node:http';
 import type { Browser, BrowserContextOptions } from 'playwright-core';
@@ -53,7 +53,7 @@ export type Stage = Tab & {
   readonly clock: FakeClock;
   /** Loads the page with this query or fragment. */
   visit(rest?: string): Promise<void>;
-  /** So much time passes for the server and for the tab, whose timers that are due fire once. */
+  /** Advances the server's and the tab's clocks. Due timers in the tab fire once. */
   pass(ms: number): Promise<void>;
   close(): Promise<void>;
 };

@@ -1,4 +1,4 @@
-// One Chromium for the tests of a file, and stages that end with their test.
+// One Chromium per test file, and stages that are closed after each test.
 
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
@@ -6,7 +6,7 @@ import { startChromium } from './chromium.ts';
 import type { Scene } from './scenes.ts';
 import { openStage, type Stage } from './stage.ts';
 
-/** Every test fails whose tab has thrown, has broken the content security policy, or has asked another host. */
+/** Fails any test whose tab throws, violates the content security policy, or contacts another host. */
 export function useStages(): (scene: Scene, options?: Parameters<typeof openStage>[2]) => Promise<Stage> {
   let browser: Browser;
   beforeAll(async () => {

@@ -1,4 +1,4 @@
-// The share of cached input on the page.
+// The percentage of cached input in the web UI.
 
 import { expect, it } from 'vitest';
 import type { AgentReply } from '../../../core/page/page-api.ts';

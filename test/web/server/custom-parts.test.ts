@@ -1,4 +1,4 @@
-// Spend by labels, claims and tags on the page.
+// Spend by labels, claims and tags in the web UI.
 
 import { expect, it } from 'vitest';
 import type { CustomValues } from '../../../core/call/call.ts';
@@ -8,7 +8,7 @@ import type { RowsReply } from '../../../core/page/page-api.ts';
 import { DAY, NOW } from '../../core/page/samples.ts';
 import { startPage, sumOf } from './page-world.ts';
 
-it('each value of a part has one row, whatever other parts its calls had', async () => {
+it("each value of a key part has one row, regardless of other key parts", async () => {
   const spent = (micros: number, values: CustomValues, atMs = NOW) =>
     sumOf('coder', micros, atMs, toColumns(values));
   const sums = [NOW, NOW - DAY].flatMap((atMs) => [
@@ -22,7 +22,7 @@ it('each value of a part has one row, whatever other parts its calls had', async
   expect(await monthsBy('label:site')).toEqual(['x 2000', 'y 400', 'unknown 30', '(others) 4']);
 });
 
-it('a viewer gets the parts of cluster policies and of their own namespaces', async () => {
+it('a viewer gets the key parts of cluster policies and of their own namespaces', async () => {
   const { as } = await startPage({
     policies: [
       { namespace: undefined, customParts: ['label:team'] },

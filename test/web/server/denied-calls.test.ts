@@ -1,4 +1,4 @@
-// Denied calls in Activity, and what the view of one agent says of its tools and limits.
+// Denied calls in Activity, and the tools and limits in an agent's view.
 
 import { expect, it } from 'vitest';
 import type { ActivityReply, AgentReply } from '../../../core/page/page-api.ts';
@@ -43,14 +43,14 @@ it('Activity says how many rows of denied calls it leaves out', async () => {
   expect([denials.length, denialsNotListed]).toEqual([20, 5]);
 });
 
-it('a denied tool has the number of its denials', async () => {
+it("shows the denial count of a denied tool", async () => {
   const { root } = await startPage({}, [sumOf('x', 0, NOW, { tool: 'wipe', calls: 0, denied: 3 })]);
   expect((await root.send<AgentReply>('agents/x')).tools).toMatchObject([
     { name: 'wipe', calls: 0, denied: 3 },
   ]);
 });
 
-it("an agent's view has its own limits, then those that it shares, and none that may not count it", async () => {
+it("an agent's view lists its own limits, then shared ones, and none that may not apply", async () => {
   const shared = (limit: string, given = {}) => budgetOf('', '1.00', { limit, key: {}, ...given });
   const { as } = await startPage({
     agents: [agentOf('x'), agentOf('y')],

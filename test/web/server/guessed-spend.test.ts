@@ -1,4 +1,4 @@
-// How much of each amount on the page comes from a guessed price.
+// How much of each amount in the web UI comes from a guessed price.
 
 import { expect, it } from 'vitest';
 import type { AgentReply, RowsReply } from '../../../core/page/page-api.ts';
@@ -6,7 +6,7 @@ import { NOW } from '../../core/page/samples.ts';
 import { DAY_MS } from '../../lib/history/sums.ts';
 import { startPage, sumOf } from './page-world.ts';
 
-it('guessed spend counts in the days, spans and rows in which it was made', async () => {
+it("attributes spend at guessed prices to the right days, spans and rows", async () => {
   const guessedAt = (daysAgo: number, guessedMicros: number) =>
     sumOf('coder', 5_000, NOW - daysAgo * DAY_MS, { model: 'new', guessedMicros });
   const sums = [

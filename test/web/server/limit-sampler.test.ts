@@ -1,4 +1,4 @@
-// The pace of a real budget of 100,000 tokens a day, in virtual time. Nobody reads it before a test does.
+// The pace of a real budget of 100,000 tokens a day, in virtual time. Only the test reads the budget.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
@@ -30,7 +30,7 @@ function createBudget() {
     allowedOf(
       decider.decide(tokenRequest(tokens, 1, { cost: costOf({ TotalTokens: tokens }, {}) }), Date.now()),
     ).reservation;
-  /** Makes a call of that many tokens, and waits; `times` times. */
+  /** Spends `tokens` and then waits, repeated `times` times. */
   const spend = (tokens: number, waitMs: number, times = 1): void => {
     for (let call = 0; call < times; call++) {
       decider.settle(reserve(tokens), amounts({ TotalTokens: tokens }), Date.now());
@@ -40,7 +40,7 @@ function createBudget() {
   return { sampler, reserve, spend, pace: () => Math.round(sampler.read().limits[0]?.stepsPerMinute ?? -1) };
 }
 
-/** It has spent 10 tokens a minute for 20 minutes, from 23:00 on. */
+/** A budget that has spent 10 tokens per minute for 20 minutes, starting at 23:00. */
 function createCalmBudget() {
   const budget = createBudget();
   budget.sampler.start();
@@ -48,7 +48,7 @@ function createCalmBudget() {
   return budget;
 }
 
-it('follows a runaway within a minute, also a slow one', () => {
+it("detects a runaway within a minute, even a slow one", () => {
   const { spend, pace } = createCalmBudget();
   spend(50, 5 * SECOND, 12);
   expect(pace()).toBe(600);
@@ -63,7 +63,7 @@ it('forgets a runaway 15 minutes after its end', () => {
   expect(pace()).toBe(10);
 });
 
-it('takes a single call for a runaway only if 15 such calls would use up the budget', () => {
+it("treats a single call as a runaway only if 15 such calls would exhaust the budget", () => {
   const { spend, pace } = createCalmBudget();
   vi.advanceTimersByTime(15 * MINUTE);
   spend(1_500, 0);
@@ -87,7 +87,7 @@ it('counts a new key from zero, but not what was spent before sampling began', (
   expect([fresh.pace(), resumed.pace()]).toEqual([60_000, 0]);
 });
 
-it('does not take the saved usage of a shard that it wins later for a runaway', () => {
+it("does not mistake a newly acquired shard's saved usage for a runaway", () => {
   const { rules } = planned(POLICY);
   const takeOver = (saved: readonly UseRecord[]) => {
     const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, { saved });
@@ -107,7 +107,7 @@ it('does not take the saved usage of a shard that it wins later for a runaway', 
   expect(sampler.read().limits).toMatchObject([{ usedPercent: 60, stepsPerMinute: 0 }]);
 });
 
-it('follows a runaway into the next period', () => {
+it("keeps tracking a runaway into the next period", () => {
   const { spend, pace } = createCalmBudget();
   vi.advanceTimersByTime(39 * MINUTE);
   spend(500, 5 * SECOND, 26);

@@ -1,4 +1,4 @@
-// The page of a real sidecar, whose agents use the official SDKs. The provider's meter is the judge.
+// The web UI of a real sidecar, whose agents use the official SDKs. Results are checked against the provider's meter.
 
 import { get } from 'node:http';
 import Anthropic from '@anthropic-ai/sdk';
@@ -66,8 +66,8 @@ async function startOwn(policies: string, parts: GovernedOptions['parts'] = {}) 
   return { ...governed, port, page, openai, anthropic, call, line, activity };
 }
 
-it("sums are equal in every grouping and to the provider's books, and no reply has a prompt, a key, or an argument that needs no approval", async () => {
-  // Only under a limit in tokens or dollars are streams of OpenAI asked for their usage.
+it("totals match the provider's in every grouping; no prompt, key or non-approval argument leaks", async () => {
+  // Usage is requested for OpenAI streams only under a token or dollar limit.
   const dollars = '{name: spend, unit: USD, rates: [{limit: 1000, window: 1h}]}';
   const own = await startOwn(payments([dollars], '  restrictedTools: [wipe]\n'));
   const { page, provider } = own;
@@ -129,7 +129,7 @@ it("sums are equal in every grouping and to the provider's books, and no reply h
   expect(page.texts.filter((text) => text.includes('CANARY'))).toEqual([]);
 });
 
-it('stop, resume and the undo of each change what an agent gets at once', async () => {
+it("stop, resume and their undo actions take effect immediately", async () => {
   const { page, call, line, activity } = await startOwn(payments());
   const stopped = await page.stop('default', 'coder');
   expect([await call(), await call('other')]).toEqual(['STOPPED', 'ok']);
@@ -159,7 +159,7 @@ it('the stop of an agent of another run is shown, and can be lifted', async () =
   expect((await page.overview()).blocked).toEqual([]);
 });
 
-it('allow more ends a denial, and its undo takes back what is unspent', async () => {
+it("a top-up ends a denial, and undoing it revokes the unspent amount", async () => {
   const { page, call, line, activity, change } = await startOwn(budget('Deny'));
   expect([await call(), await call()]).toEqual(['ok', 'BUDGET_EXHAUSTED']);
   const { limit, sentence } = await line('denied');
@@ -179,7 +179,7 @@ it('allow more ends a denial, and its undo takes back what is unspent', async ()
   ]);
 });
 
-it('a run that asks goes on after an approval, and is denied after a no', async () => {
+it("a run continues after an approval and is denied after a rejection", async () => {
   const { page, call, line } = await startOwn(budget('Ask'));
   await call();
   const first = call();
@@ -192,7 +192,7 @@ it('a run that asks goes on after an approval, and is denied after a no', async 
   expect(await line('denied')).toMatchObject({ agents: [{ name: 'writer' }], mayAct: true });
 });
 
-it('everybody on the machine reads, under no other name than its own, and an action needs the code', async () => {
+it("any local user can read through a local host name, and actions require the confirmation code", async () => {
   const { port, call } = await startOwn(payments());
   const reader = pageAt(port);
   expect(await reader.send('session')).toMatchObject({ mayRead: true, proof: 'code' });
@@ -211,7 +211,7 @@ it('everybody on the machine reads, under no other name than its own, and an act
   expect(await Promise.all(hosts.map(statusAs))).toEqual([200, 200, 403, 403]);
 });
 
-it('wrong codes do not lock the person out; without a terminal nobody acts', async () => {
+it("wrong codes do not lock the user out, and actions are disabled without a terminal", async () => {
   const access = createLoopbackAccess(PERSON.confirmation, 'ann');
   const send = async (code: string, { actor } = access) => {
     const result = await actor({ headers: { host: 'localhost', 'flyball-code': code } } as never);
@@ -223,7 +223,7 @@ it('wrong codes do not lock the person out; without a terminal nobody acts', asy
   expect(await Promise.all(others)).toEqual([403, 200]);
 });
 
-it('the first look at the page forecasts a runaway that began before it, and an idle limit keeps its key parts', async () => {
+it("the first page load forecasts an earlier runaway, and an idle limit keeps its key parts", async () => {
   const idle = '{name: idle, unit: ToolCalls, per: [agent], rates: [{limit: 5, window: 1h}]}';
   const day = `{name: day, unit: Requests, per: [agent], budget: {limit: 8, period: Day, timeZone: ${ZONE}}}`;
   const { page, call } = await startOwn(policyOf([day, idle]));

@@ -1,10 +1,10 @@
-// Uses the routes of a page as its script does.
+// Calls the web UI's routes as its script does.
 
 import type { ActionReply, Overview, ProblemReply } from '../../../core/page/page-api.ts';
 
 export type Acted = Partial<ActionReply & ProblemReply> & { readonly status: number };
 
-/** `texts`: every answer so far. */
+/** `texts` holds every response so far. */
 export function pageAt(port: number, timeZone = 'UTC', headers: Record<string, string> = {}) {
   const url = (path: string): string =>
     `http://127.0.0.1:${port}/v1/page/${path}${path.includes('timeZone') ? '' : `${path.includes('?') ? '&' : '?'}timeZone=${encodeURIComponent(timeZone)}`}`;

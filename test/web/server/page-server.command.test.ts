@@ -1,4 +1,4 @@
-// The routes of the page: what they sum, what they keep, and what each viewer may see and do.
+// The web UI's routes: aggregation, caching, and what each viewer may see and do.
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ import { startPage, sumOf } from './page-world.ts';
 
 const VIEWS = ['overview', 'limits', 'activity', 'agents/x', ...GROUPINGS.map((by) => `rows?by=${by}`)];
 
-describe('sums', () => {
+describe("totals", () => {
   const sums = () =>
     Array.from({ length: 40 }, (_, ago) =>
       sumOf(`x${ago % 3}`, 2 ** ago, NOW - ago * DAY, { user: `u${ago % 4}` }),
@@ -58,14 +58,14 @@ describe('sums', () => {
     expect(overview.month.forecast?.low.filter((each) => each >= month)).toHaveLength(18 - later);
   });
 
-  it("begin a day on the viewer's clock", async () => {
+  it("use the viewer's time zone for day boundaries", async () => {
     const { as } = await startPage({}, [sumOf('x', 1), sumOf('x', 10, NOW - 15 * 60 * MINUTE)]);
     const [utc, berlin] = [await as('root').overview(), await as('root', 'Europe/Berlin').overview()];
     expect([utc.hours.length, utc.month.days.slice(-2)]).toEqual([15, [10, 1]]);
     expect([berlin.hours[0], berlin.hours[15], berlin.month.days.at(-1)]).toEqual([10, 1, 11]);
   });
 
-  it('are made once a second, and those of a closed day only when it has changed', async () => {
+  it("are computed once a second, and for a past day only when it changes", async () => {
     const all = sums();
     const { root, world, clock } = await startPage({}, all);
     const poll = async () => {
@@ -90,13 +90,13 @@ describe('sums', () => {
   });
 });
 
-it('an agent that has no call allowed is not said to make none', async () => {
+it("an agent whose calls are all denied is not shown as making no calls", async () => {
   const decisions = [denialOf({ reason: 'TOOL_RESTRICTED' })];
   const { root } = await startPage({ agents: [agentOf('x', { lastAllowedMs: 0, decisions })] });
   expect((await root.send<AgentReply>('agents/x')).sentence).toMatch(/^No call of it was allowed here/);
 });
 
-it('with more than 1,000 agents sums are made every ten seconds', async () => {
+it("computes totals every ten seconds for more than 1,000 agents", async () => {
   const sums = [sumOf('x', 1)];
   const { root, clock } = await startPage(
     { agents: Array.from({ length: 1_001 }, (_, at) => agentOf(`${at}`)) },
@@ -195,7 +195,7 @@ describe('a viewer of one namespace', () => {
     );
   };
 
-  it('gets no name and no figure of another, whatever was kept for others', async () => {
+  it("sees no names or figures from another namespace, even from the cache", async () => {
     const { root, as } = await start();
     const ann = as('ann');
     for (const view of VIEWS) {
@@ -236,7 +236,7 @@ describe('a viewer of one namespace', () => {
     ]);
   });
 
-  it('cannot take the room that all have for stops', async () => {
+  it("cannot exhaust the shared capacity for stops", async () => {
     const stops = Array.from({ length: 31 }, (_, at) => stopOf({ namespace: 'a', agent: `${at}` }));
     const { root, as } = await startPage({ stops: [...stops, stopOf({ namespace: 'secret' })] });
     const replies = [
@@ -247,7 +247,7 @@ describe('a viewer of one namespace', () => {
     expect(replies.map(({ status }) => status)).toEqual([200, 429, 200]);
   });
 
-  it('lifts a stop that was made with the rights of its namespace, and no other', async () => {
+  it("can lift only stops created with that namespace's permissions", async () => {
     const stored = stopOf({ namespace: 'a', agent: 'of-earlier-version' });
     const { root, as } = await startPage({ stops: [stored] });
     const ann = as('ann');
@@ -263,7 +263,7 @@ describe('a viewer of one namespace', () => {
     });
   });
 
-  it('changes nothing elsewhere with the ids of somebody who may, and a reader changes nothing at all', async () => {
+  it("cannot act elsewhere with another user's ids, and cannot act at all if read-only", async () => {
     const { root, as, world, acts } = await start();
     const [{ blocked }, { limits }] = [await root.overview(), await root.send<LimitsReply>('limits')];
     const others = limits.filter(({ policy }) => policy !== 'a/team');
@@ -289,7 +289,7 @@ describe('a viewer of one namespace', () => {
 });
 
 describe('actions', () => {
-  it('of two answers at once the first counts, and the second reads who was first', async () => {
+  it("the first of two concurrent verdicts wins, and the second user sees who decided", async () => {
     const { root, as, acts } = await startPage({ approvals: [requestOf('x')] });
     const replies = await Promise.all(
       [root, as('ann')].map((page) => page.post('answers/r-x', { allow: false })),
@@ -302,7 +302,7 @@ describe('actions', () => {
     expect((await root.post('answers/r-x', { allow: true })).status).toBe(409);
   });
 
-  it('an answer to a line is for those that it showed, and is taken back from each', async () => {
+  it("a verdict on a row, and its undo, apply to each request that the row showed", async () => {
     const { root, world } = await startPage({ approvals: [requestOf('x'), requestOf('y')] });
     const [line] = (await root.overview()).blocked;
     world.state = {
@@ -316,7 +316,7 @@ describe('actions', () => {
     expect(world.extras).toMatchObject([{ of: 'approval-r-x' }, { of: 'approval-r-y' }]);
   });
 
-  it("an agent's view answers its own request, not those of its line", async () => {
+  it("a verdict in an agent's view applies only to its own request", async () => {
     const { root } = await startPage({ approvals: [requestOf('x'), requestOf('y')] });
     const { blocked } = await root.send<AgentReply>('agents/y');
     expect(blocked).toMatchObject({ id: 'r-y', count: 1, asks: { amount: 5 * USD } });
@@ -325,7 +325,7 @@ describe('actions', () => {
     );
   });
 
-  it('an answer reaches no request of the same budget that was left out of its line', async () => {
+  it("a verdict does not apply to requests for the same budget that its row omitted", async () => {
     const { budget } = requestOf('x');
     const ask = (id: string, namespace: string, agent: string) =>
       requestOf(agent, { id, namespace, policy: '/all', ...(budget && { budget }) });
@@ -340,7 +340,7 @@ describe('actions', () => {
     expect(await Promise.all(views.map(answered))).toEqual(['12', '123', '1234']);
   });
 
-  it('no stop replaces another, an undo lifts no later one, and a lifted one comes back as it was', async () => {
+  it("stops never replace each other, undo lifts no later stop, and undoing a resume restores it", async () => {
     const { root, as, clock, world } = await startPage();
     const first = await as('ann').stop('a', 'x');
     expect(await root.stop('a', 'x')).toEqual({
@@ -356,7 +356,7 @@ describe('actions', () => {
     expect(world.state.stops).toMatchObject([{ by: 'ann (page)', reason: 'it loops' }]);
   });
 
-  it('more goes to the key of the row, and not to that of a verified user with the same values', async () => {
+  it("a top-up goes to the row's key, not to a verified user's key with the same values", async () => {
     const { root, world } = await startPage({ limits: [budgetOf('x', '0')] });
     const [row] = (await root.send<LimitsReply>('limits')).limits;
     await root.post('extras', { limit: row?.id, amount: USD });
@@ -367,7 +367,7 @@ describe('actions', () => {
 });
 
 describe('requests', () => {
-  it('of nobody get the session and no data', async () => {
+  it("from anonymous users get the session status and no data", async () => {
     const { as, acts } = await startPage();
     const nobody = as('nobody');
     expect(await nobody.send('session')).toEqual({
@@ -390,7 +390,7 @@ describe('requests', () => {
     expect((await nobody.post('session', { token: 'wrong' })).status).toBe(401);
   });
 
-  it('of a known user without rights get that error, and end their sign-in', async () => {
+  it("from a user without permissions get a permission error and end the session", async () => {
     const { root } = await startPage();
     const reply = await fetch(root.url('session'), { headers: { viewer: 'otto' } });
     expect([await reply.json(), reply.headers.get('set-cookie')]).toEqual([
@@ -399,14 +399,14 @@ describe('requests', () => {
     ]);
   });
 
-  it('that can have no effect cost the source nothing', async () => {
+  it("that cannot take effect do not reach the data source", async () => {
     const { root, as, world } = await startPage({}, [sumOf('x', 1)]);
     expect((await root.send(`agents/${'x'.repeat(257)}`)).status).toBe(400);
     expect((await as('rita').post('answers/r-x', { allow: true })).status).toBe(403);
     expect([world.reads, world.queries]).toEqual([0, []]);
   });
 
-  it('that another site can make change nothing', async () => {
+  it("from other sites change nothing", async () => {
     const { root, acts, port } = await startPage();
     const foreign = [
       { 'content-type': 'text/plain' },
@@ -423,7 +423,7 @@ describe('requests', () => {
     ).toBe(200);
   });
 
-  it('that are wrong get an error with what to write', async () => {
+  it("that are invalid get an error with a fix", async () => {
     const { root, acts } = await startPage({ approvals: [requestOf('x')] });
     const on = { namespace: 'a', agent: 'x' };
     const cases: [string, unknown, number, string][] = [
@@ -452,7 +452,7 @@ describe('requests', () => {
     expect([acts.stops, acts.answers]).toEqual([[], []]);
   });
 
-  it('get 304 for what they have, and the policy that allows no other host', async () => {
+  it("get 304 for unchanged data, and a same-origin content security policy", async () => {
     const { root } = await startPage();
     const get = (etag: string) =>
       fetch(root.url('rows'), { headers: { viewer: 'root', 'if-none-match': etag } });
@@ -476,14 +476,14 @@ describe('requests', () => {
     expect(await (await get(etag)).json()).toMatchObject({ at: '2026-12-14T14:30:04.000Z' });
   });
 
-  it('get Activity and the view of an agent although a record has a time that does not exist', async () => {
+  it("for Activity and an agent's view succeed despite a record with an invalid timestamp", async () => {
     const answers = [9e15, NOW].map((answeredMs) => requestOf('x', { state: 'used', answeredMs }));
     const { root } = await startPage({ agents: [agentOf('x')] }, [], { answers });
     for (const view of ['activity', 'agents/x'])
       expect(await root.send(view)).toMatchObject({ acts: [{ at: '2026-12-14T14:30:00.000Z' }] });
   });
 
-  it('get the problem of a source that fails, which is not kept', async () => {
+  it("get the error of a failing source, which is not cached", async () => {
     const { root, source } = await startPage();
     const { state } = source;
     source.state = () => Promise.reject(new Problem('UNAVAILABLE', 'etcd does not answer'));
@@ -497,7 +497,7 @@ it.each([
   'dist/web/server/page-server.js',
   'dist/cli/main.js',
   'web/server/page-server.ts',
-])('the files of the page are found from %s, and no other file is', async (module) => {
+])("serves only the web UI's files from %s", async (module) => {
   const folder = temporaryFolder();
   const files = createPageFiles(pathToFileURL(join(folder, module)).href);
   await expect(files('/')).rejects.toThrow('make build');
@@ -510,7 +510,7 @@ it.each([
   expect(files('/../dashboard/index.html')).toBeUndefined();
 });
 
-it('of kept answers those go that were not asked for the longest', async () => {
+it("evicts the least recently used cached responses", async () => {
   const kept = new AsyncCache<string>(4, ({ length }) => length);
   const made: string[] = [];
   for (const key of ['aa', 'bb', 'aa', 'cc', 'aa', 'bb'])

@@ -1,4 +1,4 @@
-// The page's server on a source in memory, with a clock that stands still.
+// The web UI server with an in-memory source and a frozen clock.
 
 import { onTestFinished } from 'vitest';
 import { answer } from '../../../core/approvals/approval-list.ts';
@@ -17,7 +17,7 @@ import { pageAt } from './page-client.ts';
 
 const A = new Set(['a']);
 
-/** By the header `viewer`. */
+/** Keyed by the `viewer` header. */
 const VIEWERS: Readonly<Record<string, Viewer | AccessDenial>> = {
   otto: { status: 403, detail: 'Ask for a role.' },
   root: { name: 'root', reads: 'all', acts: 'all' },

@@ -1,4 +1,4 @@
-// The official MCP client signs in at a hosted server, by its real URL, and calls two tools. Prints what they gave.
+// The official MCP client signs in at a hosted server, by its real URL, and calls two tools. Prints their results.
 
 import { ClientCredentialsProvider } from '@modelcontextprotocol/sdk/client/auth-extensions.js';
 import { Client } from '@modelcontextprotocol/sdk/client/index.js';

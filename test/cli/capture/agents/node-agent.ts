@@ -1,4 +1,4 @@
-// An agent that ignores the base URL variables. Each argument is `CLIENT URL`. Prints what came of each, as JSON.
+// An agent that ignores the base URL variables. Each argument is `CLIENT URL`. Prints each result as JSON.
 
 import dns from 'node:dns';
 import { once } from 'node:events';

@@ -1,4 +1,4 @@
-// What a host answers, by the API that the path belongs to. Each model call uses the same tokens.
+// Mock responses for each API, selected by path. Every model call reports the same token usage.
 
 import type { IncomingMessage } from 'node:http';
 import { frameOf } from '../../../sidecar/protocol/bedrock/mock/answers.ts';

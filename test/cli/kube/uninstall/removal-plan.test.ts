@@ -17,7 +17,7 @@ const EMPTY: RemovalSurvey = {
 };
 const TEMPLATE = { spec: { containers: [] } };
 
-/** The way of its restart, or why there is none. `spec`: undefined for a kind that is not read. */
+/** How the workload is restarted, or why it is not. `spec` is undefined for a kind that is not read. */
 function fateOf(kind: string | undefined, spec?: Partial<Controller['spec']>): string | undefined {
   const owner =
     kind === 'Deployment'

@@ -24,16 +24,16 @@ function budgetOf(limit: number, given: Partial<LimitRule> = {}): LimitRule {
 
 const budget = budgetOf(1_000);
 
-/** One cluster, and a hub that leases what is wanted as long as `free` lasts. */
+/** One cluster, and a hub that grants every request until `free` runs out. */
 class Cluster {
   readonly draws: Draw[] = [];
   readonly world: OneSidecar;
   free = 1_000;
   session = 'first';
   isCut = false;
-  /** Replaces fields of each answer. */
+  /** Overrides fields in each reply. */
   fields: Partial<ChunkAnswer> = {};
-  /** Goes into the next reply. */
+  /** Unsolicited entries to include in the next reply. */
   unasked: ChunkAnswer[] = [];
   answer: ChunkAnswer | undefined;
 
@@ -53,7 +53,7 @@ class Cluster {
     return answer;
   }
 
-  /** The units that calls of 1 get until one is not granted. */
+  /** Makes one-unit calls until one is not granted, and returns the total granted. */
   drain(rule = budget): number {
     let units = 0;
     while (this.call(1, rule)?.kind === 'granted') units += 1;
@@ -76,8 +76,8 @@ class Cluster {
   }
 }
 
-describe('a call under a budget over all clusters', () => {
-  it('waits for a chunk of five calls, and the next ones need no hub', () => {
+describe("a call under a multi-cluster budget", () => {
+  it("waits for a lease of five calls, and later calls do not contact the hub", () => {
     const cluster = new Cluster();
     expect(cluster.call(10)).toMatchObject({ kind: 'granted' });
     expect(cluster.reports[0]).toMatchObject({ leasedTotal: 0, lacking: 10, wanted: 45 });
@@ -85,7 +85,7 @@ describe('a call under a budget over all clusters', () => {
     expect(cluster.drain()).toBe(1_000 - cluster.free - 10);
   });
 
-  it('is denied as unavailable beyond the chunk of a cluster that is cut off, until the hub is back', () => {
+  it("is denied as unavailable once a partitioned cluster's lease is spent, until the hub returns", () => {
     const cluster = new Cluster();
     cluster.isCut = true;
     expect(cluster.call(1)).toMatchObject(UNAVAILABLE);
@@ -100,7 +100,7 @@ describe('a call under a budget over all clusters', () => {
     expect(world.pass(50)).toMatchObject([UNAVAILABLE]);
   });
 
-  it('waits three seconds at most for units that are elsewhere', () => {
+  it("waits at most three seconds for units leased to other clusters", () => {
     const cluster = new Cluster();
     cluster.free = 0;
     cluster.fields = { elsewhere: 500 };
@@ -108,7 +108,7 @@ describe('a call under a budget over all clusters', () => {
     expect(cluster.world.pass(200)).toMatchObject([UNAVAILABLE]);
   });
 
-  it('is denied at once if the hub refuses the budget', () => {
+  it('is denied immediately if the hub refuses the budget', () => {
     const cluster = new Cluster();
     cluster.fields = { refusal: 'unknown' };
     expect(cluster.call(1)).toMatchObject(UNAVAILABLE);
@@ -126,7 +126,7 @@ describe('a call under a budget over all clusters', () => {
     ]);
   });
 
-  it("is charged all that it may use, also beyond the cluster's own limit", () => {
+  it("is charged its maximum cost, even beyond the cluster's own limit", () => {
     const own = budgetOf(20);
     const cluster = new Cluster([own]);
     cluster.fields = { leasedTotal: 26, share: 26, elsewhere: 0 };
@@ -137,7 +137,7 @@ describe('a call under a budget over all clusters', () => {
     expect(cluster.world.pass(200)).toMatchObject([{ kind: 'granted', limits: [{ remaining: 0 }] }]);
   });
 
-  it('makes the chunk no larger if it can never fit', () => {
+  it("does not grow the lease if it can never fit", () => {
     const cluster = new Cluster();
     cluster.call(10);
     expect(cluster.call(5_000)).toMatchObject({ kind: 'refused' });
@@ -145,13 +145,13 @@ describe('a call under a budget over all clusters', () => {
     expect(cluster.reports.at(-1)?.wanted).toBe(45);
   });
 
-  it('is told what all clusters have left', () => {
+  it("reports the amount remaining across all clusters", () => {
     const cluster = new Cluster();
     cluster.free = 700;
     expect(cluster.call(10)).toMatchObject({ limits: [{ remaining: 690 }] });
   });
 
-  it('gets a chunk of a key that another agent has used first at the hub', () => {
+  it("gets a lease for a key that another agent used first at the hub", () => {
     const rule = budgetOf(1_000, { per: ['model'] });
     const cluster = new Cluster([rule]);
     cluster.world.call = createCall({ agent: 'here', model: 'small' });
@@ -159,7 +159,7 @@ describe('a call under a budget over all clusters', () => {
     expect(cluster.call(10, rule)).toMatchObject({ kind: 'granted' });
   });
 
-  it('draws again if its chunk was spent while another limit held it', () => {
+  it("requests a new lease if the old one was spent while another limit held the call", () => {
     const shape = { capacity: 1, limit: 0, windowMs: 0 };
     const one = createRule({ limit: 'one', unit: 'Concurrency', shape, maxWaitMs: 9_000 });
     const cluster = new Cluster([budget, one]);
@@ -176,7 +176,7 @@ describe('a call under a budget over all clusters', () => {
     expect([...before, ...world.pass(500)]).toMatchObject([{ id: held, kind: 'granted' }]);
   });
 
-  it("has a chunk for its key, with its key's override", () => {
+  it("gets a per-key lease with that key's override", () => {
     const written = budgetOf(5, { per: ['agent'] });
     const override = { key: { agent: 'big' }, untilMs: HOUR_MS, rule: budgetOf(500, { per: ['agent'] }) };
     const rule = { ...written, overrides: [override] };
@@ -191,7 +191,7 @@ describe('a call under a budget over all clusters', () => {
   });
 });
 
-describe('a chunk', () => {
+describe("a cluster's lease", () => {
   function begin(): Cluster {
     const cluster = new Cluster();
     cluster.call(10);
@@ -213,7 +213,7 @@ describe('a chunk', () => {
     expect([leasedTotal - returned, level]).toEqual([10, 0]);
   });
 
-  it('outlasts its owner, which loses at most a unit in 128 of it', () => {
+  it("survives the loss of its owner, losing at most 1/128", () => {
     const cluster = begin();
     const held = 1_000 - cluster.free - 10;
     cluster.isCut = true;
@@ -238,7 +238,7 @@ describe('a chunk', () => {
   it.each([
     { holder: 'other' },
     { periodEndMs: 2 * HOUR_MS },
-  ])('takes nothing from an answer with %o', (other) => {
+  ])("ignores a reply with %o", (other) => {
     const cluster = new Cluster();
     cluster.fields = other;
     expect(cluster.call(1, budget, 3_100)).toMatchObject(UNAVAILABLE);
@@ -275,14 +275,14 @@ describe('a chunk', () => {
     expect(cluster.reports.at(-1)?.holder).not.toBe(holder);
   });
 
-  it('is forgotten with its key, a day after the last call', () => {
+  it('is evicted with its key, a day after the last call', () => {
     const cluster = begin();
     cluster.world.skip(25 * HOUR_MS);
     cluster.world.pass(11_000);
     expect([cluster.world.owner.bucketsOf('trusted'), cluster.world.disk.records]).toEqual([0, []]);
   });
 
-  it('cannot be changed by a person in the cluster', () => {
+  it("cannot be changed manually from within the cluster", () => {
     const { world } = begin();
     const bucket = bucketOfCall(budget, createCall());
     const action = {
@@ -309,7 +309,7 @@ describe('a change of scope', () => {
     expect(cluster.reports[0]).toMatchObject({ leasedTotal: 0, debt: 300 });
   });
 
-  it('gives the cluster its own limit back, and the hub the rest of the chunk', () => {
+  it("restores the cluster's own limit and returns the unspent lease to the hub", () => {
     const cluster = new Cluster();
     cluster.call(10);
     cluster.world.change([local]);
@@ -320,7 +320,7 @@ describe('a change of scope', () => {
   });
 });
 
-describe('a new session of the hub', () => {
+describe("a new hub session", () => {
   function listing(cluster: Cluster): Draw[] {
     cluster.session += '+';
     cluster.world.pass(32_000);
@@ -328,7 +328,7 @@ describe('a new session of the hub', () => {
     return draws.slice(0, 1 + draws.findIndex(({ isComplete }) => isComplete));
   }
 
-  it('is completed by a shard without such a budget', () => {
+  it("is completed by a shard without multi-cluster budgets", () => {
     expect(listing(new Cluster([]))).toMatchObject([{ isComplete: true, chunks: [] }]);
   });
 
@@ -346,7 +346,7 @@ describe('a new session of the hub', () => {
     expect(cluster.draws.findLast(({ isComplete }) => isComplete)?.session).toBe('restored');
   });
 
-  it('gets every chunk in pages before it is complete', () => {
+  it("receives all leases in pages before it completes", () => {
     const rule = budgetOf(10, { per: ['agent'] });
     const cluster = new Cluster([rule]);
     cluster.free = 10_000;
@@ -361,7 +361,7 @@ describe('a new session of the hub', () => {
   it.each([
     false,
     true,
-  ])('gets the chunk of a removed rule until its period ends (new owner: %s)', (isNew) => {
+  ])('receives the lease of a removed rule until its period ends (new owner: %s)', (isNew) => {
     const cluster = new Cluster();
     cluster.call(10);
     cluster.world.change([]);

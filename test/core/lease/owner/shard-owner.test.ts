@@ -3,10 +3,10 @@ import { atOwnerMs, GRANT_MS } from '../../../../core/lease/protocol/safety.ts';
 import { createRule } from '../../sample-rules.ts';
 import { OneSidecar } from '../one-sidecar.ts';
 
-/** Refills one in 100 ms. */
+/** Refills one unit every 100 ms. */
 const rate = createRule({ shape: { capacity: 10, limit: 10, windowMs: 1_000 } });
 
-it('lets a new owner begin with nothing, and refill only once earlier grants are over', () => {
+it("starts a new owner empty and refills only after earlier grants expire", () => {
   const world = new OneSidecar([rate]);
   world.replaceOwner();
   world.ask(rate, { Requests: 1 });
@@ -16,7 +16,7 @@ it('lets a new owner begin with nothing, and refill only once earlier grants are
   expect(world.pass(50)).toMatchObject([{ kind: 'granted' }]);
 });
 
-it('holds a call for any wait whose client loses what is denied, and others for as long as the limit says', () => {
+it("holds a call for any wait if its client cannot retry, and others up to the limit's maximum", () => {
   const slow = createRule({
     shape: { capacity: 1, limit: 1, windowMs: 10_000 },
     maxWaitMs: 2_000,
@@ -31,7 +31,7 @@ it('holds a call for any wait whose client loses what is denied, and others for 
   expect(world.pass(30_000)).toMatchObject([{ kind: 'granted' }]);
 });
 
-describe('a sidecar that reserves under a limit that is gone', () => {
+describe("a sidecar that reserves under a removed limit", () => {
   const renamed = createRule({ limit: 'renamed', shape: rate.shape });
 
   function begin(): OneSidecar {
@@ -42,14 +42,14 @@ describe('a sidecar that reserves under a limit that is gone', () => {
     return world;
   }
 
-  it('gets an answer as soon as it has the newest policies, by which it decides again', () => {
+  it("gets a reply once it has the latest policies, and decides again", () => {
     const world = begin();
     expect(world.pass(1_000)).toEqual([]);
     world.appliesPolicies = true;
     expect(world.pass(300)).toMatchObject([{ kind: 'granted', limits: [] }]);
   });
 
-  it('is not granted what was held for it before that', () => {
+  it("is not granted calls that were held before the removal", () => {
     const held = createRule({
       unit: 'Concurrency',
       shape: { capacity: 1, limit: 0, windowMs: 0 },
@@ -66,7 +66,7 @@ describe('a sidecar that reserves under a limit that is gone', () => {
     expect(world.pass(300)).toMatchObject([{ kind: 'refused', reason: 'OWNER_MISSING' }]);
   });
 
-  it('is denied if it does not apply the new policies, from then on at once, and only that limit', () => {
+  it("is denied for that limit only if it stays on old policies, and immediately thereafter", () => {
     const world = begin();
     const refused = { kind: 'refused', class: 'UNAVAILABLE', reason: 'OWNER_MISSING' };
     expect(world.pass(1_600)).toMatchObject([refused]);
@@ -77,7 +77,7 @@ describe('a sidecar that reserves under a limit that is gone', () => {
   });
 });
 
-it('goes on from what the owner before has handed over, and refills from then', () => {
+it("resumes from the previous owner's handover and refills from that time", () => {
   const minute = createRule({ shape: { capacity: 10, limit: 10, windowMs: 60_000 } });
   const world = new OneSidecar([minute]);
   expect(world.moveOwner()).toBeUndefined();
@@ -89,11 +89,11 @@ it('goes on from what the owner before has handed over, and refills from then', 
   for (let i = 0; i < 4; i++) world.ask(minute, { Requests: 1 });
   const answers = world.pass(50);
   expect(answers.map(({ kind }) => kind).sort()).toEqual(['granted', 'granted', 'granted', 'refused']);
-  // What was handed over is known for certain, so it can be handed over again at once.
+  // Handed-over usage is exact, so it can be handed over again immediately.
   expect(world.moveOwner()).toMatchObject([{ used: 10 }]);
 });
 
-describe('what was handed over', () => {
+describe("handed-over state", () => {
   const minute = createRule({ shape: { capacity: 10, limit: 10, windowMs: 60_000 } });
   let world: OneSidecar;
   beforeEach(() => {
@@ -103,7 +103,7 @@ describe('what was handed over', () => {
     world.pass(2_000);
   });
 
-  /** How many of so many calls are granted. */
+  /** Makes the calls and returns how many were granted. */
   function grantsOf(calls: number): number {
     for (let i = 0; i < calls; i++) world.ask(minute, { Requests: 1 });
     const granted = world.pass(100).filter(({ kind }) => kind === 'granted');
@@ -111,7 +111,7 @@ describe('what was handed over', () => {
     return granted.length;
   }
 
-  it('is handed on by an owner that did not have the limit', () => {
+  it('is passed on by an owner that did not have the limit', () => {
     world.moveOwner([]);
     world.pass(2_000);
     world.moveOwner([minute]);
@@ -119,7 +119,7 @@ describe('what was handed over', () => {
     expect(grantsOf(10)).toBeLessThan(2);
   });
 
-  it('persists across an owner that must save it by the new numbers of the limit', () => {
+  it("survives an owner that must save it under the limit's new amounts", () => {
     world.moveOwner([{ ...minute, shape: { ...minute.shape, capacity: 20 } }]);
     world.pass(1_000);
     world.replaceOwner();

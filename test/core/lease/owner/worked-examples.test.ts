@@ -1,4 +1,4 @@
-// The examples with which files of core/lease/owner/ open, run on the real classes.
+// Runs the examples in the header comments of core/lease/owner/ against the real classes.
 
 import { expect, it } from 'vitest';
 import { AllowanceTable } from '../../../../core/lease/owner/allowance-table.ts';
@@ -56,7 +56,7 @@ it('allowance-table.ts: a reduction frees nothing until it is acknowledged, and 
   expect(table.inUse.allowance).toBe(1 / 4);
 });
 
-it('inheritance.ts: what sidecars bring is charged beyond the room of the bucket', () => {
+it("inheritance.ts: amounts that sidecars report are charged even beyond the bucket's headroom", () => {
   const inheritance = new Inheritance(100);
   expect([inheritance.join('A', 80), inheritance.join('B', 70), inheritance.settle('B', 60, 150)]).toEqual([
     0, 50, 60,
@@ -64,7 +64,7 @@ it('inheritance.ts: what sidecars bring is charged beyond the room of the bucket
   expect(inheritance).toMatchObject({ brought: 210, refilled: 60, charged: 110 });
 });
 
-it('headroom.ts: a refund is at most the least room since its call', () => {
+it("headroom.ts: a refund is capped by the minimum headroom since its call", () => {
   const headroom = new Headroom(60_000, 64, 0);
   for (const [room, atMs] of [
     [50, 1_000],
@@ -75,7 +75,7 @@ it('headroom.ts: a refund is at most the least room since its call', () => {
   expect(headroom.refund(40, 1_000)).toBe(15);
 });
 
-it('overlap.ts: a void lease comes back only as far as it exceeds the overlap', () => {
+it("overlap.ts: only the part of a voided lease that exceeds the overlap is refunded", () => {
   const overlap = new Overlap();
   overlap.update(200, 300);
   expect([overlap.settle(200), overlap.settle(250)]).toEqual([200, 200]);

@@ -14,12 +14,12 @@ import {
 import { toSharedLimit } from '../../../../core/lease/protocol/shared-limit.ts';
 import { createBudget } from '../figures.ts';
 
-it('an owner notices a disconnection before the shortest answer expires, on any clock', () => {
+it('an owner notices a disconnection before the shortest reply expires, on any clock', () => {
   const noticedMs = DISCONNECTED_AFTER * MIN_VALIDITY_MS + DISCONNECTION_SWEEP_MS + DISCONNECTION_STEP_MS;
   expect(atOwnerMs(noticedMs)).toBeLessThanOrEqual(MIN_VALIDITY_MS);
 });
 
-it("an owner takes back a dead sidecar's budget only before its answer expires, on any clock", () => {
+it("an owner reclaims a dead sidecar's budget only before its reply expires, on any clock", () => {
   const { validityMs, isSlow } = toSharedLimit(createBudget(100));
   expect(isSlow).toBe(true);
   expect(atOwnerMs(DISCONNECTED_AFTER * validityMs + BUDGET_MARGIN_MS)).toBeLessThanOrEqual(validityMs);

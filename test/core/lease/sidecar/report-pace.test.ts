@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { ReportPace } from '../../../../core/lease/sidecar/report-pace.ts';
 import { SIDECAR_TUNING } from '../../../../core/lease/sidecar/tuning.ts';
 
-/** The first answer of its owner took 300 ms. */
+/** A pace whose first reply from the owner took 300 ms. */
 function createSlowed(): ReportPace {
   const pace = new ReportPace(SIDECAR_TUNING);
   pace.sent(1, true, 0);
@@ -10,7 +10,7 @@ function createSlowed(): ReportPace {
   return pace;
 }
 
-it('an owner that answers in time again is left no more time, also where no report has shares', () => {
+it("stops backing off once the owner replies in time, even if no report has shares", () => {
   const pace = createSlowed();
   pace.sent(2, false, 1_000);
   expect(pace.quietUntilMs).toBe(1_800);
@@ -18,14 +18,14 @@ it('an owner that answers in time again is left no more time, also where no repo
   expect(pace.quietUntilMs).toBeLessThan(1_005);
 });
 
-it('an answer to a call that was held does not make its owner late', () => {
+it("a reply to a held call does not mark the owner as late", () => {
   const pace = new ReportPace(SIDECAR_TUNING);
   pace.sent(1, false, 0);
   pace.answered(1, 240);
   expect(pace.quietUntilMs).toBeLessThan(240);
 });
 
-it('an owner that is still late is still left more time', () => {
+it("keeps backing off while the owner is late", () => {
   const pace = createSlowed();
   pace.sent(2, false, 1_000);
   pace.answered(2, 1_300);

@@ -20,7 +20,7 @@ describe('the expressions of a policy', () => {
     });
   });
 
-  it('are all checked, beside everything else', () => {
+  it("are all validated along with the rest of the policy", () => {
     const parsed = parsePolicy({
       ...withWhens('call.usr == ""', 'call.user', 5, 'call.user == ""'),
       kind: 'X',
@@ -33,7 +33,7 @@ describe('the expressions of a policy', () => {
     ]);
   });
 
-  it('say where they are wrong and what to write', () => {
+  it("have errors reported with a position and a fix", () => {
     expect(problemsOf(parsePolicy(withWhens('call.usr == "ci"')))).toEqual([
       {
         path: 'spec.limits[0].match.when',
@@ -48,7 +48,7 @@ describe('the expressions of a policy', () => {
   it.each([
     'has(call.args.items[0].id)',
     '(call.user == "" ? 1 : 1.5) > 2.0',
-  ])('that only earlier versions accepted hold for every call in a stored policy: %s', (when) => {
+  ])('that only earlier versions accepted match every call in a stored policy: %s', (when) => {
     const document = withWhens(when);
     expect(placesOf(parsePolicy(document))).toEqual(['spec.limits[0].match.when']);
     expect(parsePolicy(document, 'stored')).toMatchObject({
@@ -58,7 +58,7 @@ describe('the expressions of a policy', () => {
     expect(compileWhen(when)(createCall())).toBe(true);
   });
 
-  it('may have so many parts together and no more; the one with most is named', () => {
+  it("have a combined complexity limit, and the error names the most complex one", () => {
     const walk = 'call.args.to.all(x, x == call.user)';
     expect(parsePolicy(withWhens(walk, 'call.user != "ci"', walk)).kind).toBe('valid');
     const [problem, ...others] = problemsOf(

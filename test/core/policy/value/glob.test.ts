@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { matchesGlob } from '../../../../core/policy/value/glob.ts';
 
-/** A glob by its definition: exponential, and obviously right. */
+/** A reference glob matcher: exponential, but obviously correct. */
 function referenceMatch(glob: string, text: string): boolean {
   if (glob === '') return text === '';
   const [first, rest] = [glob[0], glob.slice(1)];
@@ -64,7 +64,7 @@ describe('matchesGlob', () => {
     ['one star before a long tail', `*${'a'.repeat(126)}b`],
     ['question marks', `*${'?'.repeat(126)}b`],
   ])('does not blow up on %s', (_, glob) => {
-    // Reads of the text count the steps: no clock, so the bound holds on every machine.
+    // Count character reads instead of measuring time, so the bound holds on every machine.
     let reads = 0;
     const text = 'a'.repeat(2_000);
     const counted = new Proxy(new String(text), {

@@ -25,7 +25,7 @@ const anyRequirement: fc.Arbitrary<Requirement> = fc.oneof(
 const anySelector = fc.array(anyRequirement, { maxLength: 3 });
 const anyLabels: fc.Arbitrary<LabelSet> = fc.dictionary(fc.constantFrom(...KEYS), fc.constantFrom(...VALUES));
 
-/** The label values that a requirement lets pass, undefined being an absent label: a table instead of code. */
+/** The set of label values that satisfy a requirement. Undefined represents an absent label. */
 function allowed(requirement: Requirement): ReadonlySet<string | undefined> {
   const given = 'values' in requirement ? requirement.values : [];
   switch (requirement.operator) {
@@ -41,7 +41,7 @@ function allowed(requirement: Requirement): ReadonlySet<string | undefined> {
 }
 
 describe('a selector', () => {
-  it('holds exactly when each of its requirements does', () => {
+  it("matches only when all of its requirements do", () => {
     fc.assert(
       fc.property(anySelector, anyLabels, (selector, labels) => {
         const entries = new Map(Object.entries(labels));
@@ -61,11 +61,11 @@ describe('a selector', () => {
     [{ operator: 'Exists', key: 'toString' }, {}, false],
     [{ operator: 'DoesNotExist', key: 'app' }, { app: '' }, false],
     [{ operator: 'DoesNotExist', key: 'app' }, { tier: 'x' }, true],
-  ])('holds as in Kubernetes: %o of %o is %s', (requirement, labels, holds) => {
+  ])('matches as in Kubernetes: %o of %o is %s', (requirement, labels, holds) => {
     expect(holdsFor([requirement], labels)).toBe(holds);
   });
 
-  it('is shown in the words of kubectl', () => {
+  it("is formatted in kubectl syntax", () => {
     const selector: Selector = [
       { operator: 'In', key: 'app', values: ['review'] },
       { operator: 'In', key: 'tier', values: ['a', 'b'] },

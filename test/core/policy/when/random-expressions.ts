@@ -1,4 +1,4 @@
-// Random expressions that pass the check, as people could write them, and calls for which they come out either way.
+// Generates realistic, well-typed expressions, and calls for which they may be true or false.
 
 import fc from 'fast-check';
 import { CALL_KINDS, type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../../core/call/call.ts';
@@ -8,7 +8,7 @@ type Gen = fc.GeneratorValue;
 type Kind = 'bool' | 'int' | 'double' | 'text' | 'dyn' | 'list';
 type Variable = { readonly name: string; readonly kind: 'text' | 'int' | 'dyn' };
 
-/** What is around a place: how deep an expression may still be, and the elements that it may name. */
+/** The generator's context: the remaining depth and the variables in scope. */
 type Place = { readonly depth: number; readonly variables: readonly Variable[] };
 
 const TEXTS = ['""', '"a"', '"ab"', '"user-1"', '"b"', '"unknown"', "'aab'"];
@@ -41,7 +41,7 @@ export function writeExpression(gen: Gen, depth: number): string {
 }
 
 function pick<T>(gen: Gen, choices: readonly T[]): T {
-  // The position is one of the list.
+  // The index is within bounds.
   return choices[gen(fc.nat, { max: choices.length - 1 })] as T;
 }
 
@@ -147,7 +147,7 @@ function jsonOf(texts: fc.Arbitrary<string>): fc.Arbitrary<unknown> {
   );
 }
 
-/** `ids` are the texts of at most 256 characters, `texts` those of a path and of arguments. */
+/** `ids` generates strings of at most 256 characters; `texts` generates paths and arguments. */
 function callsOf(ids: fc.Arbitrary<string>, texts: fc.Arbitrary<string>): fc.Arbitrary<Call> {
   const json = jsonOf(texts);
   return fc
@@ -171,7 +171,7 @@ const longId = fc.constantFrom(...SHORT_TEXTS, `${'a'.repeat(250)}b`);
 
 const longText = fc.constantFrom(8_000, 8_192, 9_000).map((length) => '/'.padEnd(length, 'a'));
 
-/** Calls of any kind, some without what they usually have, with texts up to the longest. */
+/** Calls of any kind, some with missing fields, with strings up to the maximum length. */
 export const calls = callsOf(
   longId,
   fc.oneof({ weight: 3, arbitrary: longId }, { weight: 1, arbitrary: longText }),

@@ -50,7 +50,7 @@ describe('certificates', () => {
     expect(await get({ ...DIRECT, cas: [ca] }, url)).toBe('served');
   });
 
-  it('must name the host, also through a proxy', async () => {
+  it("must match the host, even through a proxy", async () => {
     const port = await startTls();
     const proxy = await startHttpProxy(port);
     await expect(
@@ -104,7 +104,7 @@ describe('a request over TLS', () => {
     );
   });
 
-  it('ends with its signal while the proxy is silent', async () => {
+  it("is aborted by its signal while the proxy is unresponsive", async () => {
     const proxy = await startHttpProxy(0, { fault: 'hang' });
     const egress = behind({ HTTPS_PROXY: `127.0.0.1:${proxy.port}` });
     await expect(
@@ -114,7 +114,7 @@ describe('a request over TLS', () => {
 });
 
 describe('a plain request', () => {
-  it.each(['http', 'https'])('goes to an %s proxy with its whole URL', async (scheme) => {
+  it.each(['http', 'https'])('goes to an %s proxy with its absolute URL', async (scheme) => {
     const port = await startPlain();
     const proxy = await startHttpProxy(port, scheme === 'https' ? { tls } : {});
     const egress = behind({ HTTP_PROXY: `${scheme}://ann:pw@127.0.0.1:${proxy.port}` });

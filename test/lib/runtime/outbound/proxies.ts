@@ -1,4 +1,4 @@
-// Proxies that lead every request to one port of this machine, whichever host it names.
+// Proxies that forward every request to one local port, regardless of its host.
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, request, type Server, type ServerResponse } from 'node:http';
@@ -20,7 +20,7 @@ export type TestProxy = {
 
 type ProxyOptions = {
   readonly tls?: { readonly cert: Buffer; readonly key: Buffer };
-  /** What it does with a CONNECT, if it opens no tunnel. */
+  /** Makes CONNECT requests fail in this way instead of opening a tunnel. */
   readonly fault?: 'refuse' | 'hang';
 };
 
@@ -57,7 +57,7 @@ export async function startHttpProxy(to: number, { tls, fault }: ProxyOptions = 
   return { port: await listen(server), seen };
 }
 
-/** It requires a password. */
+/** Starts a SOCKS proxy that requires a password. */
 export async function startSocksProxy(to: number): Promise<TestProxy> {
   const seen: string[] = [];
   const server = createTcpServer(async (near) => {

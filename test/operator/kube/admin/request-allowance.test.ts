@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
 import { REQUEST_BYTES, RequestAllowance } from '../../../../operator/kube/admin/request-allowance.ts';
 
-/** Sends requests until one has no room. How many had. */
+/** Sends requests until one is rejected. Returns the number accepted. */
 function exhaust(allowance: RequestAllowance, userOf: (count: number) => string, nowMs = 0): number {
   let count = 0;
   for (; allowance.hasRoom(userOf(count), nowMs); count += 1) allowance.charge(userOf(count), REQUEST_BYTES);
   return count;
 }
 
-it('the service accounts of one namespace leave room for other users, and all are bounded for a minute', () => {
+it("one namespace's service accounts cannot use up the overall per-minute request allowance", () => {
   const allowance = new RequestAllowance();
   expect(exhaust(allowance, (count) => `system:serviceaccount:team-a:${count}`)).toBe(128);
   expect(exhaust(allowance, (count) => `user-${count}`)).toBe(1_024 - 128);

@@ -44,7 +44,7 @@ const untilDone = (admin: ReplicaAdmin, action: BudgetAction) =>
     ({ outcome }) => outcome !== 'pending',
   );
 
-it('sees the usage and the agents of its namespace alone, whatever it asks for', async () => {
+it("returns only the usage and agents of the user's namespace, regardless of the query", async () => {
   for (const tenant of ['a', 'secret']) {
     const sidecar = await startControlled([address], {
       workload: { tenant },
@@ -67,7 +67,7 @@ it('sees the usage and the agents of its namespace alone, whatever it asks for',
     await expect(ann.usage({ ...query, where: { namespace } })).rejects.toThrow('may not read');
 });
 
-it('finds and changes only its own budgets, under its own name and with ids of its own', async () => {
+it("lets a user find and change only their own budgets, with their own name and action ids", async () => {
   await untilDone(whole, topUp('secret', 'ticket-1'));
   await expect(ann.changeBudget(topUp('secret', 'other'))).rejects.toThrow('may not act');
   for (const id of ['ticket-1', 'approval-0123456789'])
@@ -89,14 +89,14 @@ it('finds a limit by its name alone, within the namespaces that the user reads o
   expect(await namespacesOf(ann, 'secret//all')).toEqual([]);
 });
 
-it('sees a stop of several namespaces only if it applies to its own and names nobody', async () => {
+it("shows a multi-namespace stop only if it covers the user's namespace and names nobody", async () => {
   const hidden = [{ agent: 'secret' }, { namespace: 'sec*' }, { namespace: 'secret' }, { user: 'secret' }];
   for (const target of [{}, { tool: 'pay' }, ...hidden]) await whole.stop(actionOf(target));
   for (const stops of [await ann.stops(), await ann.stopHistory()])
     expect(stops.map(({ target }) => target)).toEqual([{}, { tool: 'pay' }]);
 });
 
-it('stops only within its namespace, with texts that fit the list of all stops', async () => {
+it("limits stops to the user's namespace and bounds the length of their text", async () => {
   for (const target of [{}, { namespace: '*' }, { namespace: '?' }, { namespace: 'secret' }])
     await expect(ann.stop(actionOf(target))).rejects.toThrow('may not act');
   await expect(ann.stop(actionOf({ namespace: 'a', tool: 'x'.repeat(257) }))).rejects.toThrow('at most 256');

@@ -1,4 +1,4 @@
-// What anybody who reaches the port of the webhooks can do.
+// What any client with access to the webhook port can do.
 
 import { Agent, request } from 'node:https';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
@@ -62,8 +62,8 @@ function post(path: string, body: string | Buffer, agent?: Agent): Promise<Answe
 
 const REVIEW = JSON.stringify({ apiVersion: 'v1', request: { uid: 'u', name: 'a' } });
 
-describe('the port of the webhooks', () => {
-  it('answers a review, and keeps the connection for longer than an API server does', async () => {
+describe("the webhook server", () => {
+  it("responds to a review and keeps connections alive longer than the API server does", async () => {
     const { status, text, idle } = await post('/pods', REVIEW);
     expect(status).toBe(200);
     const response = { uid: 'u', allowed: true, warnings: ['it is called a'] };
@@ -87,7 +87,7 @@ describe('the port of the webhooks', () => {
     expect((await post('/pods', REVIEW)).status).toBe(200);
   });
 
-  it('counts what was asked, under names that dashboards know', async () => {
+  it("counts requests under the metric names that dashboards use", async () => {
     for (const body of [REVIEW, REVIEW, '{']) await post('/pods', body);
     await post('/nowhere', REVIEW);
     const lines = (await telemetry.scrape()).split('\n');
@@ -100,10 +100,10 @@ describe('the port of the webhooks', () => {
   });
 });
 
-describe('a server that drains', () => {
+describe("a draining server", () => {
   const HOUR_MS = 3_600_000;
 
-  /** A client that keeps its connections, as the API server does. */
+  /** A client that reuses connections, as the API server does. */
   function createPool(): Agent {
     const agent = new Agent({ keepAlive: true });
     onTestFinished(() => agent.destroy());
@@ -120,12 +120,12 @@ describe('a server that drains', () => {
     await stopped;
   });
 
-  it('ends at its deadline although it is not quiet', async () => {
+  it("stops at its deadline even if requests keep arriving", async () => {
     await post('/pods', REVIEW, createPool());
     await expect(server.drain({ quietMs: HOUR_MS, maxMs: 10 })).resolves.toBeUndefined();
   });
 
-  it('ends at once if it was never called', async () => {
+  it("stops immediately if it never received a request", async () => {
     await expect(server.drain({ quietMs: HOUR_MS, maxMs: HOUR_MS })).resolves.toBeUndefined();
   });
 });

@@ -12,7 +12,7 @@ import { allow, policyAt } from '../sample-policies.ts';
 const HOOK = '/api/v1/namespaces/governance/configmaps/limits-uninstall';
 const NAMES = Array.from({ length: 70 }, (_, at) => `p${at}`);
 
-/** How many policies say Uninstalled afterwards. The status of the first is denied. */
+/** Counts the policies marked Uninstalled afterwards. The status update of the first one is rejected. */
 async function countUninstalled({ hasHook = true, isOfHook = true, dryRun = false }): Promise<number> {
   const api = new FakeApi();
   for (const name of NAMES) api.put(policyAt(name), allow(1));

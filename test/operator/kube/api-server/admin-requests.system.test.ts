@@ -152,7 +152,7 @@ beforeAll(async () => {
   folder = createFolder({ 'all.json': JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) });
   server.kubectl('create', '-f', folder.pathOf('all.json'));
   server.kubectl('wait', '--for=condition=Established', 'crd', '--all', '--timeout=2m');
-  // The API server takes a moment to heed bindings, and learns of them in their order.
+  // Role bindings take a moment to apply, and do so in creation order.
   const resourceAttributes = { group: 'flyball.dev', resource: 'ratelimitpolicies', verb: 'update' };
   const spec = { user: 'maria', resourceAttributes: { ...resourceAttributes, namespace: 'team-a' } };
   await until(
@@ -205,7 +205,7 @@ describe('the admin of a namespace', () => {
     ['token', 'system:serviceaccount:team-a:lead'],
     ['exec', 'system:serviceaccount:team-a:lead'],
     ['certificate', 'maria'],
-  ])('stops and resumes an agent after signing in by %s, and both are events', async (user, name) => {
+  ])('stops and resumes an agent after signing in by %s, and both emit events', async (user, name) => {
     await outputOf(user, `stop --agent ${user} --user ann --reason loops`);
     expect(await outputOf(user, `resume --agent ${user} --user ann`)).toContain('is lifted');
     const target = `namespace team-a, agent ${user}, user (hidden)`;
@@ -231,7 +231,7 @@ describe('the admin of a namespace', () => {
     expect(await outputOf('certificate', 'usage --csv')).toMatch(/^agent,calls/);
   });
 
-  it.each(['root', 'forwarding'])('cannot lift or shorten the stop of %s, who can', async (user) => {
+  it.each(['root', 'forwarding'])("cannot lift or shorten a stop by %s, but its author can", async (user) => {
     const target = `--agent of-${user} -n team-a`;
     await outputOf(user, `stop ${target}`);
     await expectRefusal('certificate', `resume ${target}`, 'Only cluster-wide rights lift');
@@ -239,7 +239,7 @@ describe('the admin of a namespace', () => {
     expect(await outputOf(user, `resume ${target}`)).toContain('is lifted');
   });
 
-  it('answers the approval requests of its namespace, unless somebody else has', async () => {
+  it("decides the namespace's approval requests unless they are already decided", async () => {
     const clock = createClock();
     const store = createEtcdStore({ address: { urls: [etcd.url] }, clock });
     const keeper = new ApprovalKeeper({
@@ -283,7 +283,7 @@ describe('the admin of a namespace', () => {
     expect(events).not.toMatch(/secret|team-b/);
   });
 
-  it('tops up a budget of its namespace, which is an event', async () => {
+  it('tops up a budget of its namespace, which emits an event', async () => {
     const limits = [{ name: 'all', unit: 'USD', per: [], budget: { limit: 5, period: 'Total' } }];
     const body = { apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy', metadata: { name: 'team' } };
     const path = '/apis/flyball.dev/v1alpha1/namespaces/team-a/ratelimitpolicies';
@@ -303,7 +303,7 @@ describe('an admin request', () => {
     ['pod', 'the token of a pod cannot'],
   ])('of %s stops nothing', (user, message) => expectRefusal(user, 'stop --agent coder', message));
 
-  it('does nothing if another client than the API server names its user, or if it is a dry run', async () => {
+  it("is ignored in a dry run or if its user was not set by the API server", async () => {
     const { body: configuration } = await server.call({ method: 'GET', path: `${VALIDATING}/limits` });
     const { caBundle } = mapOf(mapOf(listOf(configuration.webhooks)[0]).clientConfig);
     const client = new Agent({ connect: { ca: Buffer.from(String(caBundle), 'base64') } });

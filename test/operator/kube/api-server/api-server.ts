@@ -1,5 +1,5 @@
 // A real Kubernetes API server for a test: kube-apiserver and its etcd on loopback, with no node, no scheduler and no
-// controllers. What is applied is checked and stored, and nothing runs.
+// controllers. Applied objects are validated and stored, but nothing runs.
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,43 +15,43 @@ import { freePorts, startEtcd } from '../../store/etcd.ts';
 
 export type ApiRequest = {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
-  /** With its query: `/api/v1/namespaces?dryRun=All`. */
+  /** Includes the query string: `/api/v1/namespaces?dryRun=All`. */
   readonly path: string;
   /** Sent as JSON. */
   readonly body?: unknown;
-  /** `application/json` unless it is given: a patch says of which kind it is. */
+  /** Defaults to `application/json`. Patches must specify their type. */
   readonly contentType?: string;
-  /** Who asks, as one more administrator; `admin` by default. */
+  /** The administrator to send the request as. Defaults to `admin`. */
   readonly as?: string;
 };
 
 export type ApiAnswer = {
   readonly status: number;
-  /** Parsed. */
+  /** The parsed JSON body. */
   readonly body: Readonly<Record<string, unknown>>;
   /** What kubectl prints as warnings, in one header. */
   readonly warnings: string;
 };
 
-/** What is needed to speak to it as its administrator, by hand or through a client library. */
+/** Administrator access to the API server, directly or through a client library. */
 export type ApiServer = {
   readonly url: string;
-  /** Certificate of the authority that signed the server's, in PEM. */
+  /** The PEM file of the CA that signed the server certificate. */
   readonly caFile: string;
   readonly token: string;
   readonly kubeconfig: string;
   call(request: ApiRequest): Promise<ApiAnswer>;
-  /** What kubectl prints; throws when it fails. */
+  /** Runs kubectl and returns its output. Throws on failure. */
   kubectl(...words: readonly string[]): string;
-  /** Ends it without a word and starts it again; resolves once it is ready. */
+  /** Kills and restarts the server. Resolves once it is ready. */
   restart(): Promise<void>;
-  /** Restarts it with a certificate of a new authority, which `caFile` holds from then on. */
+  /** Restarts the server with a certificate from a new CA, and updates `caFile`. */
   replaceAuthority(): Promise<void>;
-  /** Ends it and its etcd and removes their files. */
+  /** Stops the server and its etcd, and removes their files. */
   stop(): Promise<void>;
 };
 
-/** Starts one with these further flags; resolves once it is ready. */
+/** Starts an API server with these extra flags. Resolves once it is ready. */
 export async function startApiServer(flags: readonly string[] = []): Promise<ApiServer> {
   const programs = findPrograms();
   const etcd = await startEtcd();
@@ -105,7 +105,7 @@ export async function startApiServer(flags: readonly string[] = []): Promise<Api
     throw error;
   }
   const kubeconfig = folder.pathOf('kubeconfig');
-  // What it remembers of a server's resources would be of no use once there are CRDs, and litter for others.
+  // Disable kubectl's discovery cache, which would go stale once CRDs are added and leave files behind.
   const access = ['--kubeconfig', kubeconfig, '--cache-dir', '/dev/null'];
   const kubectl = (...given: readonly string[]): string =>
     execFileSync(join(programs, 'kubectl'), [...access, ...given], { encoding: 'utf8', maxBuffer: 2 ** 26 });
@@ -113,7 +113,7 @@ export async function startApiServer(flags: readonly string[] = []): Promise<Api
   return { url, caFile, token, kubeconfig, call, kubectl, restart, replaceAuthority, stop };
 }
 
-/** Overwrites the files with those of a new authority. */
+/** Overwrites the files with those of a new CA. */
 async function issueAgain(files: Readonly<Record<'caFile' | 'certFile' | 'keyFile', string>>): Promise<void> {
   const authority = await createAuthority();
   const { certFile, keyFile } = await authority.issue('kube-apiserver');
@@ -155,7 +155,7 @@ async function ask(
   };
 }
 
-/** Resolves once it is ready and has made its default namespace; rejects with its last words when it ends. */
+/** Resolves once the server is ready and the default namespace exists. Rejects with its last output if it exits. */
 async function untilReady(
   server: ChildProcess,
   call: (request: ApiRequest) => Promise<ApiAnswer>,

@@ -44,7 +44,7 @@ describe('an operator', () => {
     folder?.remove();
   });
 
-  /** With the files of a pod, which win over a KUBECONFIG that is set for others. */
+  /** Uses a pod's in-cluster files, which take precedence over an unrelated KUBECONFIG. */
   function start(url: string): Running {
     const words = [
       ['operator', '--etcd', etcd.url.origin, '--listen', '127.0.0.1:0', '--page-listen', '127.0.0.1:0'],
@@ -60,7 +60,7 @@ describe('an operator', () => {
     return operator;
   }
 
-  /** Passes the operator's requests on, but for those that `intercept` takes. Resolves to its URL. */
+  /** Starts a proxy that forwards the operator's requests unless `intercept` handles them. Resolves to its URL. */
   async function startGate(intercept: (asked: IncomingMessage, response: ServerResponse) => boolean) {
     const gate = createServer((asked, response) => {
       if (intercept(asked, response)) return;
@@ -106,7 +106,7 @@ describe('an operator', () => {
     await expectStatus('after-429');
   });
 
-  it('gives a pod of a new namespace its sidecar while no request of its own is answered', async () => {
+  it("injects a pod in a new namespace while its own API requests hang", async () => {
     let isStuck = false;
     // Its watch of namespaces lags behind from the start.
     const url = await startGate(({ url = '' }) => isStuck || /namespaces\?.*watch=true/.test(url));
@@ -124,7 +124,7 @@ describe('an operator', () => {
     isStuck = false;
   });
 
-  it('goes on without a restart when the CA of the API server is replaced', async () => {
+  it('continues without a restart when the CA of the API server is replaced', async () => {
     await start(server.url).said('listening for sidecars');
     await expectStatus('old-ca');
     await server.replaceAuthority();

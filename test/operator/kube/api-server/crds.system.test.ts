@@ -1,4 +1,4 @@
-// Policies on a real API server: what it finds in them by itself, and what it says when it asks an operator.
+// Policy validation on a real API server, both by the CRD schema and by the operator's webhook.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -26,20 +26,20 @@ function pathOf(document: unknown): string {
   return `/apis/flyball.dev/v1alpha1/${isCluster ? 'clusterratelimitpolicies' : 'namespaces/agents/ratelimitpolicies'}`;
 }
 
-/** A random policy in the only namespace that there is. */
+/** Moves a random policy into the only existing namespace. */
 function inAgents(document: unknown): unknown {
   if (!isMap(document) || !isMap(document.metadata) || document.kind !== 'RateLimitPolicy') return document;
   return { ...document, metadata: { ...document.metadata, namespace: 'agents' } };
 }
 
-/** With the labels of selectors in the order of an API server. */
+/** Sorts selector labels as the API server does. */
 function sortLabels(document: unknown): unknown {
   const sort = (map: object): object =>
     Object.fromEntries(Object.entries(map).sort(([a], [b]) => (a < b ? -1 : 1)));
   return JSON.parse(JSON.stringify(document, (key, value) => (key === 'matchLabels' ? sort(value) : value)));
 }
 
-/** A spec that the schema takes and the parser rejects. */
+/** A spec that the schema accepts and the parser rejects. */
 const WRONG = mapOf(withLimit({ rates: [{ limit: 5, window: '0s' }] })).spec;
 
 describe('an API server', () => {
@@ -84,7 +84,7 @@ describe('an API server', () => {
     ['a label', withSpec({ selector: { matchLabels: { 'a b': 'x' } } }), 'each key must be a label key'],
     ['a key part', withLimit({ per: ['team'] }), 'spec.limits[0].per[0] in body should match'],
     ['a custom part', withLimit({ match: { keys: { team: ['a'] } } }), 'each key must be label:NAME'],
-  ])('checks %s by itself', async (_what, document, words) => {
+  ])("validates %s without the operator", async (_what, document, words) => {
     const { status, body } = await submit(document);
     expect({ status, message: body.message }).toEqual({
       status: 422,
@@ -98,16 +98,16 @@ describe('an API server', () => {
     [false, 201],
     [true, 422],
     ['Stop', 422],
-  ])('answers the anomaly action %j with %i', async (action, status) => {
+  ])("responds to the anomaly action %j with %i", async (action, status) => {
     expect(await submit(withSpec({ anomaly: { action } }))).toMatchObject({ status });
   });
 
-  it('gives a new policy a status that kstatus does not take for ready', async () => {
+  it('gives a new policy a status that kstatus does not treat as ready', async () => {
     const { body } = await submit(withSpec({}));
     expect(body).toMatchObject({ metadata: { generation: 1 }, status: { observedGeneration: -1 } });
   });
 
-  it('stores any other policy while no operator answers', async () => {
+  it('stores any other policy while no operator is available', async () => {
     expect(await submit(withTop({ spec: WRONG }))).toMatchObject({ status: 201 });
   });
 
@@ -122,8 +122,8 @@ describe('an API server', () => {
       );
     });
 
-    it('denies what the parser rejects, in its words', async () => {
-      // Empty fields it drops, and unknown ones it rejects, before it asks.
+    it("rejects what the parser rejects, with the parser's message", async () => {
+      // The API server drops empty fields and rejects unknown ones before calling the webhook.
       const rows = BAD_POLICIES.filter(
         ([, document, path]) => path.startsWith('spec') && !JSON.stringify(document).includes(':null'),
       );
@@ -138,7 +138,7 @@ describe('an API server', () => {
       }
     });
 
-    it('lets a wrong policy that is stored be labelled, mended and deleted', async () => {
+    it("allows an invalid stored policy to be labelled, fixed and deleted", async () => {
       const path = `${POLICIES}/wrong`;
       const patch = (body: object) =>
         server.call({ method: 'PATCH', path, body, contentType: 'application/merge-patch+json' });
@@ -148,7 +148,7 @@ describe('an API server', () => {
       expect(await server.call({ method: 'DELETE', path })).toMatchObject({ status: 200 });
     });
 
-    it('passes on the warnings of the parser, and cuts none', async () => {
+    it("returns the parser's warnings untruncated", async () => {
       const limits = Array.from({ length: 32 }, (_, n) => writtenLimit({ name: `n${n}`, per: ['user'] }));
       const { status, warnings } = await submit(withSpec({ limits }));
       expect(status).toBe(201);
@@ -159,7 +159,7 @@ describe('an API server', () => {
 
     it.each(
       readdirSync(EXAMPLES),
-    )('takes examples/policies/%s, and the parser what comes back', async (file) => {
+    )("accepts examples/policies/%s and returns a policy that still parses", async (file) => {
       for (const document of parseAllDocuments(readFileSync(new URL(file, EXAMPLES), 'utf8'))) {
         const body: unknown = document.toJS();
         const { status, body: stored } = await server.call({
@@ -176,7 +176,7 @@ describe('an API server', () => {
       }
     });
 
-    it('takes every valid policy, and changes nothing of what it means', async () => {
+    it("accepts every valid policy and preserves its meaning", async () => {
       await fc.assert(
         fc.asyncProperty(writtenPolicies, async ({ raw }) => {
           const document = inAgents(toJson(raw));
@@ -188,7 +188,7 @@ describe('an API server', () => {
       );
     });
 
-    it('takes the largest policy: its rules cost less than it spends on one', async () => {
+    it("accepts the largest policy within the validation cost budget", async () => {
       const globs = Array.from({ length: 32 }, (_, n) => `${n}${'x'.repeat(126)}`);
       const rates = [1, 2, 3, 4].map((n) => ({ limit: '100k', window: `${n}h`, burst: '50k', strict: true }));
       const limits = Array.from({ length: 32 }, (_, n) =>
@@ -200,7 +200,7 @@ describe('an API server', () => {
       expect({ status, message: body.message }).toEqual({ status: 201 });
     });
 
-    it('takes the most overrides, each with the longest key', async () => {
+    it("accepts the maximum number of overrides with the longest keys", async () => {
       const per = Array.from({ length: 8 }, (_, n) => `label:${n}${'x'.repeat(62)}`);
       const key = Object.fromEntries(per.map((part) => [part, 'a']));
       const overrides = Array.from({ length: 32 }, (_, limit) => ({ key, limit }));

@@ -11,11 +11,14 @@ import { createCertificate } from '../../../certificate.ts';
 import { createFolder } from '../../../folder.ts';
 
 export type IdentityProvider = {
-  /** With them an API server believes it. */
+  /** The flags that make an API server trust this provider. */
   readonly flags: readonly string[];
-  /** Good for an hour, unless `claims` say otherwise. */
+  /** Issues a token that is valid for an hour, unless `claims` overrides that. */
   tokenOf(email: string, claims?: object): string;
-  /** `config` of a kubeconfig's auth provider whose ID token has ended. Each refresh token works once, and brings a token of `lastsS`. */
+  /**
+   * `config` of a kubeconfig's auth provider whose ID token has expired. Each refresh token works once, and returns a
+   * token valid for `lastsS`.
+   */
   loginOf(email: string, lastsS: number): Readonly<Record<string, string>>;
   stop(): void;
 };
@@ -31,7 +34,7 @@ export async function startIdentityProvider(): Promise<IdentityProvider> {
   const folder = createFolder();
   const { certFile, keyFile } = await createCertificate(folder, 'provider', 'IP:127.0.0.1');
   const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2_048 });
-  /** By refresh token. */
+  /** Keyed by refresh token. */
   const logins = new Map<string, Login>();
   const remember = (login: Login): string => {
     const token = randomUUID();
@@ -50,7 +53,7 @@ export async function startIdentityProvider(): Promise<IdentityProvider> {
   };
   const tls = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
   const server = createServer(tls, async (request, response) => {
-    // One answer serves as the discovery document and as the keys.
+    // One response serves as the discovery document and as the keys.
     const keys = [publicKey.export({ format: 'jwk' })];
     const discovery = { issuer, jwks_uri: `${issuer}/keys`, token_endpoint: `${issuer}/token`, keys };
     const answer = request.method === 'POST' ? await refresh(request) : discovery;

@@ -13,7 +13,7 @@ import { createFolder, type Folder } from '../../../folder.ts';
 import { injectionSettings, PLACE } from '../../inject/settings.ts';
 import { findPrograms } from './api-server.ts';
 
-/** As YAML has them: in flow style, each for itself. */
+/** YAML values in flow style, each self-contained. */
 const WORDS = [
   ...['0400', '0o400', '0O17', '-0400', '00', '08', '0_7', '0777777777777777777777777'],
   ...['0x3E8', '0X1f', '-0x1', '0x', '0b11', '0b2', '1_00', '1_', '_1', '+12', '-0'],

@@ -1,4 +1,4 @@
-// As which user a real API server sees the operator, by each kind of login.
+// The identity that a real API server sees for the operator, for each authentication method.
 
 import { chmodSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
@@ -12,7 +12,7 @@ import { type IdentityProvider, startIdentityProvider } from './identity-provide
 
 const EXEC = 'client.authentication.k8s.io/v1';
 
-/** Notes each run, and prints the file `status` in the version that it is given, as the plugins of clouds do. */
+/** A fake cloud credential plugin. Records each run and prints the file `status` in the requested API version. */
 const PLUGIN = `#!${process.execPath}
 const fs = require('node:fs');
 const { apiVersion } = JSON.parse(process.env.KUBERNETES_EXEC_INFO);
@@ -27,7 +27,7 @@ async function whoIs(client: ApiClient): Promise<unknown> {
   return mapOf(mapOf(status).userInfo).username;
 }
 
-/** The names that 20 requests at once get. */
+/** The user names returned for 20 concurrent requests. */
 async function whoAre(client: ApiClient): Promise<unknown[]> {
   return [...new Set(await Promise.all(Array.from({ length: 20 }, () => whoIs(client))))];
 }
@@ -60,7 +60,7 @@ describe('an operator with a kubeconfig', () => {
     people?.remove();
   });
 
-  /** Writes one whose context `mine` has this user, and `admin` the administrator. Returns its path. */
+  /** Writes a kubeconfig whose context `mine` has this user, and `admin` the administrator. Returns its path. */
   function write(user: object, changes: object = {}, file = 'kubeconfig'): string {
     const config = {
       clusters: [{ name: 'test', cluster: { server: server.url, 'certificate-authority': server.caFile } }],
@@ -87,14 +87,14 @@ describe('an operator with a kubeconfig', () => {
   const plugin = { exec: { apiVersion: EXEC, command: './plugin.cjs', interactiveMode: 'Never' } };
   const runs = (): number => readFileSync(folder.pathOf('runs')).length;
 
-  it('is the user of a client certificate, or of the context that is asked for', async () => {
+  it("authenticates with a client certificate or the requested context", async () => {
     const { certFile, keyFile } = await people.issue('carol');
     const kubeconfig = write({ 'client-certificate': certFile, 'client-key': keyFile });
     expect(await whoIs(await open(kubeconfig))).toBe('carol');
     expect(await whoIs(await open(kubeconfig, 'admin'))).toBe('admin');
   });
 
-  it('takes a name from the first of several files', async () => {
+  it("resolves a name from the first of several files", async () => {
     const first = write({ token: provider.tokenOf('ann@example.com') }, { clusters: [] }, 'first');
     expect(await whoIs(await open(`${first}:${write({ token: server.token })}`))).toBe('ann@example.com');
   });
@@ -128,7 +128,7 @@ describe('an operator with a kubeconfig', () => {
   it('renews an OIDC token again and again, with each refresh token once', async () => {
     const config = provider.loginOf('eve@example.com', 5);
     const client = await open(write({ 'auth-provider': { name: 'oidc', config } }));
-    // By then the API server has forgotten the first token, which it remembers for 10 s.
+    // By then the first token has expired from the API server's 10 s cache.
     const endMs = performance.now() + 12_000;
     while (performance.now() < endMs) expect(await whoAre(client)).toEqual(['eve@example.com']);
   });

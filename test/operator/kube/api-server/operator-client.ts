@@ -6,7 +6,7 @@ import type { ApiServer } from './api-server.ts';
 
 export type OperatorClient = { readonly client: ApiClient; close(): Promise<void> };
 
-/** `url`: of a relay in between. */
+/** `url` is the address of a relay in front of the server. */
 export async function openClient(
   { url: own, caFile, token }: ApiServer,
   { url = own, silenceMs }: { readonly url?: string; readonly silenceMs?: number } = {},

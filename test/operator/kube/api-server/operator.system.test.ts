@@ -1,4 +1,4 @@
-// An operator on a real API server without nodes: what people and pods see of it.
+// An operator on a real API server without nodes: its behaviour as seen by users and pods.
 
 import { once } from 'node:events';
 import { request as httpsRequest } from 'node:https';
@@ -29,7 +29,7 @@ import { startLaterWebhook } from './later-webhook.ts';
 import { WEBHOOKS, webhooksAt } from './webhooks.ts';
 
 const CRDS = fileURLToPath(new URL('../../../../crds/', import.meta.url));
-/** Pods of some clusters have IPv6 addresses alone, so everything here goes that way where this machine can. */
+/** Some clusters are IPv6-only, so use IPv6 if this machine supports it. */
 const LOOPBACK = (networkInterfaces().lo ?? []).some(({ family }) => family === 'IPv6') ? '::1' : '127.0.0.1';
 const EVERYWHERE = { host: '*', port: 0 };
 
@@ -51,12 +51,12 @@ describe('an operator', () => {
   let etcd: Etcd;
   let store: Store;
   let folder: Folder;
-  /** Of the webhooks. */
+  /** The webhook port. */
   let port: number;
   let operator: Awaited<ReturnType<typeof startOperator>>;
   const clients: ControlClient[] = [];
 
-  /** Rejects where the API server rejects. The process that asks answers webhooks: it must not wait for kubectl. */
+  /** Rejects if the API server does. This process also serves the webhooks, so it must not block on kubectl. */
   async function ask(request: ApiRequest): Promise<Record<string, unknown>> {
     const { status: code, body } = await server.call(request);
     if (code >= 300) throw new Error(String(body.message));
@@ -116,13 +116,13 @@ describe('an operator', () => {
       (condition) => condition.reason === reason,
     );
 
-  /** Who did each change of the record. */
+  /** The author of each audit log entry. */
   const record = async (): Promise<readonly unknown[]> => {
     const { entries } = await store.read(AUDIT_PREFIX);
     return entries.flatMap(({ value }) => readEntry(value)?.changes.map(({ by }) => by) ?? []);
   };
 
-  it('keeps on record who changed and deleted a policy, whatever they say', async () => {
+  it("records who changed and deleted a policy, ignoring forged authorship", async () => {
     const merge = { method: 'PATCH', path: CALLS, contentType: 'application/merge-patch+json' } as const;
     const forged = { [CHANGED_BY]: 'eve (generation 1)' };
     await ask({ as: 'ann', method: 'POST', path: POLICIES, body: policyOf(1, forged) });
@@ -136,7 +136,7 @@ describe('an operator', () => {
     expect(await until(record, (people) => people.length === 3)).toEqual(['ann', 'bob', 'dan']);
   });
 
-  it('keeps on record who created a policy with generateName', async () => {
+  it('records who created a policy with generateName', async () => {
     const body = { ...policyOf(1), metadata: { generateName: 'trial-' } };
     const { metadata } = await ask({ as: 'fay', method: 'POST', path: POLICIES, body });
     await until(record, (people) => people.length === 4);
@@ -160,7 +160,7 @@ describe('an operator', () => {
     expect(await until(statusOf, isNew)).toMatchObject({ targets: { pods: 0 } });
   });
 
-  it('confirms the status, and lists the policy with that time and its fullest limit', async () => {
+  it("confirms the status and lists the confirmation time and the fullest limit", async () => {
     const status = await until(statusOf, ({ fullestLimit }) => fullestLimit !== undefined);
     expect(status).toMatchObject({ observedGeneration: 2, fullestLimit: { name: 'calls', usedPercent: 0 } });
     expect(server.kubectl('get', 'frlp', '-n', 'agents')).toMatch(
@@ -168,7 +168,7 @@ describe('an operator', () => {
     );
   });
 
-  /** Makes a pod and says that its containers run, as a kubelet would. */
+  /** Creates a pod and marks its containers as running, as kubelet would. */
   async function run(name: string, nodeName?: string): Promise<Record<string, unknown>> {
     const pod = await ask({
       method: 'POST',
@@ -187,7 +187,7 @@ describe('an operator', () => {
     return pod;
   }
 
-  /** A token as kubelet asks for it, of a pod where there is one. */
+  /** Requests a token as kubelet does, bound to the pod if one is given. */
   async function tokenOf(pod: Record<string, unknown> | undefined, audience: string): Promise<string> {
     const { name, uid } = mapOf(pod?.metadata);
     const boundObjectRef = { kind: 'Pod', apiVersion: 'v1', name, uid };
@@ -212,7 +212,7 @@ describe('an operator', () => {
     return client;
   }
 
-  it('knows sidecars by their pods, and says that a policy is enforced when all have it', async () => {
+  it("identifies sidecars by pod and reports a policy as enforced once all have it", async () => {
     const pod = await run('a');
     await enforced('WaitingForSidecars');
     const [token, unused] = [await tokenOf(pod, AUDIENCE), await tokenOf(pod, AUDIENCE)];
@@ -243,7 +243,7 @@ describe('an operator', () => {
       contentType: 'application/merge-patch+json',
     });
 
-  /** Creates a policy that ends with the test. Returns a function that waits for a reason of its `Enforced`. */
+  /** Creates a policy that is deleted after the test. Returns a function that waits for a reason of its `Enforced`. */
   async function create(kind: string, name: string, spec: object) {
     const path =
       kind === 'RateLimitPolicy' ? POLICIES : '/apis/flyball.dev/v1alpha1/clusterratelimitpolicies';
@@ -260,7 +260,7 @@ describe('an operator', () => {
       stops: [{ allCalls: true }],
     });
 
-  /** A running pod that ends with the test, and its token. */
+  /** Creates a running pod that is deleted after the test, and returns its token. */
   async function runForTest(name: string): Promise<string> {
     const pod = await run(name);
     onTestFinished(
@@ -276,7 +276,7 @@ describe('an operator', () => {
       .split('\n')
       .filter((line) => /^apiserver_longrunning_requests.*resource="(pods|namespaces)".*WATCH/.test(line));
 
-  it('has a sidecar obey the labels that its pod and namespace get later, not its own, with no new watch', async () => {
+  it("pushes later pod and namespace labels to a sidecar, overriding its own, without a new watch", async () => {
     const before = watches();
     const quarantine = await createQuarantine();
     const free = await create('ClusterRateLimitPolicy', 'free', {
@@ -331,7 +331,7 @@ describe('an operator', () => {
     expect((await sidecar.ended).code).toBe(status.INVALID_ARGUMENT);
   });
 
-  it('names a sidecar that is too old to follow a label, and the fix', async () => {
+  it("reports a sidecar that is too old to follow label changes, with a fix", async () => {
     const quarantine = await createQuarantine();
     const sidecar = await connect(await runForTest('old'), 'old');
     await label(`${PODS}/old`, { quarantine: 'true' });
@@ -357,7 +357,7 @@ describe('an operator', () => {
     });
   });
 
-  it('takes a pod that was deleted by force for dead only once its node is Ready or gone', async () => {
+  it("treats a force-deleted pod as dead only once its node is Ready or gone", async () => {
     const startOn = async (name: string, ready: string): Promise<ControlClient> => {
       const node = { metadata: { name }, status: { conditions: [{ type: 'Ready', status: ready }] } };
       await ask({ method: 'POST', path: '/api/v1/nodes', body: node });
@@ -376,7 +376,7 @@ describe('an operator', () => {
     await until(registered, (names) => names.length === 0);
   });
 
-  it('says that the limits of a policy have no owner while etcd is away', async () => {
+  it("reports that a policy's limits have no owner while etcd is down", async () => {
     await run('b');
     await enforced('WaitingForSidecars');
     await etcd.kill();
@@ -385,7 +385,7 @@ describe('an operator', () => {
     await enforced('WaitingForSidecars');
   });
 
-  it('puts sidecars into 300 pods, 30 at once', async () => {
+  it("injects sidecars into 300 pods, 30 at a time", async () => {
     for (let at = 0; at < 300; at += 30)
       await Promise.all(
         Array.from({ length: 30 }, async (_, i) => {
@@ -396,7 +396,7 @@ describe('an operator', () => {
       );
   });
 
-  it('governs a container that is added after the sidecar, when the API server asks again', async () => {
+  it('governs a container that is added after the sidecar, on webhook reinvocation', async () => {
     const later = await startLaterWebhook(server, { name: 'daprd', image: 'daprd' });
     onTestFinished(() => later.close(0));
     const body = { metadata: { name: 'late', labels: { later: 'true' } }, spec: AGENT };
@@ -422,7 +422,7 @@ describe('an operator', () => {
     await enforced('NoPods');
   });
 
-  it('writes nothing for a trial', async () => {
+  it('writes nothing for a dry run', async () => {
     const trials = '/api/v1/namespaces/trials';
     const body = { metadata: { name: 'a' }, spec: AGENT };
     const { spec } = await ask({ method: 'POST', path: `${trials}/pods?dryRun=All`, body });

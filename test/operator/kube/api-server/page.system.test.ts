@@ -1,4 +1,4 @@
-// The page of an operator on a real API server, with the roles of the chart: who sees what, and who may act.
+// The web UI of an operator on a real API server, with the roles of the chart: who sees what, and who may act.
 
 import { chmodSync } from 'node:fs';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ const inNamespace = (namespace: string, kind: string, name: string, fields = {})
   ...fields,
 });
 
-/** In team-a. */
+/** A role binding in team-a. */
 const bound = (role: string, ...subjects: readonly object[]): object =>
   inNamespace('team-a', 'RoleBinding', role, {
     subjects,
@@ -51,7 +51,7 @@ const TEAMS = [
 
 type Headers = Readonly<Record<string, string>>;
 
-describe('the page of a cluster', () => {
+describe("the cluster web UI", () => {
   let provider: IdentityProvider;
   let server: ApiServer;
   let etcd: Etcd;
@@ -80,7 +80,7 @@ describe('the page of a cluster', () => {
   const stop = (headers: Headers, namespace: string, agent: string) =>
     ask('stops', headers, { on: { namespace, agent }, until: null, reason: 'it loops' });
 
-  /** The real kubectl says who asks; that of the test finds the operator, and forwards to it. */
+  /** The real kubectl identifies the user. The fake one finds the operator and forwards to it. */
   function writeKubectl(pagePort: number): void {
     const real = `${join(findPrograms(), 'kubectl')} --kubeconfig ${server.kubeconfig} --cache-dir /dev/null`;
     const script = `#!/bin/sh
@@ -114,7 +114,7 @@ esac`;
     folder = createFolder({ 'all.json': JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) });
     server.kubectl('create', '-f', folder.pathOf('all.json'));
     server.kubectl('wait', '--for=condition=Established', 'crd', '--all', '--timeout=2m');
-    // The API server takes a moment to heed bindings, and learns of them in their order.
+    // Role bindings take a moment to apply, and do so in creation order.
     const resourceAttributes = { group: 'flyball.dev', resource: 'ratelimitpolicies', verb: 'update' };
     const user = 'system:serviceaccount:team-a:lead';
     const spec = { user, resourceAttributes: { ...resourceAttributes, namespace: 'team-a' } };
@@ -175,7 +175,7 @@ esac`;
       expect([403, 404]).toContain((await ask(`${path}?namespace=team-b`, headers)).status);
   }
 
-  it('answers 401 without a token, with a wrong one, and to headers that only name a user', async () => {
+  it("returns 401 for a missing or invalid token, and for user name headers alone", async () => {
     const named = { 'x-forwarded-user': 'admin', 'x-forwarded-groups': 'system:masters' };
     for (const headers of [{}, bearer('wrong'), named]) {
       for (const view of VIEWS) expect(await ask(view, headers)).toMatchObject({ status: 401 });
@@ -191,23 +191,23 @@ esac`;
     expect(seen).toContain('agent-of-team-a');
   });
 
-  it('shows the viewer of one namespace nothing of another, and lets them not act', async () => {
+  it("limits a namespace viewer to read-only access to that namespace", async () => {
     const { cookie } = await ask('session', {}, { token: await tokenOf('viewer') });
     await expectTeamAlone({ cookie });
     expect(await stop({ cookie }, 'team-a', 'other')).toMatchObject({ status: 403 });
   });
 
-  it('lets the administrator of one namespace act there alone', async () => {
+  it("lets a namespace admin act only in that namespace", async () => {
     const lead = bearer(await tokenOf('lead'));
     expect(await stop(lead, 'team-b', 'other')).toMatchObject({ status: 403 });
-    // A proxy adds the token to what other sites have a browser send, too.
+    // An authenticating proxy also adds the token to cross-site requests.
     expect(await stop({ ...lead, origin: 'https://other.example' }, 'team-a', 'other')).toMatchObject({
       status: 403,
     });
     expect(await stop(lead, 'team-a', 'other')).toMatchObject({ status: 200 });
   });
 
-  it('gives nothing to an account without a role, to a sidecar, or to a pod whose account has one', async () => {
+  it("denies accounts without a role, sidecars, and pods whose account has a role", async () => {
     expect(await ask('overview', bearer(await tokenOf('default')))).toMatchObject({ status: 403 });
     const ofPod = { boundObjectRef: { apiVersion: 'v1', kind: 'Pod', name: 'agent' } };
     for (const spec of [ofPod, { audiences: ['flyball.dev/control-plane'] }]) {
@@ -217,7 +217,7 @@ esac`;
     }
   });
 
-  it('believes the ID token that a proxy passes on, and nothing that stands beside it', async () => {
+  it("trusts the ID token forwarded by a proxy, but no other headers", async () => {
     const token = provider.tokenOf('maria@example.com', { groups: ['team-a'] });
     // The API server fetches the keys when it has started.
     const path = '/apis/authentication.k8s.io/v1/tokenreviews';
@@ -234,7 +234,7 @@ esac`;
     }
   });
 
-  describe('by a link of kubectl flyball page', () => {
+  describe("with a link from kubectl flyball page", () => {
     const linkOf = async (words: string): Promise<string> => {
       const { out, err } = await plugin(words).finished;
       expect(out, err).toMatch(/^https:\/\/flyball\.example\.com\/#link=[\w-]+\n$/);
@@ -242,7 +242,7 @@ esac`;
     };
     const open = (token: string) => ask('session', {}, { token });
 
-    it('shows its namespaces, for reading, unless it is altered or revoked', async () => {
+    it("gives read-only access to the link's namespaces unless it is altered or revoked", async () => {
       const token = await linkOf('-n team-a');
       const { cookie } = await open(token);
       await expectTeamAlone({ cookie });
@@ -262,13 +262,13 @@ esac`;
       expect(text).toContain('has expired');
     });
 
-    it('has no more rights than its maker', async () => {
+    it("grants no more permissions than the link's creator has", async () => {
       const { code, out, err } = await plugin('-n team-a --act', await tokenOf('viewer')).finished;
       expect([code, out]).toEqual([125, '']);
       expect(err).toContain('system:serviceaccount:team-a:viewer may not update ratelimitpolicies');
     });
 
-    it('actions under the names of holder and maker, through a forwarded port', async () => {
+    it("attributes actions to the link's holder and creator, through a forwarded port", async () => {
       const running = plugin('-A --act --to bob --forward');
       const [address, token = ''] = (await running.printed('\n')).trim().split('#link=');
       running.process.kill('SIGINT');

@@ -1,4 +1,4 @@
-// A watcher of 1,000 policies on a real API server misses nothing, whatever happens to the wire and to the server.
+// A watcher of 1,000 policies on a real API server misses nothing, despite network and server failures.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -61,7 +61,7 @@ describe('a watcher of the policies of a real API server', () => {
 
   /** Every policy with its version, by name. */
   async function truth(): Promise<string> {
-    // After a start it answers 429 until its cache is filled.
+    // After startup, the API server returns 429 until its cache is filled.
     const list = () => server.call({ method: 'GET', path: POLICIES });
     const { body } = await until(list, ({ status }) => status !== 429);
     const items = body.items as readonly Resource[];
@@ -70,7 +70,7 @@ describe('a watcher of the policies of a real API server', () => {
 
   const toText = (items: Iterable<readonly [string, string]>): string => JSON.stringify([...items].sort());
 
-  /** Resolves once it knows all that there is. */
+  /** Resolves once the watcher has caught up. */
   async function catchUp(watcher: ResourceWatcher<string>): Promise<void> {
     const all = await truth();
     await until(
@@ -79,7 +79,7 @@ describe('a watcher of the policies of a real API server', () => {
     );
   }
 
-  it('misses nothing of 1,000 policies while the wire is cut again and again', async () => {
+  it("misses none of 1,000 policies despite repeated disconnections", async () => {
     const wire = await startWire(new URL(server.url).host);
     onTestFinished(() => wire.close());
     const watcher = await watch(`https://${wire.address}`);
@@ -117,14 +117,14 @@ describe('a watcher of the policies of a real API server', () => {
     await catchUp(watcher);
   });
 
-  it('goes on after the API server was killed and started again', async () => {
+  it("resumes after the API server is killed and restarted", async () => {
     const watcher = await watch();
     await server.restart();
     await put('restarted', 1);
     await catchUp(watcher);
   });
 
-  it('is notified when the version that it knows is too old', async () => {
+  it("is notified when its resource version is too old", async () => {
     const { client, close } = await openClient(server);
     onTestFinished(close);
     await expect(firstEvent(client)).resolves.toMatchObject({ type: 'ERROR', object: { code: 410 } });

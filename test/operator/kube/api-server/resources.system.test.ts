@@ -1,4 +1,4 @@
-// A real API server judges the resources of sidecars: what it admits without one, it admits with one.
+// A real API server validates sidecar resources: any pod admitted without a sidecar is also admitted with one.
 
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -35,10 +35,10 @@ const RANGES: Readonly<Record<string, readonly object[]>> = {
 
 const HARD = { 'requests.cpu': '99', 'limits.cpu': '99', 'requests.memory': '99Gi', 'limits.memory': '99Gi' };
 
-/** Likewise, of one ResourceQuota. */
+/** ResourceQuota specs, keyed by namespace. */
 const QUOTAS = { quota: { hard: HARD }, 'quota-not-best-effort': { hard: HARD, scopes: ['NotBestEffort'] } };
 
-/** Of one resource: a request and a limit that is no smaller, each of which may be missing. */
+/** Request and limit pairs for one resource. The limit is at least the request, and either may be missing. */
 function pairs(sizes: readonly string[]) {
   const size = fc.nat(sizes.length - 1);
   const shape = fc.constantFrom('both', 'both', 'same', 'same', 'request', 'none');
@@ -98,7 +98,7 @@ describe('a pod that is admitted without a sidecar', () => {
       await post(`namespaces/${name}/limitranges`, { metadata, spec: { limits } });
     for (const [name, spec] of Object.entries(QUOTAS)) {
       await post(`namespaces/${name}/resourcequotas`, { metadata, spec });
-      // As its controller would.
+      // Set the quota's status, as its controller would.
       const used = Object.fromEntries(Object.keys(HARD).map((each) => [each, '0']));
       await server.call({
         method: 'PATCH',
@@ -114,7 +114,7 @@ describe('a pod that is admitted without a sidecar', () => {
     await server?.stop();
   });
 
-  /** `before`: as the API server made it without a sidecar. */
+  /** `before` is the API server's result for the pod without a sidecar. */
   async function expectAdmitted(namespace: string, pod: Pod, before: Readonly<Record<string, unknown>>) {
     const place = { ...PLACE, namespace, bounds: watch.boundsOf(namespace) };
     const injection = injectSidecar(pod, place, injectionSettings());
@@ -150,7 +150,7 @@ describe('a pod that is admitted without a sidecar', () => {
     expect(admitted).toBeGreaterThan(0);
   });
 
-  it('stays BestEffort where a quota is for all other pods', async () => {
+  it("stays BestEffort when a quota covers all other pods", async () => {
     const pod = { metadata: { name: 'agent' }, spec: { containers: [{ name: 'agent', image: 'agent' }] } };
     expect(await expectAdmitted('quota-not-best-effort', pod, {})).toBe(true);
   });

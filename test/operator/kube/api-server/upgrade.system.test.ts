@@ -101,7 +101,7 @@ async function upgrade(server: ApiServer) {
   return { logged, registry: new RegistryReader(store) };
 }
 
-/** A sidecar that gets these documents, and what it says at its start. */
+/** A sidecar that gets these documents, and its startup output. */
 async function startSidecarWith(documents: readonly string[]) {
   const control = await startScripted('');
   // The owner needs only the budget; it parses its own policies as new ones.
@@ -122,7 +122,7 @@ async function startSidecarWith(documents: readonly string[]) {
   return { sidecar, said };
 }
 
-it('an upgraded cluster keeps what it held, warns of it, and rejects it in an edit', async () => {
+it("an upgraded cluster keeps legacy policies with a warning, and rejects them when edited", async () => {
   const server = await startApiServer();
   onTestFinished(() => server.stop());
   await storePolicies(server);

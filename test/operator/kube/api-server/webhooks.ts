@@ -1,4 +1,4 @@
-// What an API server asks an operator of a test.
+// Connects a test API server to an operator's webhooks.
 
 import { createClock } from '../../../../lib/runtime/clock.ts';
 import { createInstruments } from '../../../../lib/runtime/instruments.ts';
@@ -11,10 +11,10 @@ import { OPERATOR_METRICS } from '../../../../operator/kube/metrics.ts';
 import { SILENT } from '../../../silent-log.ts';
 import type { ApiServer } from './api-server.ts';
 
-/** Where it has them. */
+/** The API path of the webhook configurations. */
 export const WEBHOOKS = '/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations';
 
-/** As the chart has them, but for where they are. `trusted`: certificates in PEM; an operator writes its own there. */
+/** The chart's webhooks at a different address. `trusted` is the PEM CA bundle, which an operator fills in itself. */
 export function webhooksAt(address: HostPort, trusted = ''): object {
   const common = { admissionReviewVersions: ['v1'], sideEffects: 'NoneOnDryRun', failurePolicy: 'Fail' };
   const caBundle = Buffer.from(trusted).toString('base64');
@@ -47,7 +47,7 @@ export function webhooksAt(address: HostPort, trusted = ''): object {
 
 const HOUR_MS = 3_600_000;
 
-/** Answers this API server about policies as an operator does, and is known to it. */
+/** Starts the operator's policy webhook and registers it with this API server. */
 export async function startWebhook(server: ApiServer): Promise<AdmissionServer> {
   const clock = createClock();
   const authority = await createAuthority(HOUR_MS, clock.wallMs());

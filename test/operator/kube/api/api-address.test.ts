@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { isGiven, readSettings } from '../../../../lib/runtime/settings.ts';
 import { API_SETTINGS, toApiAddress } from '../../../../operator/kube/api/api-address.ts';
 
-/** Of these flags and variables. */
+/** The address resolved from these flags and variables. */
 function addressOf(texts: Readonly<Record<string, string>>) {
   const source = new Map(Object.entries(texts));
   const read = readSettings(API_SETTINGS, { flag: source, env: source });

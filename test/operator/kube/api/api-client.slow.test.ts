@@ -1,4 +1,4 @@
-// What crosses the wire between us and an API server, in plain HTTP.
+// The API client's wire protocol, tested over plain HTTP.
 
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
@@ -14,7 +14,7 @@ beforeEach(() => {
 });
 afterEach(() => folder.remove());
 
-/** A client of a server that answers like this. */
+/** Opens a client to a server with this request handler. */
 async function open(answer: RequestListener, silenceMs?: number): Promise<ApiClient> {
   const server = createServer(answer).listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -41,7 +41,7 @@ const EVENTS: readonly WatchEvent[] = [
 const LINES = Buffer.from(EVENTS.map((event) => `${JSON.stringify(event)}\n`).join(''));
 
 describe('a watch', () => {
-  it('delivers each event whole, wherever packets end', async () => {
+  it("delivers complete events regardless of packet boundaries", async () => {
     let at = 0;
     const client = await open((_, response) => {
       response.write(LINES.subarray(0, at), () => setImmediate(() => response.end(LINES.subarray(at))));
@@ -49,7 +49,7 @@ describe('a watch', () => {
     for (at = 1; at < LINES.length; at++) expect(await watch(client)).toEqual(EVENTS);
   });
 
-  it('that breaks says so, and delivers nothing of the event that was on its way', async () => {
+  it("reports a broken connection and discards the partial event", async () => {
     const told: WatchEvent[] = [];
     const client = await open(async (_, response) => {
       response.write(LINES.subarray(0, -2));
@@ -63,7 +63,7 @@ describe('a watch', () => {
     expect(told).toEqual(EVENTS.slice(0, 1));
   });
 
-  it('that has no data for too long breaks', async () => {
+  it("fails after being idle for too long", async () => {
     const client = await open((_, response) => response.write(LINES), 50);
     await expect(watch(client)).rejects.toThrow(/timeout/i);
   });
@@ -77,7 +77,7 @@ describe('a request', () => {
     [410, 'UNAVAILABLE'],
     [429, 'EXHAUSTED'],
     [500, 'UNAVAILABLE'],
-  ])('that is answered with %s rejects with %s and the words of the API server', async (status, code) => {
+  ])("that gets %s rejects with %s and the API server's message", async (status, code) => {
     const client = await open((_, response) => {
       response.writeHead(status).end(JSON.stringify({ kind: 'Status', message: 'its words' }));
     });
@@ -85,7 +85,7 @@ describe('a request', () => {
     await expect(sent).rejects.toMatchObject({ code, message: 'the API server says: its words' });
   });
 
-  it('bears the new token as soon as the old one is rejected', async () => {
+  it('uses the new token as soon as the old one is rejected', async () => {
     const client = await open(({ headers }, response) => {
       response.writeHead(headers.authorization === 'Bearer second' ? 200 : 401).end('{}');
     });
@@ -125,7 +125,7 @@ describe('a request', () => {
 });
 
 describe('requests and watches', () => {
-  it('share connections: 200 of them, 4 at a time, take 8 at most', async () => {
+  it("reuse connections: 200 requests, 4 at a time, use at most 8", async () => {
     const sockets = new Set<unknown>();
     const client = await open(({ socket }, response) => {
       sockets.add(socket);
@@ -138,7 +138,7 @@ describe('requests and watches', () => {
 });
 
 describe('a busy API server', () => {
-  /** Turns the first request away, and notes when each has come. */
+  /** Rejects the first request, and records when each request arrives. */
   function busyOnce(status: number, headers: Readonly<Record<string, string>>, timesMs: number[] = []) {
     return open((_, response) => {
       if (timesMs.push(performance.now()) === 1) response.writeHead(status, headers);
@@ -150,14 +150,14 @@ describe('a busy API server', () => {
     ['request', 429, (client: ApiClient) => client.send({ method: 'POST', path: '/api/v1/pods', body: {} })],
     ['request', 503, (client: ApiClient) => client.send({ method: 'GET', path: '/api/v1/pods' })],
     ['watch', 429, watch],
-  ])('gets a %s again after %s, not before its Retry-After', async (_what, status, ask) => {
+  ])("gets a retry of a %s after %s, no sooner than Retry-After", async (_what, status, ask) => {
     const timesMs: number[] = [];
     await ask(await busyOnce(status, { 'retry-after': '2' }, timesMs));
     const [firstMs = 0, secondMs = 0] = timesMs;
     expect(secondMs - firstMs).toBeGreaterThan(1_990);
   });
 
-  it('that names no time fails no request of a patient task', async () => {
+  it("that sends no Retry-After does not fail requests that can wait", async () => {
     const client = await busyOnce(429, {});
     const waitsMs: number[] = [];
     const send = () => client.send({ method: 'GET', path: '/api/v1/pods' });
@@ -165,7 +165,7 @@ describe('a busy API server', () => {
     expect(waitsMs).toEqual([1_000]);
   });
 
-  it('is not waited for by a client that is closed', async () => {
+  it("does not block a closed client", async () => {
     const client = await busyOnce(429, { 'retry-after': '300' });
     const send = () => client.send({ method: 'GET', path: '/api/v1/pods' });
     await expect(client.patiently(send, () => void client.close())).rejects.toMatchObject({

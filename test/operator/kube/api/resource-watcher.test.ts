@@ -35,7 +35,7 @@ function watch(
   return watcher;
 }
 
-/** What the watcher should know. */
+/** The watcher's expected state. */
 const truthOf = (api: FakeApi): unknown[] => api.in(PODS).map(versionOf).sort();
 const knownBy = (watcher: ResourceWatcher<unknown>): unknown[] => [...watcher.items.values()].sort();
 const synced = (watcher: ResourceWatcher<unknown>) => until(() => watcher.isSynced, Boolean);
@@ -45,12 +45,12 @@ const ends = fc.array(
   fc.record<WatchEnd>({ after: fc.nat(5), how: fc.constantFrom('ends', 'breaks', 'gone') }),
   { maxLength: 20 },
 );
-/** Answers of lists that fail, and places of pods that are changed or, below zero, deleted. */
+/** Which list requests fail, and the indexes of pods to update or, if negative, delete. */
 const failures = fc.array(fc.boolean(), { maxLength: 10 });
 const changes = fc.array(fc.integer({ min: -20, max: 20 }), { minLength: 1, maxLength: 60 });
 
 describe('a resource watcher', () => {
-  it('knows in the end what there is, wherever watches and lists break', async () => {
+  it("converges to the actual state despite broken watches and lists", async () => {
     await fc.assert(
       fc.asyncProperty(ends, failures, changes, async (watchEnds, answers, places) => {
         const api = new FakeApi();
@@ -80,7 +80,7 @@ describe('a resource watcher', () => {
     );
   });
 
-  it('reads all pages, and begins again when what they are of is gone meanwhile', async () => {
+  it("reads all pages and restarts the list if its snapshot expires", async () => {
     const api = new FakeApi();
     for (let n = 0; n < 1_001; n++) api.put(podAt(n), {});
     let pages = 0;
@@ -93,7 +93,7 @@ describe('a resource watcher', () => {
     expect(pages).toBe(5);
   });
 
-  it('goes on from where a watch ended by itself, without a list', async () => {
+  it("resumes a watch that ended normally without relisting", async () => {
     const api = new FakeApi();
     api.watchEnds.push({ after: 1, how: 'ends' }, { after: 1, how: 'ends' });
     const watcher = watch(api);
@@ -106,7 +106,7 @@ describe('a resource watcher', () => {
     expect([listsOf(api), watcher.version]).toEqual([1, '4']);
   });
 
-  it('asks less and less often when watches end at once, again and again', async () => {
+  it("backs off when watches repeatedly end immediately", async () => {
     const api = new FakeApi();
     api.watchEnds.push(...Array.from({ length: 10_000 }, (): WatchEnd => ({ after: 0, how: 'ends' })));
     const pace = { ...HASTE, shortWatchMs: 1_000, minPauseMs: 20, maxPauseMs: 10_000, calmMs: 60_000 };
@@ -119,7 +119,7 @@ describe('a resource watcher', () => {
     expect(10_000 - api.watchEnds.length).toBeLessThan(30);
   });
 
-  it('notifies once of what happens at once, and nothing after it was stopped', async () => {
+  it("coalesces simultaneous changes and sends no notifications after it is stopped", async () => {
     const api = new FakeApi();
     let told = 0;
     const watcher = watch(api, HASTE, () => {
@@ -146,14 +146,14 @@ describe('a resource watcher', () => {
 });
 
 describe('a replica', () => {
-  /** Changes a pod all the time: on a slow machine one event could be stale before anybody looks. */
+  /** Updates a pod continuously, because on a slow machine a single event could be stale before it is checked. */
   const untilReady = (api: FakeApi, watcher: ResourceWatcher<unknown>) =>
     until(
       () => api.put(podAt(1), {}) && checkCluster([watcher]),
       ({ ok }) => ok,
     );
 
-  it('is unready while it has received nothing for long, and tries again soon however long that lasts', async () => {
+  it("becomes unready after a long silence and keeps retrying promptly", async () => {
     const api = new FakeApi();
     api.watchEnds.push({ after: 0, how: 'breaks' });
     const watcher = watch(api, { minPauseMs: 1, maxPauseMs: 3_600_000, calmMs: 3_600_000, staleMs: 200 });
@@ -162,7 +162,7 @@ describe('a replica', () => {
     };
     const check = () => checkCluster([watcher]);
     await until(check, ({ ok, detail }) => !ok && detail.includes('nothing for minutes'));
-    // With pauses that double, the fortieth would be an hour.
+    // With uncapped exponential backoff, the fortieth pause would be an hour.
     await until(
       () => listsOf(api),
       (lists) => lists > 40,
@@ -171,7 +171,7 @@ describe('a replica', () => {
     await untilReady(api, watcher);
   });
 
-  it('does not hurry an API server that answers with errors, however long that lasts', async () => {
+  it("keeps backing off while the API server returns errors", async () => {
     const [overloaded, gone] = [new FakeApi(), new FakeApi()];
     overloaded.before = () => {
       throw new Problem('UNAVAILABLE', 'the API server says: timeout');

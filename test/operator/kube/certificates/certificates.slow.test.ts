@@ -1,4 +1,4 @@
-// Who trusts whom, over the years of an installation.
+// Certificate trust over several years of an installation.
 
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
@@ -33,7 +33,7 @@ const open = (): Promise<Certificates> =>
     names: ['flyball.flyball.svc', '127.0.0.1'],
   });
 
-/** Was a certificate signed by one of these, and is it good now? */
+/** Whether the certificate is currently valid and signed by a trusted CA. */
 function isTrusted({ cert }: KeyPair, trusted: string): boolean {
   const own = new X509Certificate(cert);
   const authorities = trusted.split(/(?<=-----END CERTIFICATE-----)\n*/).filter((pem) => pem !== '');
@@ -44,7 +44,7 @@ function isTrusted({ cert }: KeyPair, trusted: string): boolean {
   );
 }
 
-/** Resolves to what went wrong with a handshake; undefined for nothing. */
+/** Resolves to the handshake error, or undefined on success. */
 async function shake({ cert, key }: KeyPair, ca: string, servername: string): Promise<string | undefined> {
   const server = createServer({ cert, key }).listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -84,14 +84,14 @@ class Hearsay {
     return this.#told.at(-1)?.atMs ?? 0;
   }
 
-  /** The bundle of a client that fetched it then, or at the beginning. */
+  /** The bundle that a client would have fetched at `atMs`, or the initial one. */
   asOf(atMs: number): string {
     return (this.#told.findLast((each) => each.atMs <= atMs) ?? this.#told[0])?.trusted ?? '';
   }
 }
 
 describe('the certificates of a replica', () => {
-  it('are good for its names and addresses, and for no others', async () => {
+  it("are valid only for its names and addresses", async () => {
     clock.setWall(Date.now());
     const { own, trusted } = await open();
     expect(await shake(own, trusted, 'flyball.flyball.svc')).toBeUndefined();
@@ -114,7 +114,7 @@ describe('the certificates of a replica', () => {
         const isBelieved = isTrusted(replica.own, heard.asOf(nowMs - HOUR_MS));
         expect(isBelieved, `after ${(nowMs - startMs) / DAY_MS} days`).toBe(true);
       }
-      // A change is looked at closely.
+      // Use smaller time steps just after a change.
       clock.advance(nowMs - heard.changedMs < 2 * HOUR_MS ? 300_000 : 2 * DAY_MS);
     }
     expect(own.size).toBeGreaterThan((2 * 500) / 7);
@@ -122,7 +122,7 @@ describe('the certificates of a replica', () => {
     expect(certificatesIn(api.at(AUTHORITY))).toBeLessThanOrEqual(2);
   });
 
-  it('are all signed by one authority when replicas start at once', async () => {
+  it("are all signed by one CA when replicas start concurrently", async () => {
     const replicas = await Promise.all([open(), open(), open()]);
     expect(new Set(replicas.map(({ trusted }) => trusted)).size).toBe(1);
     expect(certificatesIn(api.at(AUTHORITY))).toBe(1);
@@ -133,7 +133,7 @@ describe('the certificates of a replica', () => {
     ['emptied', (secret) => api.put(AUTHORITY, { ...secret, data: {} })],
     ['cut short', (secret) => api.put(AUTHORITY, { ...secret, data: cutShort(secret) })],
     ['given a key of others', (secret) => api.put(AUTHORITY, { ...secret, data: swapped(secret) })],
-  ])('stay believed when their Secret is %s', async (_what, damage) => {
+  ])('stay trusted when their Secret is %s', async (_what, damage) => {
     const replica = await open();
     const { own, trusted } = replica;
     const secret = api.at(AUTHORITY) ?? {};
@@ -145,7 +145,7 @@ describe('the certificates of a replica', () => {
     expect(isTrusted(next.own, trusted)).toBe(true);
   });
 
-  it('are created again when no replica knows what was in the Secret', async () => {
+  it("are recreated if no replica has a copy of the Secret", async () => {
     await open();
     const secret = api.at(AUTHORITY) ?? {};
     api.put(AUTHORITY, { ...secret, data: cutShort(secret) });
@@ -160,7 +160,7 @@ function cutShort({ data }: Resource): Resource {
   );
 }
 
-/** The certificate with a key that is not its own. */
+/** The certificate with a mismatched key. */
 function swapped({ data }: Resource): Resource {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   return {
@@ -169,14 +169,14 @@ function swapped({ data }: Resource): Resource {
   };
 }
 
-describe('the certificates of an etcd of our own', () => {
+describe("the certificates of the bundled etcd", () => {
   const MEMBERS = `${SECRETS}/flyball-etcd`;
   const create = (): EtcdCertificates =>
     new EtcdCertificates({ client: api, namespace: 'flyball', name: 'flyball-etcd' });
   const fileOf = (name: string): string =>
     Buffer.from(String(mapOf(api.at(MEMBERS)?.data)[name]), 'base64').toString();
 
-  it('are for members and operators, which trust one authority for years', async () => {
+  it("are issued to members and operators by one long-lived CA", async () => {
     const operators = [create(), create()];
     await Promise.all(operators.map((operator) => operator.renew(clock.wallMs())));
     const authority = fileOf('ca.crt');
@@ -193,7 +193,7 @@ describe('the certificates of an etcd of our own', () => {
     expect(members.size).toBeGreaterThan(4);
   });
 
-  it('are renewed under the same authority when what members show is damaged, or all of it', async () => {
+  it("are reissued by the same CA if the member certificate or all certificates are corrupt", async () => {
     const operator = create();
     await operator.renew(clock.wallMs());
     const authority = fileOf('ca.crt');

@@ -36,7 +36,7 @@ describe('the certificates that sidecars of a namespace trust', () => {
     expect(told('a')).toBe('old\n');
   });
 
-  it('are tried again at once after a failure', async () => {
+  it("are retried immediately after a failure", async () => {
     api.before = () => {
       throw new Problem('UNAVAILABLE', 'no');
     };
@@ -46,7 +46,7 @@ describe('the certificates that sidecars of a namespace trust', () => {
     expect(told('a')).toBe('old\n');
   });
 
-  it('are spread to every namespace that needs them, also when one of them is being deleted', async () => {
+  it("are distributed to every namespace that needs them, even if one is terminating", async () => {
     await bundles.spread(0);
     trusted = 'old\nnew';
     let isEnding = true;
@@ -78,7 +78,7 @@ describe('the certificates that the API server trusts', () => {
     ]);
   });
 
-  it('are not written if a user has deleted the webhooks, and operators start all the same', async () => {
+  it('are not written if a user has deleted the webhooks, and operators still start', async () => {
     expect(await trustWebhooks(new FakeApi(), 'flyball', 'pem')).toBe(false);
   });
 });

@@ -17,7 +17,7 @@ const ETCD = '/api/v1/namespaces/flyball/secrets/flyball-etcd';
 const BUNDLE = '/api/v1/namespaces/agents/configmaps/flyball-ca';
 const MADE = [AUTHORITY, ETCD, BUNDLE];
 
-describe('what a replica keeps for trust', () => {
+describe("a replica's trust material", () => {
   const clock = createFakeClock();
   let api: FakeApi;
   let warnings: string[];
@@ -46,12 +46,12 @@ describe('what a replica keeps for trust', () => {
   const ownersOf = (path: string): unknown[] =>
     listOf(mapOf(api.at(path)?.metadata).ownerReferences).map((owner) => mapOf(owner).uid);
 
-  /** As the garbage collector of Kubernetes does it. */
+  /** Simulates Kubernetes garbage collection. */
   function deleteRole(): void {
     for (const path of [ROLE, ...MADE]) api.delete(path);
   }
 
-  it('is made again with the same CAs for a role that was replaced, and the log says so', async () => {
+  it("is recreated with the same CAs, and logged, when the role is replaced", async () => {
     const before = MADE.map(authorityIn);
     deleteRole();
     const { uid } = mapOf(api.put(ROLE, {}).metadata);
@@ -66,19 +66,19 @@ describe('what a replica keeps for trust', () => {
     ]);
   });
 
-  it('is not made again without a role, so an uninstall leaves nothing', async () => {
+  it('is not recreated without a role, so an uninstall leaves nothing', async () => {
     deleteRole();
     await expect(keeper.reconcile()).rejects.toThrow('not found');
     expect(MADE.map((path) => api.at(path))).toEqual([undefined, undefined, undefined]);
   });
 
-  it('is not written, and nothing is logged, while all is there', async () => {
+  it("is neither written nor logged when nothing is missing", async () => {
     api.requests.length = 0;
     await keeper.reconcile();
     expect([api.requests.filter(({ method }) => method !== 'GET'), warnings]).toEqual([[], []]);
   });
 
-  it('is written at once into webhooks without a caBundle, and after a minute over that of another writer', async () => {
+  it("fills an empty webhook caBundle immediately, and overwrites a foreign one after a minute", async () => {
     const written = api.at(WEBHOOKS)?.webhooks;
     api.put(WEBHOOKS, { webhooks: [{ name: 'a' }] });
     await keeper.reconcile();
@@ -91,14 +91,14 @@ describe('what a replica keeps for trust', () => {
     expect(api.at(WEBHOOKS)?.webhooks).toEqual(written);
   });
 
-  it('belongs to the StatefulSet too, where running members of etcd need it', async () => {
+  it("is also owned by the StatefulSet if running etcd members need it", async () => {
     const ownerReferences = [{ kind: 'StatefulSet', name: 'flyball-etcd', uid: 'set', controller: true }];
     api.put('/api/v1/namespaces/flyball/pods/flyball-etcd-0', { metadata: { ownerReferences } });
     await keeper.reconcile();
     expect(ownersOf(ETCD)).toEqual([...ownersOf(AUTHORITY), 'set']);
   });
 
-  it('is back within ten minutes if a user deleted a CA bundle and no pod starts', async () => {
+  it('is restored within ten minutes if a user deleted a CA bundle and no pod starts', async () => {
     api.delete(BUNDLE);
     await bundles.spread(599_000);
     expect(api.at(BUNDLE)).toBeUndefined();

@@ -1,4 +1,5 @@
-// Signing in, in virtual time, with an API server that knows what the test tells it. On a real one: test/operator/kube/api-server/page.system.test.ts.
+// Signing in, in virtual time, with a fake API server. For a real one, see
+// test/operator/kube/api-server/page.system.test.ts.
 
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { beforeEach, describe, expect, it } from 'vitest';
@@ -112,7 +113,7 @@ describe('the owner of a token', () => {
     expect(await see('token-of-ann')).toEqual(ANN);
   });
 
-  it('sees what belongs to no namespace only with the right to policies of the cluster', async () => {
+  it("sees cluster-scoped data only with permission for cluster policies", async () => {
     grant('ann', 'list', '*');
     expect(await see('token-of-ann')).toMatchObject({ reads: new Set(namespaces) });
     grants.add('ann list clusterratelimitpolicies *');
@@ -120,7 +121,7 @@ describe('the owner of a token', () => {
     expect(await see('token-of-ann')).toMatchObject({ reads: 'all', acts: new Set(['a', 'c']) });
   });
 
-  it('loses a right, and a token, within 30 s, in a cookie too', async () => {
+  it("loses a revoked permission or token within 30 s, even with a cookie", async () => {
     const request = requestWith({ cookie: `other=1; ${await cookieOf('token-of-ann')}` });
     grants.delete('ann list ratelimitpolicies a');
     timeMs += 30_000;
@@ -133,7 +134,7 @@ describe('the owner of a token', () => {
   it.each([
     [new Problem('UNAVAILABLE', 'silent'), 'does not say'],
     [new Problem('FORBIDDEN', 'no'), 'upgrade the chart'],
-  ])('sees nothing while the API server does not answer: %s', async (problem, words) => {
+  ])('sees nothing while the API server does not respond: %s', async (problem, words) => {
     const link = await makeLink();
     await see('token-of-ann');
     failure = problem;
@@ -148,14 +149,14 @@ describe('the owner of a token', () => {
 });
 
 describe('the API server', () => {
-  it('is asked nothing about requests without a token, or with a wrong link', async () => {
+  it("is not queried for requests without a token or with an invalid link", async () => {
     for (const headers of [{}, { 'x-forwarded-user': 'ann' }, { cookie: 'flyball-page=token-of-ann' }])
       expect(await page.access.viewer(requestWith(headers))).toMatchObject({ status: 401 });
     expect(await see('fb1_wrong')).toMatchObject({ status: 401 });
     expect(reviews).toEqual({ tokens: 0, rights: 0 });
   });
 
-  it('is asked about two wrong tokens a second, and who was signed in stays so', async () => {
+  it("is queried for only two invalid tokens a second, while signed-in users keep access", async () => {
     await see('token-of-ann');
     const link = await makeLink();
     for (let second = 0; second < 60; second++) {
@@ -168,19 +169,19 @@ describe('the API server', () => {
     expect(reviews.tokens).toBe(20 + 2 * 59 + 3);
   });
 
-  it('is asked about any number of right tokens', async () => {
+  it("is queried for any number of valid tokens", async () => {
     for (let i = 0; i < 100; i++) {
       tokens.set(`token-${i}`, { username: 'ann' });
       expect(await see(`token-${i}`)).toEqual(ANN);
     }
   });
 
-  describe('of 3,000 namespaces', () => {
+  describe("with 3,000 namespaces", () => {
     beforeEach(() => {
       namespaces.push(...Array.from({ length: 2_997 }, (_, i) => `team-${i}`));
     });
 
-    it('is asked about each once in ten minutes for an open page, while rights that are lost end within 30 s', async () => {
+    it("is queried once per namespace every ten minutes, yet revocations apply within 30 s", async () => {
       for (; timeMs < 570_000; timeMs += 2_000) await see('token-of-ann');
       expect(reviews.rights).toBeLessThan(3_200);
       grants.delete('ann list ratelimitpolicies b');
@@ -190,7 +191,7 @@ describe('the API server', () => {
       expect(await see('token-of-ann')).toMatchObject({ reads: new Set(['a', 'c']) });
     });
 
-    it('is asked four times for an administrator, and twice for a link to one namespace', async () => {
+    it('is queried four times for an administrator, and twice for a link to one namespace', async () => {
       await see(await makeLink({ namespaces: ['a'] }));
       expect(reviews.rights).toBe(2);
       grant('ann', 'list update', '*');
@@ -199,7 +200,7 @@ describe('the API server', () => {
       expect(reviews.rights).toBe(2 + 4);
     });
 
-    it('is searched for eight people at a time', async () => {
+    it("is scanned for eight users at a time", async () => {
       for (let i = 0; i < 9; i++) tokens.set(`token-${i}`, { username: 'ann', uid: `${i}` });
       const answers = await Promise.all(Array.from({ length: 9 }, (_, i) => see(`token-${i}`)));
       expect(answers.filter((answer) => 'status' in answer)).toMatchObject([{ status: 429 }]);
@@ -209,7 +210,7 @@ describe('the API server', () => {
 });
 
 describe('a cookie', () => {
-  it('is good at every replica, for eight hours', async () => {
+  it("is valid on every replica for eight hours", async () => {
     const set = String(await signIn(' token-of-ann\n'));
     expect(set).toMatch(/^flyball-page=fb1_[\w-]+; Path=\/; Max-Age=28800; HttpOnly; SameSite=Strict$/);
     const request = requestWith({ cookie: set.split(';')[0] });
@@ -237,7 +238,7 @@ describe('a cookie', () => {
     });
   });
 
-  it('of a link counts before the token of a proxy, until the link is over', async () => {
+  it("from a link takes precedence over a proxy's token until the link expires", async () => {
     const cookie = await cookieOf(await makeLink({ namespaces: ['b'] }));
     const request = requestWith({ cookie, authorization: 'Bearer token-of-ann' });
     expect(await page.access.viewer(request)).toMatchObject({ reads: new Set(['b']) });
@@ -247,7 +248,7 @@ describe('a cookie', () => {
 });
 
 describe('a link', () => {
-  it('reads only, unless it is to act, and is named after holder and maker', async () => {
+  it("is read-only by default and identifies its holder and creator", async () => {
     expect(await see(await makeLink())).toMatchObject({ reads: ANN.reads, acts: new Set() });
     expect(await see(await makeLink({ namespaces: ['a'], mayAct: true, holder: 'bob' }))).toEqual({
       name: expect.stringMatching(/^bob \(link \w{6} of ann\)$/),
@@ -272,11 +273,11 @@ describe('a link', () => {
     [{ maker: { username: 'bob' } }, 'bob may not list ratelimitpolicies in any namespace'],
     [{ maker: {} }, 'who makes the link'],
     [{ lastsMs: MAX_LINK_MS + 1 }, '7 days at most'],
-  ])('is not made beyond what may be: %o', async (more, words) => {
+  ])("cannot be created beyond the allowed bounds: %o", async (more, words) => {
     expect(await askForLink(more)).toEqual({ kind: 'denied', detail: expect.stringContaining(words) });
   });
 
-  it('loses what its maker loses', async () => {
+  it("loses any permission that its creator loses", async () => {
     const link = await makeLink();
     grants.clear();
     timeMs += 30_000;
@@ -294,7 +295,7 @@ describe('a link', () => {
     expect(await page.access.viewer(requestWith({ cookie }))).toEqual(expired);
   });
 
-  it('is worth nothing with any character changed, added or cut off', async () => {
+  it("is invalid if any character is changed, added or removed", async () => {
     const link = await makeLink();
     const changed = [...link].flatMap((each, at) =>
       at < 4 ? [] : [link.slice(0, at), link.slice(0, at) + (each === 'A' ? 'B' : 'A') + link.slice(at + 1)],
@@ -303,7 +304,7 @@ describe('a link', () => {
       expect(await see(each)).toMatchObject({ status: 401 });
   });
 
-  it('outlasts the coming of a new secret, and not the end of its own', async () => {
+  it("survives the addition of a new secret, but not the removal of its own", async () => {
     const link = await makeLink();
     secrets = ['secret', 'next'];
     expect(await see(link, startReplica())).toMatchObject({ reads: ANN.reads });
@@ -311,7 +312,7 @@ describe('a link', () => {
     expect(await see(link, startReplica())).toMatchObject({ status: 401 });
   });
 
-  it('ends with all others and all sign-ins, at every replica within 2 s', async () => {
+  it("is revoked with all other links and sessions on every replica within 2 s", async () => {
     const [link, cookie, other] = [await makeLink(), await cookieOf('token-of-ann'), startReplica()];
     expect(await see(link, other)).toMatchObject({ reads: ANN.reads });
     await page.routes?.actions?.[REVOKE_PATH]?.(new URLSearchParams());
@@ -321,7 +322,7 @@ describe('a link', () => {
     expect(await see(await makeLink(), other)).toMatchObject({ reads: ANN.reads });
   });
 
-  it('opens nothing while the store cannot say what is revoked', async () => {
+  it("grants no access while revocations cannot be read", async () => {
     const link = await makeLink();
     await store.close();
     expect(await see(link)).toMatchObject({ status: 503 });

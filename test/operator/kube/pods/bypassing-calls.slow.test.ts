@@ -17,11 +17,11 @@ import { allow, readPolicy } from '../sample-policies.ts';
 
 const POLICIES = policyOf(['{name: calls, unit: Requests, rates: [{limit: 600, window: 1m}]}']);
 const PAST = { upstream: 'anthropic', address: '160.79.104.10:443' };
-/** A name is held for the whole machine, and other tests need the usual one. */
+/** The name is locked machine-wide, and other tests need the default one. */
 const workload = { pod: 'calls-past' };
 const PATIENCE = { timeout: 90_000 };
 
-/** The state folder of a pod whose sidecar has seen a call go past it just now. */
+/** The state folder of a pod whose sidecar has just detected a bypass. */
 function createPodState() {
   const sightings = [{ ...PAST, certainty: 'sure', isAtProvider: true, seenAtMs: Date.now() }];
   const kept = { format: 1, startedAtMs: 5, changedAtMs: 5, hasCalled: false, excused: [], sightings };
@@ -111,7 +111,7 @@ it('a pod counts as unused until its first call', async () => {
     .toEqual([{ changedAtMs: expect.any(Number), past: PAST }]);
 });
 
-it('a pod whose Claude Code calls through the sidecar is not accused of connecting to Anthropic', async () => {
+it('a pod whose Claude Code calls through the sidecar is not reported as connecting to Anthropic', async () => {
   const { first } = await startWorld();
   const sidecar = await startControlled([first.address], { settings: createPodState().settings, workload });
   await call(sidecar, { 'user-agent': 'claude-cli/2.1.0 (external, cli)' });
@@ -120,7 +120,7 @@ it('a pod whose Claude Code calls through the sidecar is not accused of connecti
     .toEqual([{ changedAtMs: expect.any(Number), mayGoPast: PAST }]);
 });
 
-it('a sidecar outside a pod looks at nothing, and reports nothing', async () => {
+it("a sidecar outside a pod monitors and reports nothing", async () => {
   const { world, first } = await startWorld();
   const sidecar = await startControlled([first.address], { workload });
   await expect.poll(() => trafficAt(first), PATIENCE).toEqual([undefined]);

@@ -13,7 +13,9 @@ import { ControlWorld } from '../../control-world.ts';
 import { ControlClient } from '../../sidecars/control-client.ts';
 import { FakeApi } from '../fake-api.ts';
 
-/** A client with the token NAME is the pod agents/NAME; `nobody` is not good, and `anywhere` was not asked for its audience. */
+/**
+ * The token NAME authenticates as the pod agents/NAME. `nobody` is invalid, and `anywhere` has no verified audience.
+ */
 function review({ body }: ApiRequest): Resource {
   const { token, audiences } = (body as { spec: { token: string; audiences: string[] } }).spec;
   const extra = {
@@ -26,7 +28,7 @@ function review({ body }: ApiRequest): Resource {
 }
 
 describe('the identity of pods', () => {
-  it('is asked for 50 at a time when 2,000 come at once, and once for each token', async () => {
+  it("is verified once per token, 50 at a time, when 2,000 connect together", async () => {
     let asked = 0;
     let most = 0;
     let all = 0;
@@ -45,7 +47,7 @@ describe('the identity of pods', () => {
     expect([most, all]).toEqual([50, 2_000]);
   });
 
-  it('is remembered for ten seconds, and what went wrong is not', async () => {
+  it("is cached for ten seconds, but failures are not", async () => {
     let all = 0;
     let isAway = true;
     const identities = new PodIdentities({
@@ -73,7 +75,7 @@ describe('a replica on a cluster', () => {
     await world.close();
   });
 
-  it('lets each pod speak for itself alone, and lets none in without a token', async () => {
+  it("requires a token and lets each pod act only as itself", async () => {
     const clock = createClock();
     const options = { client: new FakeApi(), clock, namespace: 'flyball', names: ['127.0.0.1'] };
     const certificates = await Certificates.open(options);

@@ -1,4 +1,4 @@
-// What is active of the policies of a cluster, by real replicas.
+// Which of a cluster's policies become active, tested with real replicas.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { toChangedBy } from '../../../../operator/kube/policies/changed-by.ts';
@@ -23,7 +23,7 @@ afterEach(() => world.close());
 const start = (): Promise<WorldReplica> =>
   world.start(new ClusterPolicies(api, { authors: async () => deleters }, SILENT, () => ['secret']));
 
-/** What is active, as NAME=LIMIT. */
+/** The active policies, as NAME=LIMIT. */
 function active({ state }: WorldReplica): string {
   const { registry } = state;
   if (registry?.kind !== 'current') return 'nothing';
@@ -44,7 +44,7 @@ const become = (replica: WorldReplica, policies: string): Promise<string> =>
 const entries = () => world.keys.read(AUDIT_PREFIX).entries.map(({ value }) => readEntry(value));
 
 describe('the policies of a cluster', () => {
-  it('of both kinds become active, change and go, each with the name of who did it', async () => {
+  it("of both kinds are activated, updated and removed, with the author recorded", async () => {
     api.put(policyAt('own'), allow(1));
     const replica = await start();
     await become(replica, 'own=1');
@@ -69,7 +69,7 @@ describe('the policies of a cluster', () => {
     ]);
   });
 
-  it('that become invalid stay active as they were, also for an operator that starts then', async () => {
+  it("that become invalid keep their last valid version, even on a newly started operator", async () => {
     api.put(policyAt('a'), allow(1));
     api.put(policyAt('b'), allow(1));
     const replica = await start();
@@ -85,7 +85,7 @@ describe('the policies of a cluster', () => {
     await become(next, 'b=3');
   });
 
-  it('that were renamed are active under the new name alone', async () => {
+  it("that were renamed are active only under the new name", async () => {
     api.put(policyAt('old'), allow(1));
     const replica = await start();
     await become(replica, 'old=1');
@@ -105,7 +105,7 @@ describe('the policies of a cluster', () => {
     expect(entries().length).toBe(2);
   });
 
-  it('that were changed and deleted while no operator ran are as they are now when one starts', async () => {
+  it("that changed or were deleted while no operator ran are reconciled at startup", async () => {
     api.put(policyAt('a'), allow(1));
     api.put(policyAt('b'), allow(1));
     const replica = await start();

@@ -1,4 +1,4 @@
-// Which pods without a sidecar keep a policy from being enforced, and what its status says of the others.
+// Which pods without a sidecar keep a policy from being enforced, and what its status reports about the others.
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
@@ -76,7 +76,7 @@ it.each([
   );
 });
 
-it('the example for the whole cluster is enforced beside pods that are no agents, and says what it leaves out', () => {
+it("the cluster-wide example is enforced alongside non-agent pods and reports what it excludes", () => {
   const others = [
     ...[pod('agents/db', POSTGRES), pod('agents/web', {}, OPTED_OUT), pod('shop/cart')],
     ...[pod('flyball/operator', {}, OWN), pod('kube-system/dns')],
@@ -109,7 +109,7 @@ it.each<[string, PolicyResource, Resource, string?]>([
   ['has the port of a database', TEAM, pod('agents/x', { ports: [{ containerPort: 5432 }] }), 'enabled'],
   ['is a static pod', TEAM, pod('agents/x', {}, { annotations: { 'kubernetes.io/config.mirror': 'a' } })],
   ['runs beside one that opted in, and nothing names it', ANY, pod('agents/x')],
-])('a pod without a sidecar is no error when it %s', (_, policy, bare, wish = undefined) => {
+])('a pod without a sidecar is not an error when it %s', (_, policy, bare, wish = undefined) => {
   expect(enforcedOf(policy, [GOVERNED, bare], wish)).toMatch(/^True 1\/1 sidecars/);
 });
 
@@ -118,7 +118,7 @@ describe.each<[string, Resource, string]>([
   ['its annotation', { annotations: { [INJECT]: 'false' } }, 'enabled'],
   ['its namespace', {}, 'disabled'],
 ])('a pod that opts out by %s', (_, metadata, wish) => {
-  it('makes the policy False if it is an agent, and is counted and named with the fix', () => {
+  it('makes the policy False if it is an agent, and is counted and listed with the fix', () => {
     const status = statusOf(TEAM, [GOVERNED, pod('agents/x', KEY, metadata)], wish);
     expect(status.targets).toEqual({ pods: 2, injected: 1, enforcing: 1 });
     expect(conditionOf(status, 'Enforced')).toMatchObject({
@@ -134,7 +134,7 @@ describe.each<[string, Resource, string]>([
     expect(enforcedOf(TEAM, [pod('agents/x', KEY, metadata)], wish)).toMatch(/^False 1 of 1 pods opted out/);
   });
 
-  it('leaves the policy True if nothing shows that it is an agent, and is counted and named', () => {
+  it('leaves the policy True if nothing shows that it is an agent, and is counted and listed', () => {
     expect(enforcedOf(TEAM, [GOVERNED, pod('agents/x', {}, metadata)], wish)).toBe(
       'True 1/1 sidecars at revision 7; left out: 1 pod that opted out (agents/x)',
     );

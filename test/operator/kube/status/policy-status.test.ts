@@ -9,7 +9,7 @@ import {
 } from '../../../../operator/kube/status/policy-status.ts';
 import { allow, INVALID, readPolicy } from '../sample-policies.ts';
 
-/** Its sidecar enforces revision 7. */
+/** A pod whose sidecar enforces revision 7. */
 const pod = (name: string, changes: Partial<RunningPod> = {}): RunningPod => ({
   namespace: 'agents',
   name,
@@ -57,7 +57,7 @@ const ENFORCED = {
 type Told = {
   /** Status and reason of Accepted, Published, Enforced and Ready. */
   readonly conditions: readonly string[];
-  /** What the message of Enforced says. */
+  /** The expected message of the Enforced condition. */
   readonly message: RegExp;
 };
 
@@ -236,7 +236,7 @@ describe('the status of a policy', () => {
     expect(status.conditions.map(({ message }) => message)).not.toContain('');
   });
 
-  it('says since when each condition is as it is: only another status changes that', () => {
+  it("updates a condition's transition time only when its status changes", () => {
     const first = statusOf(allow(1), viewOf(pod('a'), pod('b', { enforced: 0 })));
     const since = (status: Resource): unknown => conditionOf(status, 'Enforced').lastTransitionTime;
     expect(since(first)).toBe('2026-03-04T05:06:07Z');
@@ -249,18 +249,18 @@ describe('the status of a policy', () => {
     expect(since(statusOf(allow(1), viewOf(...TWO), old))).toBe('2026-03-04T05:06:07Z');
   });
 
-  it('counts no sidecar that enforces it before it is published', () => {
+  it("counts no enforcing sidecars before the policy is published", () => {
     expect(statusOf(allow(1), unpublished).targets).toEqual({ pods: 2, injected: 2, enforcing: 0 });
     expect(statusOf(allow(1), viewOf(...TWO)).targets).toEqual({ pods: 2, injected: 2, enforcing: 2 });
   });
 
-  it('is that of the newest generation', () => {
+  it("reflects the latest generation", () => {
     const status = statusOf(allow(1), viewOf(...TWO), {}, 3);
     expect(status.observedGeneration).toBe(3);
     expect(status.conditions.map(({ observedGeneration }) => observedGeneration)).toEqual([3, 3, 3, 3]);
   });
 
-  it('keeps the revision since which it is active when another replica begins to say it', () => {
+  it("keeps its activation revision when another replica takes over", () => {
     const told = { observedGeneration: 2, revision: 4 };
     expect(statusOf(allow(1), viewOf(), told, 2).revision).toBe(4);
     expect(statusOf(allow(1), viewOf(), told, 3).revision).toBe(7);
@@ -268,7 +268,7 @@ describe('the status of a policy', () => {
     expect(statusOf(allow(1), unpublished, told, 2).revision).toBeUndefined();
   });
 
-  it('counts pods of the namespaces that a policy of the cluster selects, and of no others', () => {
+  it("counts only pods in namespaces that a cluster policy selects", () => {
     const metadata = { name: 'all', uid: 'uid-2', generation: 1 };
     const body = allow(1, { namespaceSelector: { matchLabels: { team: 'a' } } });
     const pods = new Map([

@@ -115,7 +115,7 @@ describe('a name that exists', () => {
     expect(warnings.find(policyWith(limit)).names).toEqual([]);
   });
 
-  it('gets none if only the usage history of its namespace has it, which is read once a minute', async () => {
+  it("gets no warning if it is only in the namespace's usage history, which is read once a minute", async () => {
     const own = new PolicyWarnings(CLUSTER, clock);
     let reads = 0;
     own.history = {

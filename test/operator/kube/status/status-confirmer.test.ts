@@ -43,7 +43,7 @@ class World {
     const read = async () => {
       this.onUsageRead();
       const rows = [...this.used].map(([name, usedPercent]) => ({ policy: `agents/${name}`, usedPercent }));
-      // The confirmer reads nothing else of a limit.
+      // The confirmer reads no other fields of a limit.
       return { limits: rows.map((row) => ({ ...row, limit: 'calls' }) as KeyView), omittedKeys: 0 };
     };
     const apply = async (_path: string, { metadata, status }: Resource): Promise<Resource> => {
@@ -82,7 +82,7 @@ describe('confirming statuses', () => {
     [1, 3],
     [40, 120],
     [6_000, 120],
-  ])('of %i policies costs %i writes a minute, however their use changes', async (count, writes) => {
+  ])('of %i policies costs %i writes a minute, however their usage changes', async (count, writes) => {
     const world = new World(count);
     world.onUsageRead = () => {
       for (const name of world.policies.keys()) world.used.set(name, (world.clock.nowMs() / 200) % 100);
@@ -110,14 +110,14 @@ describe('confirming statuses', () => {
     expect(world.overdue.toSorted()).toEqual(rejected.toSorted());
   });
 
-  it('shows a limit that fills up before the turn of its policy', async () => {
+  it("reports a limit that fills up without waiting for its policy's turn", async () => {
     const world = new World(6_000);
     world.used.set('p5999', 100);
     await world.run(5);
     expect(world.statusOf('p5999').fullestLimit).toEqual({ name: 'calls', usedPercent: 100 });
   });
 
-  it('continues with the oldest at a new publisher', async () => {
+  it("resumes with the oldest status on a new publisher", async () => {
     const world = new World(20);
     await world.run(5);
     world.confirmer = world.createConfirmer();
@@ -145,7 +145,7 @@ describe('confirming statuses', () => {
     expect(world.writes).toEqual([]);
   });
 
-  it('goes on without the fullest limit if the usage cannot be read', async () => {
+  it('continues without the fullest limit if the usage cannot be read', async () => {
     const world = new World(1);
     world.used.set('p0', 50);
     await world.run(5);
@@ -163,7 +163,7 @@ describe('confirming statuses', () => {
     expect(world.writes).toEqual(['p0', 'p0']);
   });
 
-  it('is overdue for all after a minute without an operator, however many there are', async () => {
+  it("is overdue for all policies after a minute without an operator", async () => {
     const world = new World(300);
     await world.run(150);
     world.isCurrent = false;

@@ -55,7 +55,7 @@ afterEach(async () => {
   await store.close();
 });
 
-/** Everything that there is. */
+/** A registry state in which all policies are active. */
 function active(): RegistryState {
   const documents = policies.resources.map(({ text }) => text);
   const revision = policies.resources.reduce((sum, { generation }) => sum + generation, 0);
@@ -74,7 +74,7 @@ const written = (): readonly string[] =>
 const untilWritten = (name: string): Promise<readonly string[]> =>
   until(written, (names) => names.includes(name));
 
-/** One more policy, whose status shows that everything was looked at once more. */
+/** Adds a policy and waits for its status, which proves that another full pass has run. */
 async function lookAgain(name: string): Promise<void> {
   api.put(policyAt(name), allow(1));
   await untilWritten(name);
@@ -114,7 +114,7 @@ describe('the status of policies', () => {
     expect([reasonOf('a'), reasonOf('b')]).toEqual(['Enforced', 'Enforced']);
   });
 
-  /** Puts a Job's pod whose sidecar has just started and is not registered, and a policy that selects it. */
+  /** Creates a Job's pod whose sidecar has just started and is not registered, and a policy that selects it. */
   function putJobPod(restartCount: number, agentState: Resource = {}, restartPolicy = 'Never'): void {
     const state = { running: { startedAt: new Date(clock.wallMs()).toISOString() } };
     api.put('/api/v1/namespaces/agents/pods/one', {
@@ -149,7 +149,7 @@ describe('the status of policies', () => {
     expect(reasonOf('a')).toBe(reason);
   });
 
-  it('is written by the replica that publishes alone, and by the next one only where it is wrong', async () => {
+  it("is written only by the publisher, and rewritten by its successor only if wrong", async () => {
     isPublisher = false;
     api.put(policyAt('a'), allow(1));
     startWriter();
@@ -163,7 +163,7 @@ describe('the status of policies', () => {
     expect(written().filter((name) => name === 'a')).toEqual(['a']);
   });
 
-  it('stays Uninstalled for two minutes, unless that is of an earlier installation', async () => {
+  it("stays Uninstalled for two minutes, unless an earlier installation set it", async () => {
     api.put(policyAt('earlier'), { ...allow(1), status: toUninstalledStatus(1, clock.wallMs() - 5_000) });
     api.put(policyAt('a'), { ...allow(1), status: toUninstalledStatus(1, clock.wallMs()) });
     startWriter();
@@ -174,7 +174,7 @@ describe('the status of policies', () => {
     await untilWritten('a');
   });
 
-  it('stays Uninstalled when that is written while another status is on its way', async () => {
+  it("stays Uninstalled if another status write is in flight", async () => {
     api.put(policyAt('a'), allow(1));
     api.before = ({ method, path }) => {
       if (method === 'PATCH' && path.includes('/a/'))
@@ -186,7 +186,7 @@ describe('the status of policies', () => {
     expect(reasonOf('a')).toBe('Uninstalled');
   });
 
-  it('is written again at once when the policy was changed meanwhile', async () => {
+  it("is rewritten immediately if the policy changed in the meantime", async () => {
     api.put(policyAt('a'), allow(1));
     api.before = () => {
       if (written().length === 1) api.put(policyAt('a'), allow(1));
@@ -195,7 +195,7 @@ describe('the status of policies', () => {
     expect(await until(() => reasonOf('a'), Boolean)).toBe('NoPods');
   });
 
-  it('is not fought over with another controller that writes it', async () => {
+  it("does not cause a write loop with another controller", async () => {
     api.put(policyAt('a'), allow(1));
     const own = api;
     api.before = ({ method, path }) => {
@@ -210,7 +210,7 @@ describe('the status of policies', () => {
     await until(written, (names) => names.filter((name) => name === 'a').length === 2);
   });
 
-  it('of a policy that is gone, or whose status is rejected, keeps no other from being written', async () => {
+  it("is still written for other policies if one is deleted or its status is rejected", async () => {
     const names = Array.from({ length: 30 }, (_, n) => `p${n + 10}`);
     for (const name of names) api.put(policyAt(name), allow(1));
     api.before = ({ method, path }) => {
@@ -232,7 +232,7 @@ describe('the view by which statuses are confirmed', () => {
     expect([viewer.view === undefined, viewer.currentView]).toEqual([false, undefined]);
   });
 
-  it('is missing from a broken watch until the next list', async () => {
+  it("is unavailable after a watch breaks, until the next list", async () => {
     const broken = new FakeApi();
     broken.watchEnds.push({ after: 1, how: 'breaks' }, { after: 1, how: 'breaks' });
     const pods = new ClusterWatch(broken, SILENT);

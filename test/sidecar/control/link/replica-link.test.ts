@@ -4,7 +4,7 @@ import { Problem } from '../../../../lib/runtime/problem.ts';
 import { ReplicaLink } from '../../../../sidecar/control/link/replica-link.ts';
 import { until } from '../../until.ts';
 
-it('a link that waits connects sooner when its replica is announced, and never later', async () => {
+it("announcing a replica shortens the link's backoff and never extends it", async () => {
   let attempts = 0;
   const link = new ReplicaLink('127.0.0.1:1', {
     clock: createClock(),

@@ -5,7 +5,7 @@ import { ReplicaStream } from '../../../../sidecar/control/link/replica-stream.t
 import { ControlWorld } from '../../../operator/control-world.ts';
 import { policyOf } from '../../governed.ts';
 
-it('a stream to the health port of a replica ends with the address that it needs', async () => {
+it("connecting to a replica's health port fails with a hint about the right address", async () => {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const { healthPort } = await world.start(policyOf(['{name: l, unit: Concurrency, max: 1}']));

@@ -12,7 +12,7 @@ const rule = createRule({
   maxWaitMs: 30_000,
 });
 
-/** An owner that answers when the test says so. */
+/** A fake owner whose replies the test triggers. */
 class Owner {
   readonly asked: number[] = [];
   readonly ended: unknown[] = [];
@@ -35,7 +35,7 @@ class Owner {
   }
 }
 
-it('reserves again at an owner whose grant has waited for that of another one', () => {
+it("reserves again from an owner whose grant had to wait for another owner's", () => {
   const clock = createFakeClock();
   const [quick, slow] = [new Owner(), new Owner()];
   const answers: string[] = [];
@@ -60,7 +60,7 @@ it('reserves again at an owner whose grant has waited for that of another one', 
   expect([answers, slow.asked]).toEqual([['granted'], [30_000]]);
 });
 
-it('reports to the owner that a denied call of its client is lost', () => {
+it("tells the owner when the client will not retry a denied call", () => {
   const wanted: unknown[] = [];
   const shardClient = {
     reserve: (request: unknown) => wanted.push(request),

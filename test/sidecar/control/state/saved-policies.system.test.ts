@@ -53,8 +53,8 @@ async function followed(address: string): Promise<Folder> {
   return folder;
 }
 
-describe('a sidecar that is started again', () => {
-  it('has its policies while no control replica can be reached, and says that they were kept', async () => {
+describe("a restarted sidecar", () => {
+  it("uses its saved policies while no replica is reachable, and reports that", async () => {
     const control = await startScripted(ONE);
     const { address } = control;
     const folder = await followed(address);
@@ -76,7 +76,7 @@ describe('a sidecar that is started again', () => {
     );
   });
 
-  it('says which policies it has, and takes newer ones', async () => {
+  it("reports which policies it has and accepts newer ones", async () => {
     const control = await startScripted(ONE);
     const folder = await followed(control.address);
     await control.publish(NONE);
@@ -95,7 +95,7 @@ describe('a sidecar that is started again', () => {
     );
   });
 
-  it('goes on without a registry that took the place of its own, and says how to switch to it', async () => {
+  it("ignores a replacement registry and explains how to switch to it", async () => {
     const control = await startScripted(ONE);
     const folder = await followed(control.address);
     control.lineage = 'restored';
@@ -115,7 +115,7 @@ describe('a sidecar that is started again', () => {
 it.each([
   ['Open', 200],
   ['Share', 503],
-])('shared limits of kept policies follow failureMode (%s) while no owner can be reached', async (mode, status) => {
+])('shared limits of saved policies follow failureMode (%s) while no owner can be reached', async (mode, status) => {
   const shared = '{name: l, unit: Requests, rates: [{limit: 9, window: 744h}]}';
   const control = await startScripted(policyOf([shared], `  failureMode: ${mode}\n`));
   const folder = await followed(control.address);
@@ -124,7 +124,7 @@ it.each([
   expect((await call(sidecar)).status).toBe(status);
 });
 
-it('a sidecar that is killed has kept its policies', async () => {
+it("saved policies survive a sidecar crash", async () => {
   const control = await startScripted(ONE);
   const folder = stateFolder();
   const settings = { state: folder.path, control: { addresses: [control.address], isEncrypted: false } };
@@ -140,7 +140,7 @@ it('a sidecar that is killed has kept its policies', async () => {
   expect((await call(sidecar)).status).toBe(200);
 });
 
-it('policies for which a disk has no room are active, and those before stay kept', async () => {
+it("activates new policies on a full disk and keeps the previously saved ones", async () => {
   const control = await startScripted(ONE);
   const folder = stateFolder();
   const settings = {
@@ -162,7 +162,7 @@ it('policies for which a disk has no room are active, and those before stay kept
   expect(readdirSync(state)).toEqual(['control-place', FILE, 'control.lock']);
 });
 
-it('what is kept can be read by its owner alone', async () => {
+it("saved files are readable only by their owner", async () => {
   const folder = await followed((await startScripted(ONE)).address);
   expect(statSync(folder.pathOf(FILE)).mode & 0o777).toBe(0o600);
 });

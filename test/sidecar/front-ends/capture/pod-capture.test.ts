@@ -1,4 +1,4 @@
-// What a sidecar in a pod leaves for its agents, and for its own next start.
+// The files that a pod's sidecar writes for its agents and for its own next start.
 
 import { once } from 'node:events';
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -78,7 +78,7 @@ it("every user can read the hooks, and only the sidecar's user its key", async (
   expect(statSync(saved).mode & 0o777).toBe(0o600);
 });
 
-it('a sidecar that knows more hosts keeps the CA, and names those that wait for a new pod', async () => {
+it("a sidecar with more hosts keeps the CA and reports the hosts that require a new pod", async () => {
   const { start, warnings } = createPod();
   const first = await start();
   const second = await start({
@@ -88,7 +88,7 @@ it('a sidecar that knows more hosts keeps the CA, and names those that wait for 
   expect(warnings).toEqual([expect.stringMatching(/until the pod is replaced.*crm\.test/)]);
 });
 
-it('a pod with certificates of format 1 keeps its CA, and does not open the hosts that they lack', async () => {
+it('a pod with certificates of format 1 keeps its CA, and does not intercept the hosts that they lack', async () => {
   const { start, saved, warnings } = createPod({ mode: 'all' });
   const names = ['api.openai.com', '*.openai.azure.com'];
   const { ca, key, servers } = createCertificates(names, Date.now());
@@ -106,7 +106,7 @@ it('a pod with certificates of format 1 keeps its CA, and does not open the host
   tunnel.destroy();
 });
 
-it('no certificate needs more comparisons with the constraints of its CA than Go and rustls make', async () => {
+it("no certificate exceeds the name constraint comparison limits of Go and rustls", async () => {
   const { start, saved } = createPod();
   const { names } = await start();
   const { servers } = JSON.parse(readFileSync(saved, 'utf8'));
@@ -127,7 +127,7 @@ it.each([
   expect(warnings).toEqual([expect.stringMatching(/replace the pod\{"file":"[^"]+"\}$/)]);
 });
 
-it("under all, agents trust the public roots, the sidecar, and the pod's CAs as they appear", async () => {
+it("in mode `all`, agents trust the public roots, the sidecar, and the pod's CAs as they appear", async () => {
   const file = join(temporaryFolder(), 'company.pem');
   const { start, read } = createPod({ mode: 'all' });
   const { ca } = await start({ settings: { podCas: file } });

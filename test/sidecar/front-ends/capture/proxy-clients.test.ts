@@ -46,7 +46,7 @@ it.each([
   ['generativelanguage.googleapis.com', ['h2', 'http/1.1'], true],
   ['generativelanguage.googleapis.com', [], true],
   ['api.openai.com', ['h2'], true],
-])('a tunnel to %s that offers %j is opened: %s', async (servername, ALPNProtocols, isOpened) => {
+])('a tunnel to %s that offers %j is intercepted: %s', async (servername, ALPNProtocols, isOpened) => {
   const { send, ca, warnings } = await start();
   const [, socket] = await once(send('CONNECT', `${servername}:443`), 'connect');
   const secure = connect({ socket, servername, ALPNProtocols, ca });

@@ -1,4 +1,4 @@
-// Clients leave their tunnels at every stage.
+// Clients abort their tunnels at every stage.
 
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
@@ -8,7 +8,7 @@ import { policyOf } from '../../governed.ts';
 import { until } from '../../until.ts';
 import { send, startProxy } from './world.ts';
 
-it(`${ABORTS} tunnels that are left while held, connecting or open leave every gauge at zero`, async () => {
+it(`${ABORTS} tunnels that are aborted while held, connecting or open leave every gauge at zero`, async () => {
   const open = new Set<Socket>();
   const host = createServer((socket) => {
     open.add(socket.on('close', () => open.delete(socket)).on('error', () => undefined));

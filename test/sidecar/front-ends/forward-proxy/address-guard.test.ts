@@ -1,4 +1,4 @@
-// Which addresses the forward proxy keeps away from, and which hosts skip the next hop. Nothing is connected to.
+// Which addresses the forward proxy blocks, and which hosts skip the next hop. No connections are made.
 
 import { expect, it } from 'vitest';
 import { proxyFor } from '../../../../lib/runtime/outbound/egress.ts';
@@ -14,7 +14,7 @@ function destinationOf(host: string) {
   return destination;
 }
 
-it('loopback, link-local and metadata addresses are closed in every spelling, and no others', () => {
+it("blocks only loopback, link-local and metadata addresses, in every notation", () => {
   const closed =
     `127.1 0x7f.0.0.1 0 [::] [::1] a.localhost 169.254.169.254 2852039166 [::ffff:169.254.169.254]
     [fe80::1] [fd00:ec2::254] 100.100.100.200`.split(/\s+/);

@@ -28,7 +28,7 @@ const HOSTS = [
 ] as const;
 
 describe('a host that serves models', () => {
-  it('is denied under a limit on tokens, with the flag that names it', async () => {
+  it("is denied under a token limit, with the flag that adds it as an upstream", async () => {
     const warned: string[] = [];
     const log = { ...SILENT, warn: (message: string) => void warned.push(message) };
     const world = await startProxy(policyOf([TOKENS]), { log });
@@ -44,7 +44,7 @@ describe('a host that serves models', () => {
   });
 
   // An agent with a local Ollama may use ollama.com only to search the web.
-  it('says that the flag moves all calls of its provider', async () => {
+  it("gets a note that the flag redirects all of its provider's calls", async () => {
     const { ask } = await startProxy(policyOf([TOKENS]));
     const { body } = await ask('https://ollama.com/api/web_search', { method: 'POST', body: '{}' });
     expect(body).toContain('That moves all ollama calls here.');
@@ -68,7 +68,7 @@ describe('a host that serves models', () => {
   });
 });
 
-it('the other services of those clouds pass under a limit on tokens', async () => {
+it("allows a cloud's non-model services under a token limit", async () => {
   const { tunnel } = await startProxy(policyOf([TOKENS]));
   for (const host of [
     'bedrock.eu-west-1.amazonaws.com',

@@ -1,4 +1,4 @@
-// A sidecar that is a forward proxy. Its next hop is a mock of a corporate proxy, which plays every host itself, so
+// A sidecar that is a forward proxy. Its next hop is a mock of a corporate proxy, which serves every host itself, so
 // that no name is resolved and nothing leaves this machine.
 
 import { once } from 'node:events';
@@ -17,7 +17,7 @@ type Seen = { readonly line: string; readonly headers: IncomingHttpHeaders; read
 export type Asked = { method?: string; headers?: Record<string, string>; body?: string };
 export type Answer = { status: number | undefined; headers: IncomingHttpHeaders; body: string };
 
-/** The client's side of a tunnel. `head` is the proxy's answer. */
+/** The client's side of a tunnel. `head` is the proxy's response. */
 export type OpenTunnel = { readonly socket: Socket; readonly head: string };
 
 export type ProxyWorld = Governed & {
@@ -57,7 +57,7 @@ export async function startProxy(
   };
 }
 
-/** Writes, and resolves to what arrives until it holds `end`. */
+/** Writes `sent`, then reads until the received data contains `end`. */
 export function send(socket: Socket, sent: string, end: string): Promise<string> {
   return new Promise((resolve) => {
     let received = '';
@@ -98,5 +98,5 @@ async function startNextHop() {
   return { port: (server.address() as AddressInfo).port, seen, tunnels };
 }
 
-/** What every host answers: an MCP result. */
+/** The MCP result that every host returns. */
 export const RESULT = '{"jsonrpc":"2.0","id":1,"result":{"content":[]}}';

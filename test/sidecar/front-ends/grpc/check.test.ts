@@ -10,7 +10,7 @@ const LIMITS = policyOf([
 ]);
 
 describe.each(TRANSPORTS)('Check over %s', (transport) => {
-  it('charges nothing, and answers with every limit of the call', async () => {
+  it("charges nothing and returns every limit that applies to the call", async () => {
     const { client, remaining } = await startWorld(LIMITS, {}, transport);
     for (let i = 0; i < 3; i += 1) {
       expect(await client.check({ call: TOOL })).toMatchObject({
@@ -40,7 +40,7 @@ describe('Check', () => {
     expect(refusal).toMatchObject({ class: 'THROTTLED', reason: 'REQUEST_RATE_EXCEEDED', decisionId: '' });
     const { backpressure } = await refused(client.reserve({ call: TOOL }));
     expect(Math.abs(Number(waitMs - (backpressure?.retryAfterMs ?? 0n)))).toBeLessThan(slackMs());
-    // The denied caller retries: the same position in the queue.
+    // The denied caller retries and keeps its position in the queue.
     const again = await client.check({ call: TOOL });
     expect(Math.abs(Number(again.waitMs - waitMs))).toBeLessThan(slackMs());
   });
@@ -58,7 +58,7 @@ describe('Check', () => {
     expect(Number(waitMs)).toBeLessThanOrEqual(50_000);
   });
 
-  it('answers about a restricted tool, and about a model without a price', async () => {
+  it("reports a restricted tool and an unpriced model", async () => {
     const { client } = await startWorld(LIMITS.concat('  restrictedTools: [send_*]\n'));
     expect(await client.check({ call: TOOL })).toMatchObject({
       verdict: Verdict.REFUSE,

@@ -1,4 +1,4 @@
-// The process behind dead-clients.slow.test.ts: reserves, says the id, and stays.
+// The process behind dead-clients.slow.test.ts: makes a reservation, prints its id and keeps running.
 // Run: node client-process-main.ts TARGET TTL_MS, where a ttl of 0 is none.
 
 import { LimitsClient } from './limits-client.ts';

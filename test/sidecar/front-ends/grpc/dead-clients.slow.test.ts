@@ -1,4 +1,5 @@
-// What a client that dies or stops holds, seen from outside: the gauge of the metrics, and real processes with real signals.
+// What happens to the reservations of a client that is killed or suspended. Uses real processes and signals, and
+// observes the sidecar from outside.
 
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,7 +15,7 @@ import { startWorld, TOOL, TRANSPORTS, type World } from './world.ts';
 
 const SLOTS = policyOf(['{name: slots, unit: Concurrency, max: 3, onLimit: {action: Deny}}']);
 
-/** Two times five seconds of keepalive, and what timers and a busy machine add. */
+/** Two five-second keepalive periods, plus slack for timers and a busy machine. */
 const KEEPALIVE_BOUND_MS = 10_000 + 8_000;
 
 type Client = { readonly process: ChildProcess; readonly reservationId: string };
@@ -28,7 +29,7 @@ async function startClient({ target }: World, ttlMs: number): Promise<Client> {
   return { process: child, reservationId: String(reservationId) };
 }
 
-/** Slots in use as the HTTP port sees it. Metrics say the same, but a scrape is repeated for a while. */
+/** Slots in use, read from the HTTP port. The metrics have the same value, but scrapes are cached briefly. */
 async function inUse({ url }: World): Promise<number> {
   const view = (await (await fetch(`${url}/v1/limits`)).json()) as LimitsView; // What the port is documented to answer.
   const slots = view.limits.find(({ limit }) => limit === 'slots');
@@ -46,13 +47,13 @@ async function untilFree(world: World): Promise<number> {
 }
 
 describe.each(TRANSPORTS)('over %s a client', (transport) => {
-  it('that is killed frees its slot at once', async () => {
+  it('that is killed frees its slot immediately', async () => {
     const world = await startWorld(SLOTS, {}, transport);
     const client = await startClient(world, 0);
     expect(await inUse(world)).toBe(1);
     expect(await world.metrics()).toMatch(/^flyball_concurrency_in_use\{.*limit="slots".*\} 1$/m);
     client.process.kill('SIGKILL');
-    // Before any keepalive.
+    // The slot is freed before any keepalive is due.
     expect(await untilFree(world)).toBeLessThan(5_000);
     expect(await world.client.settle({ reservationId: client.reservationId })).toMatchObject({
       alreadySettled: true,
@@ -60,7 +61,7 @@ describe.each(TRANSPORTS)('over %s a client', (transport) => {
     });
   });
 
-  it('that is stopped holds a slot no longer than its ttl, or than the keepalive where it has none', async () => {
+  it("that is suspended loses its slot after its ttl, or after the keepalive timeout without one", async () => {
     const world = await startWorld(SLOTS, {}, transport);
     const bound = await startClient(world, 0);
     expect(await inUse(world)).toBe(1);
@@ -71,7 +72,7 @@ describe.each(TRANSPORTS)('over %s a client', (transport) => {
       () => inUse(world),
       (used) => used < 2,
     );
-    // The keepalive takes longer.
+    // The keepalive has not timed out yet.
     expect(slots).toBe(1);
     expect(await world.client.settle({ reservationId: timed.reservationId })).toMatchObject({
       ending: Ending.EXPIRED,
@@ -84,7 +85,7 @@ describe.each(TRANSPORTS)('over %s a client', (transport) => {
 });
 
 describe('a client', () => {
-  it('whose packets go nowhere any more is given up by the keepalive', async () => {
+  it("whose packets are dropped is disconnected by the keepalive", async () => {
     const world = await startWorld(SLOTS);
     const relay = await startRelay(world.target);
     const client = new LimitsClient(relay.target);
@@ -94,7 +95,7 @@ describe('a client', () => {
     expect(await untilFree(world)).toBeLessThan(KEEPALIVE_BOUND_MS);
   });
 
-  it('that connects and says nothing is disconnected', async () => {
+  it('that connects and sends nothing is disconnected', async () => {
     const { target } = await startWorld(SLOTS);
     const socket = connect(Number(target.split(':')[1]), '127.0.0.1').resume();
     onTestFinished(() => {

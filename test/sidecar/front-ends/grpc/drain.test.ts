@@ -10,15 +10,15 @@ import { until } from '../../until.ts';
 import { failureOf, refused } from './limits-client.ts';
 import { CHAT, startWorld, TOOL, TRANSPORTS } from './world.ts';
 
-/** Long enough to distinguish waiting for it from a busy machine. */
+/** Long enough to distinguish waiting out the grace period from a slow machine. */
 const GRACE_MS = 30_000;
 
 const ONE_SLOT = policyOf([
   '{name: slots, unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 30s}}',
 ]);
 
-describe.each(TRANSPORTS)('a sidecar that stops, over %s,', (transport) => {
-  it('lets open reservations be settled, and takes no new ones', async () => {
+describe.each(TRANSPORTS)("a sidecar shutting down, over %s,", (transport) => {
+  it('lets open reservations be settled, and accepts no new ones', async () => {
     const { client, sidecar } = await startWorld(ONE_SLOT, { settings: { grace: GRACE_MS } }, transport);
     const { reservationId } = await client.reserve({ call: TOOL });
     const held = client.reserve({ call: TOOL });
@@ -44,8 +44,8 @@ describe.each(TRANSPORTS)('a sidecar that stops, over %s,', (transport) => {
   });
 });
 
-describe('a sidecar that stops', () => {
-  it('charges what is not settled in time as reserved, and writes it down', async () => {
+describe("a sidecar shutting down", () => {
+  it("charges unsettled reservations as reserved and logs them", async () => {
     const { client, sidecar } = await startWorld(ONE_SLOT, { settings: { grace: 300 } });
     await client.reserve({ call: CHAT });
     await sidecar.close();

@@ -66,7 +66,7 @@ describe('hostile input', () => {
     },
     { what: 'a ttl of 0', request: { call: TOOL, ttlMs: 0 }, fields: ['ttl_ms'] },
     { what: 'a ttl of more than a day', request: { call: TOOL, ttlMs: 86_400_001 }, fields: ['ttl_ms'] },
-  ])('with $what is answered with the fields and the fix, and charged nothing', async ({
+  ])("with $what is rejected with the fields and a fix, and is not charged", async ({
     request,
     fields,
   }) => {
@@ -84,7 +84,7 @@ describe('hostile input', () => {
     expect(await metrics()).toMatch(/flyball_bad_input_total\{[^}]*MALFORMED_REQUEST[^}]*\} 1/);
   });
 
-  it('that is no message is INVALID_ARGUMENT in every method', async () => {
+  it("that cannot be decoded returns INVALID_ARGUMENT from every method", async () => {
     const { client } = await startWorld(WIDE);
     for (const method of [reserve, settle, renew, check]) {
       const failure = await refused(client.sendBytes(method, Buffer.from([0xff, 0xff, 0xff])).response);
@@ -92,7 +92,7 @@ describe('hostile input', () => {
     }
   });
 
-  it('with the longest names that there may be is read', async () => {
+  it("with maximum-length names is accepted", async () => {
     const { client, remaining } = await startWorld(WIDE);
     const name = '漢'.repeat(256);
     const names = { user: name, session: name, tool: name, model: name, upstream: name };
@@ -100,7 +100,7 @@ describe('hostile input', () => {
     expect(remaining('calls')).toBe(99_999);
   });
 
-  it('that announces more than 16 KiB is rejected before it comes', async () => {
+  it("that declares more than 16 KiB is rejected before it arrives", async () => {
     const { target } = await startWorld(WIDE);
     const session = http2.connect(`http://${target}`);
     onTestFinished(() => session.destroy());
@@ -117,7 +117,7 @@ describe('hostile input', () => {
     expect(headers['grpc-status']).toBe(String(status.RESOURCE_EXHAUSTED));
   });
 
-  it('above 16 KiB is RESOURCE_EXHAUSTED, plain or compressed, and the connection goes on', async () => {
+  it('above 16 KiB is RESOURCE_EXHAUSTED, plain or compressed, and the connection stays open', async () => {
     const { client } = await startWorld(WIDE);
     const call = { ...TOOL, user: 'u'.repeat(1_000_000) };
     expect(await refused(client.reserve({ call }))).toMatchObject({ code: status.RESOURCE_EXHAUSTED });
@@ -129,7 +129,7 @@ describe('hostile input', () => {
     await client.reserve({ call: TOOL });
   });
 
-  it('of an agent that is not governed here is UNAUTHENTICATED, and charged nothing', async () => {
+  it("from an ungoverned agent returns UNAUTHENTICATED and is not charged", async () => {
     const world = await startWorld(WIDE, { workload: { ...WORKLOAD, agents: new Set(['agent', 'helper']) } });
     await world.client.reserve({ call: { ...TOOL, agent: 'helper' } });
     const stranger = { call: { ...TOOL, agent: 'stranger' } };
@@ -141,7 +141,7 @@ describe('hostile input', () => {
     expect(world.remaining('calls')).toBe(99_999);
   });
 
-  it('of one connection keeps at most 1,024 reservations open, and says so', async () => {
+  it("gets an error beyond 1,024 open reservations on one connection", async () => {
     const { client, connect, sidecar } = await startWorld(WIDE);
     const answers = await Promise.allSettled(
       Array.from({ length: 1_100 }, () => client.reserve({ call: TOOL })),
@@ -156,7 +156,7 @@ describe('hostile input', () => {
       info: { reason: 'TOO_MANY_RESERVATIONS' },
       details: expect.stringContaining('Settle some'),
     });
-    // Others are not concerned, and room that is given back is room again.
+    // Other clients are unaffected, and released capacity can be reused.
     await connect().reserve({ call: TOOL });
     const [first] = open;
     if (first?.status !== 'fulfilled') throw new Error('nothing was reserved');
@@ -164,7 +164,7 @@ describe('hostile input', () => {
     await client.reserve({ call: TOOL });
   });
 
-  it('to a method that is not there is UNIMPLEMENTED', async () => {
+  it("to an unknown method returns UNIMPLEMENTED", async () => {
     const { target } = await startWorld(WIDE);
     const client = new Client(target, credentials.createInsecure());
     const code = await new Promise((told) => {

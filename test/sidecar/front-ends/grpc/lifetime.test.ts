@@ -1,4 +1,4 @@
-// How long a reservation lives: until it is settled, its ttl is over or its connection has closed.
+// A reservation lasts until it is settled, its TTL expires or its connection closes.
 
 import { status } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
@@ -80,7 +80,7 @@ describe('Renew', () => {
     });
   });
 
-  it('is rejected after the end, for what is bound to a connection, and for what is not known', async () => {
+  it("is rejected for ended, connection-bound and unknown reservations", async () => {
     const world = await startWorld(LIMITS);
     const late = await world.client.reserve({ call: TOOL, ttlMs: 1 });
     const bound = await world.client.reserve({ call: TOOL });

@@ -1,4 +1,4 @@
-// A client of the gRPC API, as a program would have one: grpc-js and the generated messages.
+// A typical client of the gRPC API, built on grpc-js and the generated messages.
 
 import {
   create,
@@ -39,10 +39,10 @@ type Unary = {
   readonly output: DescMessage;
 };
 
-/** A call on its way. */
+/** An in-flight call. */
 export type Sent<Response> = {
   readonly response: Promise<Response>;
-  /** Metadata at the end of the call, once it is over. */
+  /** The trailing metadata, available once the call ends. */
   readonly trailers: Promise<Metadata>;
   cancel(): void;
 };
@@ -86,7 +86,7 @@ export class LimitsClient {
     return this.watchAny(watch, request);
   }
 
-  /** Any method of any service that streams its answers. */
+  /** Calls any server-streaming method. */
   watchAny<Method extends Unary>(
     method: Method,
     request: MessageInitShape<Method['input']>,
@@ -109,7 +109,7 @@ export class LimitsClient {
     return this.sendBytes(method, toBinary(method.input, create(method.input, request)), options);
   }
 
-  /** The same with bytes that may be no message. */
+  /** Like `send`, with raw bytes that need not be a valid message. */
   sendBytes<Method extends Unary>(
     method: Method,
     bytes: Uint8Array,
@@ -137,7 +137,7 @@ export class LimitsClient {
   }
 }
 
-/** What a failed call says, its details unpacked. */
+/** The error of a failed call, with its details decoded. */
 export function failureOf(error: unknown) {
   const { code, details, metadata } = error as ServiceError; // grpc-js rejects with nothing else.
   const [encoded] = metadata.get('grpc-status-details-bin');

@@ -1,20 +1,20 @@
-// A relay in front of a port, which can stop to pass anything on without closing anything.
+// A TCP relay that can stop forwarding while keeping connections open.
 
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { onTestFinished } from 'vitest';
 
 export type Relay = {
-  /** As gRPC libraries name it. */
+  /** The relay's address as a gRPC target. */
   readonly target: string;
-  /** Takes whatever comes from either side and passes nothing on. */
+  /** Discards all data from both sides. */
   swallow(): void;
-  /** Takes nothing from the server, and takes it again. */
+  /** Pauses and resumes reading from the server. */
   pause(): void;
   resume(): void;
 };
 
-/** A relay to HOST:PORT that ends with the test. */
+/** A relay to HOST:PORT that stops when the test ends. */
 export async function startRelay(target: string): Promise<Relay> {
   const [host = '', port] = target.split(':');
   const nears: Socket[] = [];

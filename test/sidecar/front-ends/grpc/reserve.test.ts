@@ -40,7 +40,7 @@ describe.each(TRANSPORTS)('Reserve over %s', (transport) => {
     });
   });
 
-  it('is denied behind the limit, with the reason in every form that gRPC has', async () => {
+  it("is denied over the limit, with the reason in every form that gRPC supports", async () => {
     const { client, decision } = await startWorld(TWO_A_MINUTE, {}, transport);
     await client.reserve({ call: TOOL });
     await client.reserve({ call: TOOL });
@@ -80,7 +80,7 @@ describe.each(TRANSPORTS)('Reserve over %s', (transport) => {
     });
   });
 
-  it('waits inside where its limit holds calls, until a slot is free', async () => {
+  it("blocks until a slot is free if its limit holds calls", async () => {
     const { client, sidecar } = await startWorld(ONE_AT_A_TIME, {}, transport);
     const first = await client.reserve({ call: TOOL });
     const second = client.reserve({ call: TOOL });
@@ -137,7 +137,7 @@ describe('Reserve', () => {
     expect(await refused(client.reserve({ call }))).toMatchObject({ code, info: { reason }, pushback: '-1' });
   });
 
-  it('charges a guess that is larger than the bucket as the whole bucket', async () => {
+  it("caps the charge for an oversized estimate at the bucket size", async () => {
     const { client, remaining } = await startWorld(
       policyOf([`{name: tokens, unit: InputTokens, rates: [{limit: 99, window: 700h}], ${DENY}}`]),
     );
@@ -145,7 +145,7 @@ describe('Reserve', () => {
     expect(remaining('tokens')).toBe(0);
   });
 
-  it('counts what the caller says: tokens, and dollars by the price table or by its own word', async () => {
+  it("counts caller-reported tokens, and dollars from the price table or the caller", async () => {
     const limits = [
       `{name: input, unit: InputTokens, rates: [{limit: 1k, window: 700h}], ${DENY}}`,
       `{name: output, unit: OutputTokens, reserve: Strict, rates: [{limit: 1k, window: 700h}], ${DENY}}`,
@@ -158,7 +158,7 @@ describe('Reserve', () => {
     expect(remaining('usd')).not.toBe('0.75');
   });
 
-  it('keeps its details small whatever policies are called, and however many limits are violated', async () => {
+  it("keeps error details small for any policy names and number of violations", async () => {
     const name = 'n'.repeat(60);
     const limits = Array.from(
       { length: 32 },
@@ -172,14 +172,14 @@ describe('Reserve', () => {
     expect(failure.quota?.violations.length).toBeGreaterThan(0);
   });
 
-  it('is denied at once where the caller does not want to be held', async () => {
+  it("is denied immediately if the caller opts out of holds", async () => {
     const { client } = await startWorld(ONE_AT_A_TIME);
     await client.reserve({ call: TOOL });
     const failure = await refused(client.reserve({ call: TOOL, maxHoldMs: 0 }));
     expect(failure.info?.reason).toBe('CONCURRENCY_EXCEEDED');
   });
 
-  it('is held for a quarter of the deadline of the caller at most', async () => {
+  it("is held for at most a quarter of the caller's deadline", async () => {
     const { client, decision, sidecar } = await startWorld(ONE_AT_A_TIME);
     await client.reserve({ call: TOOL });
     const startedMs = performance.now();
@@ -188,7 +188,7 @@ describe('Reserve', () => {
       () => sidecar.openCalls,
       (open) => open === 2,
     );
-    // Where the machine is busy, this timer is as late as that of the hold.
+    // On a busy machine, this timer is delayed as much as the hold's timer.
     const mostMs = pause(2_100).then(() => performance.now() - startedMs);
     const failure = await held;
     expect(failure.info?.reason).toBe('CONCURRENCY_EXCEEDED');
@@ -197,7 +197,7 @@ describe('Reserve', () => {
     expect(line.decision.heldMs).toBeLessThanOrEqual(await mostMs);
   });
 
-  it('that is cancelled while it is held takes no slot, and is written down as aborted', async () => {
+  it('that is cancelled while it is held takes no slot, and is logged as aborted', async () => {
     const { client, sidecar, metrics } = await startWorld(ONE_AT_A_TIME);
     const first = await client.reserve({ call: TOOL });
     const held = client.send(LimitsService.method.reserve, { call: TOOL });
@@ -216,7 +216,7 @@ describe('Reserve', () => {
     expect(await metrics()).toMatch(/flyball_decisions_total\{[^}]*outcome="aborted"[^}]*\} 1/);
   });
 
-  it('is written down like any call, with its settlement', async () => {
+  it('is logged like any call, with its settlement', async () => {
     const { client, decision, metrics } = await startWorld(TWO_A_MINUTE);
     const { reservationId, decisionId } = await client.reserve({
       call: { ...CHAT, user: 'u-1', session: 's-1' },
@@ -238,7 +238,7 @@ describe('Reserve', () => {
     );
   });
 
-  it('of a caller that counts its repeats keeps its place in line', async () => {
+  it("keeps the queue position of a caller that sends a retry count", async () => {
     const { client } = await startWorld(TWO_A_MINUTE);
     await client.reserve({ call: TOOL });
     await client.reserve({ call: TOOL });

@@ -21,7 +21,7 @@ function left({ remaining }: World): unknown[] {
 }
 
 describe.each(TRANSPORTS)('Settle over %s', (transport) => {
-  it('counts once, and says so when it is repeated', async () => {
+  it("counts once and reports a duplicate", async () => {
     const world = await startWorld(LIMITS, {}, transport);
     const { reservationId } = await world.client.reserve({ call: CHAT });
     expect(left(world)).toEqual([9, 900, 950, 850, 4]);
@@ -79,7 +79,7 @@ describe('Settle', () => {
     expect(left(world)).toEqual(expected);
   });
 
-  it('takes dollars from the price table, or from the caller where it says them', async () => {
+  it("uses the caller's dollar amount if provided, and otherwise the price table", async () => {
     const { client, remaining, decision } = await startWorld(LIMITS);
     const first = await client.reserve({ call: CHAT });
     await client.settle({
@@ -146,7 +146,7 @@ describe('Settle', () => {
     expect(await connect().settle({ reservationId })).toMatchObject({ alreadySettled: false });
   });
 
-  it('that is wrong names the field, and the reservation stays open', async () => {
+  it("reports an invalid field and leaves the reservation open", async () => {
     const world = await startWorld(LIMITS);
     const { reservationId } = await world.client.reserve({ call: CHAT });
     const usage = { inputTokens: -1n, outputTokens: 2n ** 62n };

@@ -16,7 +16,7 @@ const PER_USER = policyOf([
   '{name: calls, per: [user], unit: Requests, rates: [{limit: 10, window: 700h}], warnAt: [50, 80]}',
 ]);
 
-/** Everything that a stream says, as it comes. */
+/** Collects a stream's messages as they arrive. */
 function watch({ client }: World, request: Parameters<World['client']['watch']>[0] = {}): WatchResponse[] {
   const answers: WatchResponse[] = [];
   client
@@ -27,7 +27,7 @@ function watch({ client }: World, request: Parameters<World['client']['watch']>[
 }
 
 describe.each(TRANSPORTS)('Watch over %s', (transport) => {
-  it('sends the limits of the caller at once, when they have changed, and under new policies', async () => {
+  it("sends the caller's limits immediately, on change, and on new policies", async () => {
     const world = await startWorld(PER_USER, {}, transport);
     const answers = watch(world, { user: 'u-1' });
     await until(
@@ -57,7 +57,7 @@ describe.each(TRANSPORTS)('Watch over %s', (transport) => {
 });
 
 describe('Watch', () => {
-  it('says nothing while nothing changes', async () => {
+  it('sends nothing while nothing changes', async () => {
     const world = await startWorld(PER_USER);
     const [quiet, busy] = [watch(world, { user: 'quiet' }), watch(world, { user: 'busy' })];
     await until(
@@ -72,7 +72,7 @@ describe('Watch', () => {
     expect(quiet.length).toBe(1);
   });
 
-  it('keeps one answer at most for a reader that does not read, and goes on with what is true', async () => {
+  it("buffers one update for a slow reader, then sends the current state", async () => {
     const limits = Array.from(
       { length: 32 },
       (_, i) =>
@@ -109,11 +109,11 @@ describe('Watch', () => {
       () => leftOfTool(slow),
       (remaining) => remaining === 98n,
     );
-    // The one that waited, the one that is true, and one for a second in between.
+    // At most the buffered update, the current state, and one update in between.
     expect(slow.length - taken).toBeLessThanOrEqual(3);
   });
 
-  it('has 32 readers at most, and room again when one leaves', async () => {
+  it("accepts at most 32 readers, and another when one leaves", async () => {
     const world = await startWorld(PER_USER);
     const streams = Array.from({ length: 32 }, () => world.client.watch({}).on('error', () => undefined));
     for (const stream of streams) await once(stream, 'data');
@@ -142,7 +142,7 @@ describe('Watch', () => {
     );
   });
 
-  it('of a name that is none says so', async () => {
+  it("rejects an invalid name", async () => {
     const world = await startWorld(PER_USER);
     const [error] = await once(world.client.watch({ agent: '/' }), 'error');
     expect(failureOf(error)).toMatchObject({
@@ -153,7 +153,7 @@ describe('Watch', () => {
 });
 
 describe('the health service', () => {
-  it('serves both APIs and everything, and knows nothing else', async () => {
+  it("reports on both APIs and the overall server, and on no other service", async () => {
     const { client } = await startWorld(PER_USER);
     const { check, list } = Health.method;
     for (const service of ['', LimitsService.typeName]) {
@@ -169,7 +169,7 @@ describe('the health service', () => {
     ]);
   });
 
-  it('counts under no limit', async () => {
+  it("is not subject to limits", async () => {
     const { client, remaining } = await startWorld(PER_USER);
     await client.send(Health.method.check, {}).response;
     await client.check({ call: CHAT });

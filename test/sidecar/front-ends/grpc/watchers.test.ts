@@ -8,7 +8,7 @@ import {
 } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { Watchers } from '../../../../sidecar/front-ends/grpc/watchers.ts';
 
-/** A stream whose reader takes an answer only on command. */
+/** A stream whose reader consumes a message only when the test tells it to. */
 class SlowStream extends EventEmitter {
   readonly written: WatchResponse[] = [];
   #taken: (() => void)[] = [];
@@ -28,14 +28,14 @@ function start(): { stream: SlowStream; watchers: Watchers; state: { revision: b
   const stream = new SlowStream();
   const watchers = new Watchers();
   const state = { revision: 1n };
-  // Of a stream, watchers use no more than this.
+  // Watchers use only these parts of a stream.
   const writable = stream as unknown as ServerWritableStream<unknown, WatchResponse>;
   watchers.add(WatchResponseSchema, writable, () => create(WatchResponseSchema, state));
   return { stream, watchers, state };
 }
 
 describe('a watched state', () => {
-  it('is sent at once, and again only when it has changed', () => {
+  it('is sent immediately, and again only when it has changed', () => {
     const { stream, watchers, state } = start();
     stream.take();
     watchers.sendChanges();
@@ -45,7 +45,7 @@ describe('a watched state', () => {
     expect(stream.written.map(({ revision }) => revision)).toEqual([1n, 2n]);
   });
 
-  it('is not sent while an answer waits for its reader; then the latest is', () => {
+  it("is not sent while an update is unread, after which the latest state is sent", () => {
     const { stream, watchers, state } = start();
     for (let revision = 2n; revision < 100n; revision += 1n) {
       state.revision = revision;
@@ -57,7 +57,7 @@ describe('a watched state', () => {
     expect(stream.written.map(({ revision }) => revision)).toEqual([1n, 99n]);
   });
 
-  it('is forgotten with its reader, and ended with UNAVAILABLE when the process stops', () => {
+  it("is dropped when its reader leaves, and ends with UNAVAILABLE at shutdown", () => {
     const { stream, watchers } = start();
     stream.emit('cancelled');
     expect(watchers.size).toBe(0);

@@ -1,4 +1,4 @@
-// A sidecar that serves the gRPC API, and clients of it. What a test starts here ends with the test.
+// A sidecar that serves the gRPC API, and clients of it. Everything is stopped when the test ends.
 
 import { onTestFinished } from 'vitest';
 import { CallKind } from '../../../../proto/gen/flyball/v1/call_pb.ts';
@@ -12,14 +12,14 @@ export type Transport = 'tcp' | 'unix';
 export const TRANSPORTS: readonly Transport[] = ['tcp', 'unix'];
 
 export type World = Governed & {
-  /** As FLYBALL_GRPC names it. */
+  /** The address in the format of FLYBALL_GRPC. */
   readonly target: string;
   readonly client: LimitsClient;
   /** A client with a connection of its own. */
   connect(): LimitsClient;
   /** The line that `flyball explain` reads, decision and settlement. */
   decision(id: string): Promise<unknown>;
-  /** What `GET /v1/limits` says is left of a limit. */
+  /** A limit's remaining amount according to `GET /v1/limits`. */
   remaining(limit: string): number | string | undefined;
 };
 
@@ -31,7 +31,7 @@ export const CHAT = {
   maxOutputTokens: 50n,
 } as const;
 
-/** Starts one with these policies. */
+/** Starts a sidecar with these policies. */
 export async function startWorld(
   policies: GovernedOptions['policies'],
   options: Partial<GovernedOptions> = {},

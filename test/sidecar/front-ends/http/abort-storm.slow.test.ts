@@ -1,4 +1,4 @@
-// Agents cancel streams as a routine: no cancelled call may leave anything behind.
+// Agents routinely cancel streams. A cancelled call must not leak resources.
 
 import { request } from 'node:http';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -11,7 +11,7 @@ import { chatBody } from './chat.ts';
 
 const ABORTS = 10_000;
 const AT_ONCE = 64;
-/** Before the figures are taken: what is warm after so many is not a leak. */
+/** Calls made before measuring, so that warm-up allocations do not count as leaks. */
 const WARM_UP = 1_000;
 const MAX_HEAP_GROWTH_BYTES = 3 * 1_024 * 1_024;
 
@@ -28,11 +28,11 @@ afterEach(async () => {
   await provider.close();
 });
 
-/** Where in its life a call is left. */
+/** The stage at which a call is aborted. */
 type Point = 'at-once' | 'after-the-head' | 'after-some-events';
 const POINTS: readonly Point[] = ['at-once', 'after-the-head', 'after-some-events'];
 
-/** Starts a stream that would never end and leaves it; resolves when our side of the connection is closed. */
+/** Starts an endless stream and aborts it. Resolves when our side of the connection is closed. */
 function abortOne(point: Point, body: string): Promise<void> {
   return new Promise((resolve) => {
     const call = request(`${sidecar.openaiBaseUrl}/chat/completions`, {
@@ -81,7 +81,7 @@ describe(`${ABORTS} aborted streams`, () => {
     await abortMany(WARM_UP);
     const before = await sidecar.measure();
     await abortMany(ABORTS);
-    // Timers of the HTTP client let go of closed connections within a second.
+    // The HTTP client's timers release closed connections within a second.
     const after = await until(
       () => sidecar.measure(),
       ({ heapBytes }) => heapBytes - before.heapBytes < MAX_HEAP_GROWTH_BYTES,
@@ -94,7 +94,7 @@ describe(`${ABORTS} aborted streams`, () => {
     );
     expect(completed).toBe(0);
     expect(cut).toBe(calls);
-    // The others were left before they were read.
+    // The rest were aborted before the sidecar read them.
     expect(aborted).toBeGreaterThan(0.6 * ABORTS);
     expect(await readGauges(sidecar)).toEqual([0, 0, 0]);
   });

@@ -1,4 +1,5 @@
-// What a hostile caller can make the sidecar spend: CPU time against that of a normal call of as many bytes, and memory.
+// The memory and CPU that a hostile caller can make the sidecar use. CPU time is compared with a normal call of the
+// same size.
 
 import { brotliCompressSync, gzipSync, zstdCompressSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -9,7 +10,7 @@ import { type SidecarProcess, startSidecarProcess } from '../../sidecar-process.
 import { untilNothingOpen } from './books.ts';
 import { createRawClients, requestHead, requestOf } from './raw-client.ts';
 
-/** The promise is 20; less is asserted, so that it holds on other machines too. */
+/** The documented factor is 20. Assert a lower one to leave a margin for other machines. */
 const MAX_FACTOR = 15;
 const MAX_GROWTH_BYTES = 128 * 1_024 * 1_024;
 const MIB = 1_024 * 1_024;
@@ -52,7 +53,7 @@ function chunked(line: string, chunks: string): Buffer {
   return Buffer.from(`${head(line, ['Transfer-Encoding: chunked'])}${chunks}0\r\n\r\n`);
 }
 
-/** A plain call of about so many bytes. */
+/** A normal call of roughly this size. */
 function normalCall(bytes: number): Buffer {
   const words = 'Tell me about governors of steam engines, in a few plain words. ';
   const content = words.repeat(Math.max(1, Math.round((bytes - 250) / words.length)));
@@ -67,7 +68,7 @@ function fill(text: string, bytes: number): string {
   return text.repeat(Math.ceil(bytes / text.length));
 }
 
-/** Sends the request so many times, each on a connection of its own. */
+/** Sends the request `times` times, each on a new connection. */
 async function send(request: Buffer, times: number): Promise<void> {
   for (let i = 0; i < times; i++) {
     const client = connect(sidecar.port);
@@ -92,7 +93,7 @@ async function costOf(request: Buffer, times: number): Promise<number> {
 
 let normalCosts: Map<number, number>;
 
-/** What a normal call of about so many bytes costs; sizes within a fifth of each other are taken together. */
+/** The cost of a normal call of roughly this size. Sizes within 20 % of each other share a measurement. */
 async function normalCost(bytes: number, times: number): Promise<number> {
   const size = Math.round(Math.log(bytes) * 5);
   const cost = normalCosts.get(size) ?? (await costOf(normalCall(bytes), times));
@@ -230,14 +231,14 @@ const SMALL: readonly Hostile[] = [
   ['an unknown upstream', Buffer.from(head('GET /upstream/nothing/a', []))],
 ];
 
-describe(`no request costs ${MAX_FACTOR} times a normal one of as many bytes`, () => {
+describe(`no request costs ${MAX_FACTOR} times a normal one of the same size`, () => {
   it.for([
     ['10 MB', HUGE, 1],
     ['256 KB', LARGE, 1],
     ['16 KB', MEDIUM, 6],
     ['200 bytes', SMALL, 20],
   ] as const)('of about %s', { timeout: 180_000 }, async ([, requests, times], { annotate }) => {
-    // What has run before is cheaper.
+    // Warm up the code before measuring.
     await send(normalCall(LARGE_BYTES), 10);
     await send(normalCall(200), 30);
     const { peakResidentBytes: normalPeakBytes } = await sidecar.measure();
@@ -262,7 +263,7 @@ describe('memory', () => {
   it.for([
     ['with its length', `Content-Length: ${200 * MIB}`, Buffer.alloc(MIB, ' ')],
     ['in chunks', 'Transfer-Encoding: chunked', Buffer.from(`100000\r\n${' '.repeat(MIB)}\r\n`)],
-  ] as const)('is not filled by a body of 200 MB: %s', async ([, framing, piece], { annotate }) => {
+  ] as const)("stays bounded for a 200 MB body: %s", async ([, framing, piece], { annotate }) => {
     await send(normalCall(LARGE_BYTES), 10);
     const { peakResidentBytes: before } = await sidecar.measure();
     const client = connect(sidecar.port);
@@ -271,16 +272,16 @@ describe('memory', () => {
     expect(client.text()).toContain('flyball-reason: BODY_TOO_LARGE');
     const { peakResidentBytes: after } = await sidecar.measure();
     await annotate(`peak memory +${Math.round((after - before) / MIB)} MiB`);
-    // What is read before it is known to be too large, and room for the collector.
+    // Allow for the bytes read before the size limit is hit, plus garbage collector headroom.
     expect(after - before).toBeLessThan(2 * 32 * MIB + MAX_BODY_GROWTH_BYTES);
   });
 
-  it('is filled by a body in pieces of one byte no more than by its bytes', { timeout: 180_000 }, async ({
+  it("is proportional to the body size even with one-byte chunks", { timeout: 180_000 }, async ({
     annotate,
   }) => {
     await send(chunked(CHAT, fill('1\r\n \r\n', 6 * LARGE_BYTES)), 1);
     const { peakResidentBytes: before } = await sidecar.measure();
-    // 2 MB of white space, which is no JSON in the end.
+    // 2 MB of whitespace, which turns out not to be valid JSON.
     await send(chunked(CHAT, fill('1\r\n \r\n', 12 * MIB)), 1);
     const { peakResidentBytes: after } = await sidecar.measure();
     await annotate(`peak memory +${Math.round((after - before) / MIB)} MiB`);

@@ -22,7 +22,7 @@ const EMPTY = Buffer.alloc(0);
 
 let time: VirtualTime;
 let jobs: BackgroundJobs;
-/** How many ends were passed to the store without a live call. */
+/** The number of job completions passed to the store without a live call. */
 let endsWithoutCall: number;
 let storedState: 'open' | 'closed' | undefined;
 
@@ -75,7 +75,7 @@ function keep(id: string) {
   return seen;
 }
 
-/** A whole response about a job passes through. */
+/** Simulates a complete response about a job. */
 function receive(
   update: JobUpdate | undefined,
   key: JobKey = { upstream: UPSTREAM, id: update?.id ?? '' },
@@ -110,7 +110,7 @@ describe('the reservation of a background response', () => {
   it.each([
     ['no usage', {}],
     ['impossible usage', { usage: { ...USAGE, outputTokens: 2 ** 53 } }],
-  ])('ends at its estimate if the job finishes with %s', (_what, fields) => {
+  ])('is settled at its estimate if the job finishes with %s', (_what, fields) => {
     const { ends } = keep('r');
     receive({ id: 'r', isOver: true, ...fields });
     expect([ends, endsWithoutCall]).toEqual([['estimate'], 1]);
@@ -127,7 +127,7 @@ describe('the reservation of a background response', () => {
     expect(ends).toEqual([]);
   });
 
-  it('ends at its estimate before its deadline, and later usage goes to the stored job', () => {
+  it('is settled at its estimate before its deadline, and later usage goes to the stored job', () => {
     const { ends } = keep('r');
     pass(RESERVATION_DEADLINE_MS - 60_000);
     expect(ends).toEqual([]);
@@ -157,7 +157,7 @@ describe('the reservation of a background response', () => {
     expect(seen).toEqual({ ends: [], renewals: 61 });
   });
 
-  it('ends at its estimate if there are too many, the least recently renewed first', () => {
+  it("is settled at its estimate when there are too many, least recently renewed first", () => {
     const calls = Array.from({ length: MAX_OPEN_JOBS }, (_, index) => keep(`r${index}`));
     pass(1_000);
     receive({ id: 'r0', isOver: false });
@@ -165,7 +165,7 @@ describe('the reservation of a background response', () => {
     expect(calls.flatMap(({ ends }, index) => (ends.length > 0 ? [index] : []))).toEqual([1]);
   });
 
-  it('ends exactly once, whatever happens in whatever order', () => {
+  it("ends exactly once for any order of events", () => {
     const id = fc.constantFrom('r', 's');
     const step = fc.oneof(id, fc.record({ id, isOver: fc.boolean() }), fc.nat(RESERVATION_DEADLINE_MS));
     fc.assert(

@@ -1,4 +1,4 @@
-// The memory for bodies in a whole sidecar. Its budget is the least one, 16 MiB, in which one body of 3 MB is read at a
+// Body memory limits in a complete sidecar. The budget is the minimum, 16 MiB, which allows reading one 3 MB body at a
 // time.
 
 import { createHash } from 'node:crypto';
@@ -29,7 +29,7 @@ function bodyOf(bytes: number, { body }: Form = CHAT, more: object = {}): Buffer
   return Buffer.from(JSON.stringify({ ...body, ...more, padding: 'x'.repeat(bytes) }));
 }
 
-/** Its upstream keeps no body, and answers only when it is told to. */
+/** The upstream discards bodies, and responds only when the test tells it to. */
 async function startSmall(policies = policyOf([TOKENS])) {
   const calls: ServerResponse[] = [];
   const server = createServer((incoming, response) =>
@@ -41,7 +41,7 @@ async function startSmall(policies = policyOf([TOKENS])) {
   const upstreams = new Map([...everyUpstream({ url }), ['tools', new URL(url)]]);
   const governed = await start({ policies, parts, settings: { upstreams, grace: 0 } });
   const call = (at: number) => until(() => calls[at], Boolean) as Promise<ServerResponse>;
-  /** Resolves at the head of the answer. */
+  /** Resolves when the response headers arrive. */
   const send = (body: Buffer, headers: Record<string, string> = {}, path = CHAT.path) => {
     const sent = request(governed.url + path, {
       method: 'POST',
@@ -71,7 +71,7 @@ function toAnswer(sent: ReturnType<typeof request>): Promise<{ outcome: string; 
   });
 }
 
-/** Bodies that await their answers take 8 of the 16 MiB. */
+/** Requests that await responses occupy 8 of the 16 MiB. */
 async function startFull() {
   const small = await startSmall();
   for (const [at, bytes] of [3 * MB, 3 * MB, 2 * MB].entries()) {
@@ -81,7 +81,7 @@ async function startFull() {
   return small;
 }
 
-describe('a body is freed when its answer begins', () => {
+describe("a request body is freed when its response begins", () => {
   const STRICT = '{name: strict, unit: USD, budget: {limit: "9000", period: Day}, reserve: Strict}';
   const CASES: [string, Form, string, object?][] = [
     ...Object.values(STREAMED).map((form): [string, Form, string] => [form.name, form, policyOf([TOKENS])]),
@@ -101,8 +101,8 @@ describe('a body is freed when its answer begins', () => {
   });
 });
 
-describe('without room', () => {
-  it('a request waits until an answer begins, and a small one passes meanwhile', async () => {
+describe("when body memory is full", () => {
+  it('a request waits until a response begins, and a small one passes meanwhile', async () => {
     const { send, begin, call, calls, untilOpen } = await startFull();
     const waiting = send(bodyOf(3 * MB));
     await untilOpen(4);
@@ -151,7 +151,7 @@ describe('without room', () => {
     expect((await waiting).outcome).toBe('503 SHUTTING_DOWN');
   });
 
-  it('held requests give way to a caller that has less', async () => {
+  it("held requests are evicted for a caller that uses less memory", async () => {
     const slot = '{name: slot, per: [user], unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}';
     const { send, call, metrics } = await startSmall(policyOf([slot]));
     const bob = { 'flyball-user': 'bob', 'x-stainless-timeout': '600' };
@@ -186,7 +186,7 @@ it.each([
   expect([answer.status, await answer.text()]).toEqual([413, expect.stringMatching(advice)]);
 });
 
-it('a client that does not read its answer loses it to a request that waits', async () => {
+it("a response that its client does not read is dropped for a waiting request", async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   onTestFinished(() => void vi.useRealTimers());
   const { send, call, calls, sidecar } = await startSmall(noDeletes());
@@ -203,7 +203,7 @@ it('a client that does not read its answer loses it to a request that waits', as
 describe('a sender that stalls', () => {
   const head = requestHead(`POST ${CHAT.path}`, [`Content-Length: ${3 * MB}`]);
 
-  it('reserves nothing with its head', async () => {
+  it("reserves nothing by sending only headers", async () => {
     const { send, begin, sidecar, untilOpen } = await startSmall();
     await connect(sidecar.port).send(`${head}{`);
     await untilOpen(1);
@@ -244,7 +244,7 @@ describe('under tool rules', () => {
     ['whole', JSON_TYPE, padded(5 * MB)],
     ['compressed', { ...JSON_TYPE, 'content-encoding': 'gzip' }, gzipSync(padded(5 * MB))],
     ['streamed', { 'content-type': 'text/event-stream' }, DELETE.replace('§', '§'.repeat(2 * MB))],
-  ])('%s answers that exceed the budget all arrive, and are checked', async (_, headers, body) => {
+  ])('%s responses that exceed the budget all arrive, and are checked', async (_, headers, body) => {
     const { send, server } = await startSmall(noDeletes());
     server.on('request', (_, response) => response.writeHead(200, headers).end(body));
     const answers = [0, 1, 2].map(() => send(bodyOf(0)));
@@ -258,11 +258,11 @@ describe('under tool rules', () => {
   it.each([
     ['of a model', bodyOf(0), CHAT.path],
     ['of a tool server', LIST, '/upstream/tools/mcp'],
-  ])('an answer %s takes the room of requests until it ends', async (_, body, path) => {
+  ])("a response %s counts against request memory until it ends", async (_, body, path) => {
     const { send, call } = await startSmall(`${noDeletes()}  hideRestrictedTools: true\n`);
     const first = send(body, {}, path);
     const response = (await call(0)).writeHead(200, JSON_TYPE);
-    // More than the sockets between them can hold.
+    // More than the socket buffers can hold.
     await new Promise((resolve) => response.write(`{"padding":"${'a'.repeat(20 * MB)}`, resolve));
     expect((await send(bodyOf(3 * MB), IMPATIENT)).outcome).toBe('503 TOO_MUCH_HELD');
     response.end('"}');
@@ -281,7 +281,7 @@ describe('under tool rules', () => {
   it.each([
     ['with a notice', {}, true],
     ['without one if JSON is wanted', { response_format: { type: 'json_object' } }, false],
-  ])('kept bodies give way to new ones, and calls are then withheld %s', async (_, more, hasNotice) => {
+  ])("retained bodies are evicted for new ones, and calls are then withheld %s", async (_, more, hasNotice) => {
     const { send, begin, call, calls } = await startSmall(noDeletes());
     const open = async (at: number, bytes: number) =>
       (await Promise.all([send(bodyOf(bytes, CHAT, more), IMPATIENT), begin(at)]))[0];

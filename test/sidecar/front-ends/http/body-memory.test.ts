@@ -3,7 +3,7 @@ import { BodyMemory, budgetBytesOf, type Claim } from '../../../../sidecar/front
 
 const MIB = 2 ** 20;
 
-/** A budget of 16 bytes. A claim is written as its use and a blank, then party, user, session and bytes. */
+/** A budget of 16 bytes. A claim is written as its purpose and a space, then party, user, session and bytes. */
 function createMemory() {
   const memory = new BodyMemory(16);
   const claims: Claim[] = [];
@@ -25,7 +25,7 @@ function createMemory() {
   return { memory, claims, add, settled, claimantOf };
 }
 
-describe('answers in a budget of 16 bytes', () => {
+describe('responses in a budget of 16 bytes', () => {
   function withAnswers(sizes: number[], others: string[] = []) {
     const { memory, add, claims, claimantOf, settled } = createMemory();
     for (const other of others) add(other);
@@ -52,7 +52,7 @@ describe('answers in a budget of 16 bytes', () => {
     expect(resumed).toEqual([2]);
   });
 
-  it('an answer does not wait for its own request', () => {
+  it('a response does not wait for its own request', () => {
     const { memory, claimantOf } = createMemory();
     const claimant = claimantOf('a', 'u', 's');
     memory.count(claimant, 'busy', 12);
@@ -97,7 +97,7 @@ describe('in a budget of 16 bytes', () => {
     expect((await settled()).join(', ')).toBe(expected);
   });
 
-  it('a claim that has ended counts no more, however often that is said', async () => {
+  it("releasing a claim is idempotent", async () => {
     const { memory, claims, add, settled } = createMemory();
     for (const claim of ['busy aus9', 'wait bus9', 'wait cus9']) add(claim);
     expect(await settled()).toEqual([]);
@@ -106,7 +106,7 @@ describe('in a budget of 16 bytes', () => {
     expect(await settled()).toEqual(['granted 1']);
   });
 
-  it('a claim grows at the cost of spare ones only, and a new one does not pass those that wait', async () => {
+  it("a growing claim evicts only spare ones, and a new claim does not overtake waiting ones", async () => {
     const { memory, claims, add, settled, claimantOf } = createMemory();
     for (const claim of ['spare aus3', 'spare bus4', 'held cus7']) add(claim);
     const claimant = claimantOf('a', 'u', 's');
@@ -117,7 +117,7 @@ describe('in a budget of 16 bytes', () => {
     expect(memory.reserve(claimant, 1)).toBeUndefined();
   });
 
-  it('what those that wait have buffered is bounded too, at the cost of the caller with the most', async () => {
+  it("bytes buffered by waiting requests are bounded by evicting the largest caller", async () => {
     const { add, settled } = createMemory();
     add('busy aus12');
     for (const claim of ['wait bus5', 'wait bus5', 'wait cus6']) add(claim, 1);

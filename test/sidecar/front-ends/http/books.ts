@@ -1,4 +1,4 @@
-// What a sidecar says about its calls: limits, gauges and the decision log. The provider's meter is the judge of it.
+// Reads a sidecar's limits, gauges and decision log, for comparison with the provider's meter.
 
 import type { LogEntry } from '../../../../sidecar/observe/records/decision-log.ts';
 import type { LimitsView } from '../../../../sidecar/observe/views/limits-view.ts';
@@ -17,11 +17,11 @@ export async function readLimits(
 ): Promise<LimitsView> {
   const response = await fetch(`${url}${agentPath}/v1/limits`, { headers });
   if (response.status !== 200) throw new Error(`GET /v1/limits was answered ${response.status}`);
-  // The endpoint promises this shape; own-routes.slow.test.ts holds it to that.
+  // own-routes.slow.test.ts verifies that the endpoint returns this shape.
   return (await response.json()) as LimitsView;
 }
 
-/** What each limit has used, by its name: whole units, dollars in micro-dollars, the sum over the keys that are shown. */
+/** Each limit's usage by name, summed over the listed keys. Amounts are whole units or micro-dollars. */
 export async function readUsed(
   governed: Pick<Governed, 'url'>,
   headers: Readonly<Record<string, string>> = {},
@@ -62,7 +62,7 @@ export async function untilHeld(governed: Pick<Governed, 'metrics'>, calls: numb
   );
 }
 
-/** Resolves when this many calls are open at the sidecar, those among them whose body is still coming. */
+/** Resolves when this many calls are open at the sidecar, including those whose body is still arriving. */
 export async function untilOpen({ sidecar }: Pick<Governed, 'sidecar'>, calls: number): Promise<void> {
   await until(
     () => sidecar.openCalls,
@@ -86,13 +86,13 @@ export async function untilNothingOpen(governed: Pick<Governed, 'metrics'>): Pro
   );
 }
 
-/** The same, and at the provider. */
+/** Like `untilNothingOpen`, but also waits for the provider. */
 export async function untilClear(governed: Governed): Promise<void> {
   await untilNothingOpen(governed);
   await governed.provider.meter.idle();
 }
 
-/** The decision log's entry of the decision that an answer names, once the call is settled. */
+/** The decision log entry for a response, once the call is settled. */
 export function readRecord(
   governed: Pick<Governed, 'url'>,
   { headers }: Pick<Response, 'headers'> | Pick<RawAnswer, 'headers'>,

@@ -20,7 +20,7 @@ function countAllowed(outcomes: readonly ChatOutcome[]): number {
   return outcomes.filter(({ status }) => status === 200).length;
 }
 
-describe('400 calls at once', () => {
+describe("400 concurrent calls", () => {
   it.each([
     ['plain', false],
     ['streamed', true],
@@ -44,7 +44,8 @@ describe('400 calls at once', () => {
       policies: policyOf([
         `{name: t, per: [user], unit: TotalTokens, rates: [{limit: ${100 * cost}, window: 744h}], onLimit: {action: Deny}}`,
       ]),
-      // Only the measured calls think, and so long that none has ended when the last one is decided, on a busy machine too.
+      // Only the measured calls are delayed, for long enough that none ends before the last is decided, even on a busy
+      // machine.
       provider: { behaviour: ({ body }) => ({ thinkMs: body.includes('measured') ? 5 * THINK_MS : 0 }) },
     });
     await learn(governed);
@@ -52,12 +53,12 @@ describe('400 calls at once', () => {
     const outcomes = await burst(governed, CALLS, chatBody({ user: 'measured' }));
     const atOnce = governed.provider.meter.report().peakOpenCalls;
     expect(countAllowed(outcomes)).toBeGreaterThanOrEqual(atOnce);
-    // Each holds its input and twice the output that is expected.
+    // Each call reserves its input plus twice the expected output.
     expect(atOnce).toBeGreaterThanOrEqual(40);
     const later = await askUntilDenied(governed, chatBody({ user: 'measured' }));
     const { inputTokens, outputTokens, calls } = governed.provider.meter.total();
     expect(inputTokens + outputTokens).toBeLessThanOrEqual(100 * cost);
-    // The last ones need room for what they hold, not for what they will use.
+    // The last calls need capacity for their reservation, not just their actual usage.
     expect(calls).toBeGreaterThanOrEqual(97);
     expect(calls).toBeLessThanOrEqual(100);
     expect(later.status).toBe(429);
@@ -73,7 +74,7 @@ async function costOfOneCall(): Promise<number> {
   return inputTokens + outputTokens;
 }
 
-/** Lets the sidecar see what such calls cost. */
+/** Trains the sidecar's estimator on calls like these. */
 async function learn(target: Governed): Promise<void> {
   for (let i = 0; i < 400; i++) await askChat(target, chatBody({ user: 'teacher' }));
 }

@@ -1,4 +1,4 @@
-// What passes through is what was sent: bodies, headers, framing, order and time.
+// The proxy preserves bodies, headers, framing, order and timing.
 
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -50,13 +50,13 @@ function open(): RawClient {
   return connect(governed.sidecar.port);
 }
 
-/** Sends a request and hands over what arrived upstream. */
+/** Sends a request and returns what the upstream received. */
 async function forwarded(request: Buffer | string): Promise<ScriptedCall> {
   await open().send(request);
   return upstream.next();
 }
 
-/** Sends a small GET and answers it with these bytes. */
+/** Sends a small GET and has the upstream respond with these bytes. */
 async function answered(bytes: Buffer | string, method = 'GET'): Promise<RawClient> {
   const client = open();
   await client.send(requestHead(`${method} /upstream/raw/x`));
@@ -64,7 +64,7 @@ async function answered(bytes: Buffer | string, method = 'GET'): Promise<RawClie
   return client;
 }
 
-describe('the body of a request', () => {
+describe("the request body", () => {
   const small = '{"model":"gpt-5-mini","messages":[{"role":"user","content":"hi"}]}';
   it.each([
     ['white space in odd places', '\r\n\t {  "model" :\t"gpt-5-mini" ,\n"messages":[ ] }\n\n'],
@@ -91,7 +91,7 @@ describe('the body of a request', () => {
     expect(valuesOf(call, 'transfer-encoding')).toEqual([]);
   });
 
-  it('of a model call arrives as compressed as it was sent', async () => {
+  it("of a model call keeps its compression", async () => {
     const body = gzipSync(small);
     const call = await forwarded(requestOf(CHAT, body, ['Content-Encoding: gzip']));
     expect((await call.body).equals(body)).toBe(true);
@@ -99,7 +99,7 @@ describe('the body of a request', () => {
     expect(valuesOf(call, 'content-length')).toEqual([String(body.length)]);
   });
 
-  it('of a model call arrives in one piece with its length, however it was cut', async () => {
+  it("of a model call is forwarded in one piece with its length, however it was chunked", async () => {
     const client = open();
     await client.send(requestHead(CHAT, ['Transfer-Encoding: chunked']));
     for (const byte of small) await client.send(chunk(byte));
@@ -110,7 +110,7 @@ describe('the body of a request', () => {
     expect(valuesOf(call, 'transfer-encoding')).toEqual([]);
   });
 
-  it('of any other call keeps its length', async () => {
+  it("of a non-model call keeps its length", async () => {
     const client = open();
     await client.send(`${requestHead('POST /upstream/raw/upload', ['Content-Length: 8'])}half`);
     const call = await upstream.next();
@@ -120,7 +120,7 @@ describe('the body of a request', () => {
     expect(valuesOf(call, 'transfer-encoding')).toEqual([]);
   });
 
-  it('of any other call without a length arrives piece by piece, before its end', async () => {
+  it("of a non-model call without a length is streamed", async () => {
     const client = open();
     await client.send(
       requestHead('POST /upstream/raw/upload', ['Transfer-Encoding: chunked']) + chunk('first'),
@@ -138,7 +138,7 @@ describe('the body of a request', () => {
     expect(valuesOf(call, 'transfer-encoding')).toEqual(['chunked']);
   });
 
-  it('of any other call travels in larger pieces than it came in', async () => {
+  it("of a non-model call is coalesced into larger chunks", async () => {
     const client = open();
     await client.send(requestHead('POST /upstream/raw/upload', ['Transfer-Encoding: chunked']) + chunk('x'));
     const call = await upstream.next();
@@ -154,7 +154,7 @@ describe('the body of a request', () => {
     ['DELETE', []],
     ['POST', ['0']],
     ['PUT', ['0']],
-  ])('is absent where there was none: %s', async (method, lengths) => {
+  ])("is not added to a request without one: %s", async (method, lengths) => {
     const lines = lengths.map((length) => `Content-Length: ${length}`);
     const call = await forwarded(requestHead(`${method} /upstream/raw/x`, lines));
     expect(call.requestLine).toBe(`${method} /base/x HTTP/1.1`);
@@ -182,7 +182,7 @@ describe('the path', () => {
   });
 });
 
-describe('the path of a post', () => {
+describe("the path of a POST", () => {
   it('gets the version that older clients leave out', async () => {
     const call = await forwarded(requestOf('POST /anthropic/messages?beta=true', '{"model":"m"}'));
     expect(call.requestLine).toBe('POST /v1/messages?beta=true HTTP/1.1');
@@ -190,7 +190,7 @@ describe('the path of a post', () => {
 });
 
 describe('the headers of a request', () => {
-  it('arrive in their order and case, but for those of the connection, of the sidecar and of the host', async () => {
+  it("keep their order and case, except hop-by-hop, sidecar and Host headers", async () => {
     const call = await forwarded(
       requestHead('GET /upstream/raw/x', [
         'X-Custom: a,  b',
@@ -224,7 +224,7 @@ describe('the headers of a request', () => {
     ]);
   });
 
-  it('named by any of several Connection headers stay here', async () => {
+  it("are not forwarded if any Connection header lists them", async () => {
     const call = await forwarded(
       requestHead('GET /upstream/raw/x', [
         'Connection: keep-alive',
@@ -243,14 +243,14 @@ describe('the headers of a request', () => {
     ['a=1, FLYBALL.session=x', 'a=1'],
     ['flyball.user=x', undefined],
     [' flyball.user=x , a=1', ' a=1'],
-  ])('lose our members of baggage and no others: %s', async (baggage, expected) => {
+  ])("lose only Flyball's baggage members: %s", async (baggage, expected) => {
     const call = await forwarded(requestHead('GET /upstream/raw/x', [`baggage: ${baggage}`]));
     expect(valuesOf(call, 'baggage')).toEqual(expected === undefined ? [] : [expected.trim()]);
   });
 });
 
-describe('the head of an answer', () => {
-  it('arrives in its order with its reason and our decision, but for the headers of the connection and ours', async () => {
+describe("the response head", () => {
+  it("keeps its order and reason phrase, adds the decision, and drops hop-by-hop and Flyball headers", async () => {
     const client = await answered(
       Buffer.from(
         'HTTP/1.1 201 Made\r\nSet-Cookie: a=1\r\nX-B: caf\u00e9\r\nset-cookie: b=2\r\nConnection: keep-alive, X-Hop\r\n' +
@@ -290,7 +290,7 @@ describe('the head of an answer', () => {
     expect(Buffer.from(headerOf(answer, 'x-note') ?? '', 'latin1').toString()).toBe('\u4e2d\u6587');
   });
 
-  it('is preceded by every informational answer, early hints among them', async () => {
+  it("follows all informational responses, including early hints", async () => {
     const client = await answered(
       'HTTP/1.1 103 Early Hints\r\nlink: </a>; rel=preload\r\nlink: </b>; rel=preload\r\nflyball-x: 1\r\n\r\n' +
         `HTTP/1.1 102 Processing\r\n\r\n${OK}`,
@@ -309,7 +309,7 @@ describe('the head of an answer', () => {
     ['HEAD', 'HTTP/1.1 200 OK\r\ncontent-length: 1234\r\n\r\n', '1234'],
     ['GET', 'HTTP/1.1 204 No Content\r\nx-a: 1\r\n\r\n', undefined],
     ['GET', 'HTTP/1.1 304 Not Modified\r\netag: "a"\r\n\r\n', undefined],
-  ])('has no body behind it: %s %j', async (method, bytes, length) => {
+  ])("is not followed by a body: %s %j", async (method, bytes, length) => {
     const client = await answered(bytes, method);
     const answer = await client.answer({ toHead: method === 'HEAD' });
     expect(headerOf(answer, 'content-length')).toBe(length);
@@ -320,14 +320,14 @@ describe('the head of an answer', () => {
   });
 });
 
-describe('the body of an answer', () => {
+describe("the response body", () => {
   it('keeps its length', async () => {
     const answer = await (await answered(OK)).answer();
     expect(headerOf(answer, 'content-length')).toBe('2');
     expect(headerOf(answer, 'transfer-encoding')).toBeUndefined();
   });
 
-  it('without a length is chunked, with its trailers but for ours and those of the connection', async () => {
+  it("without a length is chunked and keeps all but hop-by-hop and Flyball trailers", async () => {
     const client = await answered(
       `HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n${chunk('a')}${chunk('b')}0\r\nx-sum: 1\r\nflyball-x: 2\r\nconnection: close\r\n\r\n`,
     );
@@ -358,16 +358,17 @@ describe('the body of an answer', () => {
     expect(headerOf(answer, 'connection')).toBe('close');
     await client.send(rest);
     client.socket.end();
-    // A server that closed at once would have answered these bytes with a reset.
+    // A server that closed immediately would have responded to these bytes with a reset.
     expect(await client.closed).toBe(false);
   });
 
-  it('without a body reaches its caller before the request is complete', async () => {
+  it("can be empty and reach the caller before the request is complete", async () => {
     const client = connect(governed.sidecar.port, { staysOpen: true });
     await client.send(`${requestHead('POST /upstream/raw/x', ['Content-Length: 20'])}half of it`);
     const call = await upstream.next();
     await call.write('HTTP/1.1 413 Content Too Large\r\ncontent-length: 0\r\n\r\n');
-    // Our side of the connection is still open: what is read of its head came while the rest was waited for.
+    // Our side of the connection is still open, so these headers arrived while the server was waiting for the rest of
+    // the request.
     expect(await client.until('\r\n\r\n')).toContain('413');
     expect(governed.sidecar.openCalls).toBe(1);
     client.socket.end();
@@ -400,7 +401,7 @@ describe('a stream', () => {
   it.each([
     ['a chat', CHAT],
     ['any other', 'POST /upstream/raw/events'],
-  ])('hands on its head, its first and its last event before anything follows them: %s', async (_name, line) => {
+  ])("forwards its headers, first event and last event without waiting for more data: %s", async (_name, line) => {
     const client = open();
     await client.send(requestOf(line, asking));
     const call = await upstream.next();
@@ -420,7 +421,7 @@ describe('a stream', () => {
 
   it.each([
     1, 7, 1_000,
-  ])('that was made to report usage loses that event alone, in pieces of %s bytes', async (size) => {
+  ])("drops only the usage event that the sidecar requested, in chunks of %s bytes", async (size) => {
     governed.change(TOKENS);
     const client = open();
     await client.send(requestOf(CHAT, asking, ['Accept-Encoding: gzip']));
@@ -451,7 +452,7 @@ describe('a stream', () => {
 });
 
 describe('connections', () => {
-  it('are used again on both sides', async () => {
+  it('are reused on both sides', async () => {
     const client = open();
     for (const path of ['a', 'b', 'c']) {
       await client.send(requestOf(`POST /upstream/raw/${path}`, 'x'));
@@ -479,7 +480,7 @@ describe('connections', () => {
     expect(upstream.calls).toBe(0);
   });
 
-  it('carry a body only after the caller was asked to send it', async () => {
+  it("carry a body only after 100 Continue", async () => {
     const client = open();
     await client.send(requestHead(CHAT, ['Expect: 100-continue', 'Content-Length: 36']));
     await client.until('HTTP/1.1 100 Continue\r\n\r\n');
@@ -499,7 +500,7 @@ describe('connections', () => {
     expect((await client.answer()).status).toBe(403);
   });
 
-  it('are not switched, and an offer of HTTP/2 is overheard', async () => {
+  it("are not upgraded, and an HTTP/2 upgrade offer is ignored", async () => {
     const client = open();
     await client.send(
       requestHead('GET /upstream/raw/x', [
@@ -520,7 +521,7 @@ describe('back-pressure', () => {
   const MAX_UNDERWAY_BYTES = 32 * 1_024 * 1_024;
   const PIECE = Buffer.alloc(256 * 1_024, 'x');
 
-  /** Writes as the other side reads; `sent` says how far it is. */
+  /** Writes as fast as the peer reads. `sent` tracks progress. */
   function pour(write: (piece: Buffer) => Promise<void>): { sent: number; readonly done: Promise<void> } {
     const state = { sent: 0, done: Promise.resolve() };
     state.done = (async () => {
@@ -532,7 +533,7 @@ describe('back-pressure', () => {
     return state;
   }
 
-  /** Waits until nothing has moved for 100 looks. */
+  /** Waits until 100 polls show no progress. */
   async function untilStalled(state: { readonly sent: number }): Promise<number> {
     let seen = -1;
     let still = 0;
@@ -547,7 +548,7 @@ describe('back-pressure', () => {
     return seen;
   }
 
-  it('an answer is read from the upstream only as fast as its caller reads it', async () => {
+  it('a response is read from the upstream only as fast as its caller reads it', async () => {
     const client = open();
     client.socket.pause();
     await client.send(requestHead('GET /upstream/raw/x'));

@@ -4,7 +4,10 @@ import { askChat, chatBody } from './chat.ts';
 
 const messages = [{ role: 'user', content: 'Go on. '.repeat(480) }];
 
-/** Of six calls in turn that each read 900 of some 1,000 input tokens from a cache, how many pass under 3,000 an hour. */
+/**
+ * How many of six sequential calls a limit of 3,000 per hour allows. Each reads 900 of about 1,000 input tokens from a
+ * cache.
+ */
 async function passedOf(unit: string, cacheReads: string): Promise<number> {
   const limit = `{name: tokens, unit: ${unit}, rates: [{limit: 3k, window: 1h}], cacheReads: ${cacheReads}, onLimit: {action: Deny}}`;
   const governed = await startGoverned({
@@ -24,6 +27,6 @@ async function passedOf(unit: string, cacheReads: string): Promise<number> {
 it.each([
   'InputTokens',
   'TotalTokens',
-])('what caches gave is in %s exactly where a limit counts it', async (unit) => {
+])("cache reads are included in %s only if a limit counts them", async (unit) => {
   expect([await passedOf(unit, 'Ignore'), await passedOf(unit, 'Count')]).toEqual([6, 3]);
 });

@@ -38,7 +38,7 @@ const SENT = {
   isBackground: false,
 } as const;
 
-describe('what a call is charged when it ends', () => {
+describe("the final charge of a call", () => {
   it.each<[string, EndedCall, string | undefined, [number, number] | undefined, boolean]>([
     [
       'nothing when it never left',
@@ -208,7 +208,7 @@ describe('what a call is charged when it ends', () => {
     expect(use.estimated).toBe(estimated);
   });
 
-  it('teaches the estimator only whole reports', () => {
+  it("trains the estimator only on complete usage reports", () => {
     expect(chargeOf({ ...SENT, outcome: 'complete' }).error).toBeDefined();
     expect(chargeOf({ ...SENT, outcome: 'client-abort' }).error).toBeUndefined();
   });

@@ -7,7 +7,7 @@ export type ChatOutcome = {
   readonly status: number;
   readonly headers: Headers;
   readonly text: string;
-  /** A stream ended with [DONE], a plain answer with its JSON. */
+  /** Whether a stream ended with [DONE], or a plain response with complete JSON. */
   readonly complete: boolean;
 };
 
@@ -23,13 +23,13 @@ export function chatBody(fields: Record<string, unknown>): Record<string, unknow
   };
 }
 
-/** The same words for the Gemini API. */
+/** The same prompt for the Gemini API. */
 export function geminiBody(): Record<string, unknown> {
   const text = 'Tell me about governors of steam engines, in a few plain words. '.repeat(8);
   return { contents: [{ role: 'user', parts: [{ text }] }], generationConfig: { maxOutputTokens: 40 } };
 }
 
-/** Sends one and reads the whole answer. */
+/** Sends a chat request and reads the entire response. */
 export async function askChat(
   target: Pick<Governed, 'openaiBaseUrl'>,
   body: Record<string, unknown>,

@@ -6,7 +6,7 @@ import { untilHeld } from './books.ts';
 
 const service = { timeoutHeaders: ['x-stainless-timeout'] };
 
-describe('how long a call may be held', () => {
+describe("the maximum hold time", () => {
   it.each([
     [
       'a quarter of the deadline that it announces, whatever the table says',
@@ -24,13 +24,13 @@ describe('how long a call may be held', () => {
     ['the table says, where the limit does not say', { maxWaitMs: 2_000, maxEndWaitMs: 60_000 }, 20_000],
     ['the limit says', { maxWaitMs: 45_000, maxEndWaitMs: 45_000 }, 45_000],
     ['the limit says, where that is not at all', { maxWaitMs: 0, maxEndWaitMs: 0 }, 0],
-  ])('is for a library as long as %s', (_, rule, waitMs) => {
+  ])("for a library is as long as %s", (_, rule, waitMs) => {
     const library = holdOf(service, new Map([['user-agent', 'OpenAI/JS 7.79.0']]));
     expect(longestWaitMs(rule, library, true)).toBe(waitMs);
     expect(library.maxHoldMs).toBe(60_000);
   });
 
-  it('is what the limit says for an unknown client', () => {
+  it("is the limit's setting for an unknown client", () => {
     const unknown = new Map([['user-agent', 'curl/8']]);
     expect(holdOf(service, unknown)).toMatchObject({ maxHoldMs: 60_000, hasKnownTimeout: false });
   });
@@ -62,13 +62,13 @@ describe('a client that announces a deadline', () => {
   it.each([
     ['the wait is more than a quarter of it', 20, ''],
     ['the policy names a shorter wait', 600, ', onLimit: {maxWait: 2s}'],
-  ])('is denied at once where %s', async (_, seconds, more) => {
+  ])("is denied immediately if %s", async (_, seconds, more) => {
     governed = await startGoverned({ policies: limitOf(1, more) });
     expect([await ask(seconds), await ask(seconds)]).toEqual([200, 429]);
   });
 });
 
-describe('a client that is lost when it is denied', () => {
+describe("a client that does not retry denials", () => {
   let governed: Governed;
   afterEach(() => governed.close());
 
@@ -94,7 +94,7 @@ describe('a client that is lost when it is denied', () => {
     expect(await held).toBe(200);
   });
 
-  it('is denied at once where the policy says so', async () => {
+  it("is denied immediately if the policy requires it", async () => {
     const limits = [
       '{name: calls, unit: Requests, rates: [{limit: 1, window: 40s}], onLimit: {action: Deny}}',
     ];

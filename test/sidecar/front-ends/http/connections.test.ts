@@ -56,14 +56,14 @@ describe('a line that ends in a bare LF', () => {
     ['the extension of a chunk', `${CHUNKED}2;a\n{}\r\n0\r\n\r\n`],
     ['the data of a chunk', `${CHUNKED}2\r\n{}\n0\r\n\r\n`],
     ['a trailer', `${CHUNKED}2\r\n{}\r\n0\r\nA: 1\n\r\n`],
-  ])('is denied in a request: %s', async (_name, request) => {
+  ])('is rejected in a request: %s', async (_name, request) => {
     const client = await sent(request);
     await client.closed;
     expect(client.text()).toMatch(/^HTTP\/1\.1 400 .*not well-formed/s);
     expect(upstream.calls).toBe(0);
   });
 
-  it('makes a response a failure of the upstream', async () => {
+  it("in a response counts as an upstream failure", async () => {
     const client = await answered(GET, 'HTTP/1.1 200 OK\r\na: 1\ncontent-length: 2\r\n\r\nok');
     expect(headerOf(await client.answer(), 'flyball-reason')).toBe('UPSTREAM_BROKEN');
   });
@@ -94,7 +94,7 @@ describe('a flood of informational responses', () => {
   });
 });
 
-describe('a kept connection that the upstream closes', () => {
+describe('a keep-alive connection that the upstream closes', () => {
   it('while it is idle is replaced', async () => {
     const client = await sent(GET);
     const first = await upstream.next();
@@ -107,7 +107,7 @@ describe('a kept connection that the upstream closes', () => {
     expect((await client.answer()).status).toBe(200);
   });
 
-  it('under a POST fails the call, which is never sent twice', async () => {
+  it('during a POST fails the call, which is never sent twice', async () => {
     const client = await answered(GET, OK);
     await client.answer();
     await client.send(requestOf('POST /upstream/raw/x', ''));
@@ -118,8 +118,8 @@ describe('a kept connection that the upstream closes', () => {
   });
 });
 
-describe('a caller that closes its side after its request', () => {
-  it('has left: it gets no response, and its call ends', async () => {
+describe("a caller that half-closes after its request", () => {
+  it("is treated as disconnected and gets no response", async () => {
     const client = await sent(GET);
     const call = await upstream.next();
     client.socket.end();
@@ -128,7 +128,7 @@ describe('a caller that closes its side after its request', () => {
   });
 });
 
-describe('a caller of HTTP/1.0', () => {
+describe("an HTTP/1.0 caller", () => {
   const old = (lines: string[]): string => requestHead('GET /upstream/raw/x', lines).replace('1.1', '1.0');
 
   it('has its connection closed after one response', async () => {
@@ -153,11 +153,11 @@ describe('a caller of HTTP/1.0', () => {
 });
 
 describe('the connection of a caller', () => {
-  it('is announced to be kept for 65 s', async () => {
+  it("advertises a keep-alive timeout of 65 s", async () => {
     expect(headerOf(await (await answered(GET, OK)).answer(), 'keep-alive')).toBe('timeout=65');
   });
 
-  it('has pipelined requests answered in their order', async () => {
+  it("serves pipelined requests in order", async () => {
     const client = await answered(GET + requestHead('GET /nothing') + requestHead('GET /v1/about'), OK);
     const answers = [await client.answer(), await client.answer(), await client.answer()];
     expect(answers.map(({ status }) => status)).toEqual([200, 400, 200]);

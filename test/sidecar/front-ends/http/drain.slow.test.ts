@@ -1,4 +1,5 @@
-// Stopping: held calls are denied, open ones may end, what does not end in time is ended and settled.
+// Graceful shutdown: held calls are denied, and in-flight calls may finish. Those that take too long are aborted and
+// settled.
 
 import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -58,7 +59,7 @@ async function ask(client: RawClient): Promise<void> {
   await client.send(requestOf(CHAT, JSON.stringify(chatBody({ stream: true }))));
 }
 
-/** A call that has got its first event. */
+/** Starts a stream and waits for its first event. */
 async function openStream(
   port = governed.sidecar.port,
 ): Promise<{ readonly client: RawClient; readonly call: ScriptedCall }> {
@@ -80,8 +81,8 @@ async function readEnds(): Promise<readonly string[]> {
   return [...ends.values()];
 }
 
-describe('a sidecar that stops', () => {
-  it('denies what it holds and what comes, and lets open streams end', async () => {
+describe("a sidecar shutting down", () => {
+  it("denies held and new calls, and lets open streams finish", async () => {
     await start({ grace: 30_000 });
     const idle = open();
     await idle.send(requestHead('GET /v1/limits'));
@@ -106,7 +107,7 @@ describe('a sidecar that stops', () => {
     await first.call.write(chunk(EVENT) + chunk(DONE));
     await first.call.write('0\r\n\r\n');
     expect((await first.client.answer()).body.toString()).toBe(EVENT + EVENT + DONE);
-    // Its connection takes no further call: it is closed or answers that the sidecar stops.
+    // The connection accepts no more calls: it is closed, or returns a shutdown error.
     await ask(first.client);
     const further = await first.client.answer().catch(() => undefined);
     if (further !== undefined) expect(further.status).toBe(503);
@@ -135,7 +136,7 @@ describe('a sidecar that stops', () => {
     expect([denied.status, headerOf(denied, 'flyball-reason')]).toEqual([503, 'SHUTTING_DOWN']);
   });
 
-  it('ends what runs beyond its grace period, and settles it with what was seen', async () => {
+  it("aborts calls that outlast the grace period and settles their observed usage", async () => {
     await start({ grace: 50 });
     const { client, call } = await openStream();
     const body = open();
@@ -154,7 +155,7 @@ describe('a sidecar that stops', () => {
     expect(totals).toMatchObject({ admitted: 1, outputTokens: 5 });
   });
 
-  it('does not wait for connections that only exist', async () => {
+  it("does not wait for idle connections", async () => {
     await start({ grace: 30_000 });
     const silent = open();
     await silent.send('GET /v1/lim');
@@ -190,7 +191,7 @@ describe('the process', () => {
     expect(await process.exited).toBe(0);
   });
 
-  it('exits after its grace, whatever is open', async () => {
+  it("exits after its grace period even with open calls", async () => {
     await start({});
     const process = await startSidecarProcess(LIMITS, { openai: `${upstream.url}/v1` }, { grace: 100 });
     const { client } = await openStream(process.port);

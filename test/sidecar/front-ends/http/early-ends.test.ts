@@ -1,4 +1,4 @@
-// What a model call is charged if it ends early, by what its provider does after a disconnect.
+// What a model call is charged if it ends early, depending on what its provider does after a disconnect.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { SidecarSettings } from '../../../../sidecar/settings/settings.ts';
@@ -76,7 +76,7 @@ describe('a call that ends early', () => {
     await call.body;
     const leave = async (): Promise<void> => {
       leaving.abort();
-      // The sidecar sees the closed connection before it has answered a later request.
+      // The sidecar notices the closed connection before it responds to a later request.
       await readGauges(governed);
       await readGauges(governed);
     };
@@ -96,12 +96,12 @@ describe('a call that ends early', () => {
     return (await readUsed(governed)).output;
   }
 
-  describe.each([LEARNED, STRICT])('where generation continues, under %s', (limit) => {
-    it('is read to its end, keeps its slot until then, and is charged the report', async () => {
+  describe.each([LEARNED, STRICT])("at a provider that keeps generating, under %s", (limit) => {
+    it("is drained, keeps its slot until then, and is charged the reported usage", async () => {
       await start(limit);
       const { call, response, leave } = await peek('mistral');
       await leave();
-      // More than the buffers of any socket take, so this needs a reader.
+      // Larger than any socket buffer, so the write completes only if it is read.
       await call.write(chunk(`: ${'.'.repeat(8_000_000)}\n\n`));
       expect(await readGauges(governed)).toEqual([1, 0, 1]);
       await call.write(REST);
@@ -111,7 +111,7 @@ describe('a call that ends early', () => {
       expect(warnings).toEqual([]);
     });
 
-    it('is charged the report if the client left before the head', async () => {
+    it("is charged the reported usage if the client disconnected before the headers", async () => {
       await start(limit);
       const { call, leave } = await send('openrouter', false);
       await leave();
@@ -132,7 +132,7 @@ describe('a call that ends early', () => {
     });
   });
 
-  it('is aborted at once where generation stops, and charged what was generated', async () => {
+  it("is aborted immediately if the provider stops generating, and charged what was generated", async () => {
     await start(LEARNED);
     const { call, leave } = await peek('xai');
     await leave();
@@ -141,7 +141,7 @@ describe('a call that ends early', () => {
     expect(warnings).toEqual([]);
   });
 
-  it('is charged what a model can write in its time where generation stops, under a strict limit', async () => {
+  it("is charged the maximum output for its duration under a strict limit if generation stops", async () => {
     await start(STRICT);
     const { response, leave } = await peek('xai');
     await leave();
@@ -197,7 +197,7 @@ describe('a call that ends early', () => {
     it.each([
       LEARNED,
       STRICT,
-    ])('is reported at what it is charged if the client leaves, under %s', async (limit) => {
+    ])("is reported at the charged amount if the client disconnects, under %s", async (limit) => {
       await start(limit);
       await (await post('openai/v1/responses', JOB)).leave();
       const charged = await chargedOutput();

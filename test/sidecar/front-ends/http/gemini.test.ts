@@ -1,4 +1,4 @@
-// Calls of the Gemini API that the other providers have no like of. The judge is the provider's own meter.
+// Gemini API calls that have no equivalent at other providers, checked against the provider's meter.
 
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
@@ -22,7 +22,7 @@ function post(path: string, body: object, headers: Record<string, string> = { 'x
   return fetch(governed.geminiBaseUrl + path, { method: 'POST', headers, body: JSON.stringify(body) });
 }
 
-describe('a call of Gemini', () => {
+describe("a Gemini call", () => {
   it.each([
     ['streamed as one list', `${MODEL}:streamGenerateContent`, geminiBody()],
     ['of the other version', `${MODEL.replace('v1beta', 'v1')}:generateContent`, geminiBody()],
@@ -73,11 +73,12 @@ describe('a call of Gemini', () => {
     const response = await answered;
     await response.text();
     const { settle } = await readRecord(governed, response);
-    // Above 200,000 tokens: $4 for input, $0.40 from the cache, $18 for output, each for a million; a search is $0.014.
+    // Above 200,000 tokens: $4 for input, $0.40 from the cache, $18 for output, all per million tokens; a search is
+    // $0.014.
     expect(settle).toMatchObject({ costMicros: 200_000 * 4 + 100_000 * 0.4 + 1_500 * 18 + 2 * 14_000 });
   });
 
-  it('that could cost what cannot be read is denied, and says so in the words of Google', async () => {
+  it("with a cost that cannot be metered is denied in Google's error format", async () => {
     const response = await post('/v1beta/models/veo-5:predictLongRunning', { instances: [] });
     expect([response.status, await response.json()]).toMatchObject([
       403,
@@ -86,7 +87,7 @@ describe('a call of Gemini', () => {
     expect(governed.provider.meter.total().calls).toBe(0);
   });
 
-  it('brings its key to the provider in the query too, and nowhere else', async () => {
+  it("forwards a key in the query string only to the provider", async () => {
     const response = await post(`${MODEL}:generateContent?key=very-secret`, geminiBody(), {});
     expect(response.status).toBe(200);
     await response.text();

@@ -1,4 +1,4 @@
-// Requests that are broken or hostile: each gets a clear answer or a closed connection, none reaches the provider.
+// Requests that are broken or hostile: each gets a clear error or a closed connection, and none reaches the provider.
 
 import { randomBytes } from 'node:crypto';
 import { brotliCompressSync, gzipSync, zstdCompressSync } from 'node:zlib';
@@ -27,7 +27,7 @@ let governed: Governed;
 
 beforeEach(() => start({ maxBody: MIB }));
 
-/** Whatever was sent: nothing was called, nothing is open, and the next call is served. */
+/** After every test, check that nothing reached the provider, nothing is open, and the next call succeeds. */
 afterEach(async () => {
   await untilClear(governed);
   expect(governed.provider.meter.total().calls).toBe(0);
@@ -61,7 +61,7 @@ async function answerTo(bytes: string | Buffer): Promise<RawAnswer> {
   return client.answer();
 }
 
-/** A request that says nothing about its body but what these lines say. */
+/** A request with no body headers other than those in `lines`. */
 function rawRequest(line: string, lines: readonly string[] = [], body = ''): string {
   return requestHead(line, lines) + body;
 }
@@ -69,7 +69,7 @@ function rawRequest(line: string, lines: readonly string[] = [], body = ''): str
 const CHAT = 'POST /openai/v1/chat/completions';
 const MESSAGES = 'POST /anthropic/v1/messages';
 
-/** Status, class and reason; the class is read where the dialect of the answer has it. */
+/** The status, class and reason. The class's location depends on the response's dialect. */
 function signalOf(answer: RawAnswer): readonly unknown[] {
   const body = JSON.parse(answer.body.toString());
   return [answer.status, (body.error?.flyball ?? body.flyball).class, headerOf(answer, 'flyball-reason')];
@@ -78,7 +78,7 @@ function signalOf(answer: RawAnswer): readonly unknown[] {
 const MALFORMED = [400, 'INVALID', 'MALFORMED_REQUEST'];
 const TOO_LARGE = [413, 'TOO_LARGE', 'BODY_TOO_LARGE'];
 
-describe('what is no HTTP/1.1', () => {
+describe("invalid HTTP/1.1", () => {
   it.each([
     ['no request', 'GARBAGE\r\n\r\n'],
     ['HTTP/0.9', 'GET /openai/v1/models\r\n\r\n'],
@@ -119,7 +119,7 @@ describe('what is no HTTP/1.1', () => {
     ],
     ['headers of 70 KB', rawRequest('GET /openai/v1/models', [`X: ${'x'.repeat(70_000)}`])],
     ['a path of 70 KB', rawRequest(`GET /${'x'.repeat(70_000)}`)],
-  ])('is answered as such, and its connection ends: %s', async (_name, bytes) => {
+  ])("is rejected and its connection is closed: %s", async (_name, bytes) => {
     const client = open();
     await client.send(bytes);
     const answer = await client.answer();
@@ -129,7 +129,7 @@ describe('what is no HTTP/1.1', () => {
     expect(client.text().match(/HTTP\/1\.1 /g)).toHaveLength(1);
   });
 
-  it('may be a false start of HTTP/2, which ends at once', async () => {
+  it("with a bad HTTP/2 preface is closed immediately", async () => {
     const client = open();
     await client.send('PRI * HTTP/2.0\r\n\r\nXX\r\n\r\n');
     await client.closed;
@@ -260,7 +260,7 @@ describe('a body that cannot be read', () => {
     for (const line of [CHAT, MESSAGES]) {
       const answer = await answerTo(requestOf(line, body));
       expect(signalOf(answer)).toEqual(MALFORMED);
-      // The problem is named, and none of the caller's text is repeated.
+      // The error names the problem without echoing the caller's text.
       expect(answer.body.toString()).not.toMatch(/cheap|dear|mmmm/);
       expect(answer.body.length).toBeLessThan(2_048);
     }
@@ -271,7 +271,7 @@ describe('a body that cannot be read', () => {
     const client = open();
     for (const body of [nested(60), `{"model":"m","messages":[],"metadata":{${keys}}}`]) {
       await client.send(requestOf(CHAT, body));
-      // It went through: what the mock says about it is its own error, or its answer.
+      // The request was forwarded, so the response or error comes from the mock.
       const answer = await client.answer();
       expect(headerOf(answer, 'flyball-origin')).toBeUndefined();
     }
@@ -282,7 +282,7 @@ describe('a body that cannot be read', () => {
 });
 
 describe('a body that is too large', () => {
-  it('by its own account is rejected before a byte of it is read', async () => {
+  it("by its declared length is rejected before any of it is read", async () => {
     const answer = await answerTo(rawRequest(CHAT, [`Content-Length: ${200 * MIB}`]));
     expect(signalOf(answer)).toEqual(TOO_LARGE);
     const waiting = open();
@@ -305,13 +305,13 @@ describe('a body that is too large', () => {
     const client = open();
     await client.send(rawRequest(CHAT, [framing]));
     while (!client.socket.destroyed && client.socket.bytesWritten < 200 * MIB) await client.send(piece);
-    // What is buffered on the way, and what is dropped so that the answer arrives.
+    // Allow for socket buffers, and for bytes discarded so that the response can be delivered.
     expect(client.socket.bytesWritten).toBeLessThan(32 * MIB);
     expect(client.text()).toContain('flyball-reason: BODY_TOO_LARGE');
     await client.closed;
   });
 
-  it('is rejected with an answer that its sender can read, however much had come', async () => {
+  it("is rejected with a response that the sender can read, however much was sent", async () => {
     await restart({ maxBody: 12 * MIB });
     const client = connect(governed.sidecar.port, { staysOpen: true });
     const piece = `100000\r\n${' '.repeat(MIB)}\r\n`;
@@ -320,7 +320,7 @@ describe('a body that is too large', () => {
     expect(signalOf(await client.answer())).toEqual(TOO_LARGE);
     await client.send(`${piece}${piece}0\r\n\r\n`);
     client.socket.end();
-    // A server that closed at once would have answered these bytes with a reset.
+    // A server that closed immediately would have responded to these bytes with a reset.
     expect(await client.closed).toBe(false);
   });
 });
@@ -352,10 +352,10 @@ describe('a compressed body', () => {
 });
 
 describe('a request that comes too slowly', () => {
-  /** Longer than a busy machine takes, and shorter than anybody waits who looks at no clock. */
+  /** Long enough for a busy machine, but short enough to detect a missing timeout. */
   const BOUND_MS = 25_000;
 
-  it('is answered and ended within its time, in its head or in its body, while others are served', async () => {
+  it("times out in its headers or body while other requests are served", async () => {
     await restart({ headersTimeout: 1_000, requestTimeout: 1_000 });
     const startMs = performance.now();
     const slow = Array.from({ length: 200 }, (_, i) => {
@@ -377,7 +377,7 @@ describe('a request that comes too slowly', () => {
     expect(performance.now() - startMs).toBeLessThan(BOUND_MS);
   });
 
-  it('is not kept alive by a byte now and then', async () => {
+  it("is not kept alive by trickling bytes", async () => {
     await restart({ headersTimeout: 1_000, requestTimeout: 60_000 });
     const client = open();
     const startMs = performance.now();

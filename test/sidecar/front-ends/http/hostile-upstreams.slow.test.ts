@@ -1,5 +1,5 @@
-// Upstreams that are broken or hostile: the caller gets an answer or sees a broken transfer, nothing stays open, and no
-// answer costs more than its bytes.
+// Broken or hostile upstreams: the caller gets a response or a broken transfer, nothing stays open, and processing cost
+// is proportional to response size.
 
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -17,14 +17,14 @@ import {
   STREAM_HEAD,
 } from './scripted-upstream.ts';
 
-/** Set only where an upstream is to be too slow: a busy machine is idle for a moment too. */
+/** Only set in tests of slow upstreams, because a busy machine can also stall briefly. */
 const TIMEOUT_MS = 1_000;
 const LIMITS = policyOf([
   '{name: requests, unit: Requests, rates: [{limit: 1k, window: 744h}]}',
   '{name: tokens, unit: TotalTokens, rates: [{limit: 100k, window: 744h}], match: {kinds: [LLM]}}',
   '{name: slots, unit: Concurrency, max: 4}',
 ]);
-/** What hostile answers cost is not to end the test. */
+/** A limit high enough that hostile responses cannot exhaust it. */
 const ROOMY = policyOf(['{name: tokens, unit: TotalTokens, rates: [{limit: 100G, window: 1h}]}']);
 const HEAD = 'HTTP/1.1 200 OK\r\n';
 const JSON_HEAD = `${HEAD}content-type: application/json\r\n`;
@@ -70,7 +70,7 @@ function callOf(caller: Caller, stream = false, lines: readonly string[] = []): 
   return requestOf(LINES[caller], JSON.stringify(body), lines);
 }
 
-/** Starts a call and hands over both ends of it. */
+/** Starts a call and returns its client and upstream ends. */
 async function call(
   caller: Caller,
   { stream = false, port = governed.sidecar.port, lines = [] as readonly string[] } = {},
@@ -91,14 +91,14 @@ async function callAll(): Promise<
   return pairs;
 }
 
-/** The next call is served as if nothing had been. */
+/** Expects the next call to succeed normally. */
 async function expectNextCallServed(): Promise<void> {
   const { client, at } = await call('raw');
   await at.write(`${HEAD}content-length: 4\r\n\r\nnext`);
   expect((await client.answer()).body.toString()).toBe('next');
 }
 
-describe('an upstream that fails before its answer begins', () => {
+describe('an upstream that fails before its response begins', () => {
   const FAULTS: readonly (readonly [string, (at: ScriptedCall) => void, number, string])[] = [
     ['closes', (at) => at.socket.end(), 502, 'UPSTREAM_BROKEN'],
     ['resets', (at) => at.socket.resetAndDestroy(), 502, 'UPSTREAM_BROKEN'],
@@ -154,7 +154,7 @@ describe('an upstream that fails before its answer begins', () => {
 
   it.each(
     FAULTS,
-  )('is answered for in the caller’s own words: it %s', async (_name, fault, status, reason) => {
+  )("produces an error in the caller's API format when it %s", async (_name, fault, status, reason) => {
     if (reason === 'UPSTREAM_TIMEOUT') await restart({ upstreamTimeout: TIMEOUT_MS });
     const pairs = await callAll();
     for (const { at } of pairs) fault(at);
@@ -174,13 +174,13 @@ describe('an upstream that fails before its answer begins', () => {
     await untilClear(governed);
     const used = await readUsed(governed);
     expect(used).toMatchObject({ requests: 3, slots: 0 });
-    // Who is only slow may have worked all the while.
+    // An upstream that timed out may have been generating tokens the whole time.
     expect((used.tokens ?? 0) > 0).toBe(reason === 'UPSTREAM_TIMEOUT');
     await expectNextCallServed();
   });
 });
 
-describe('an upstream that fails after its answer has begun', () => {
+describe('an upstream that fails after its response has begun', () => {
   const CUTS: readonly (readonly [string, string, (at: ScriptedCall) => void])[] = [
     ['stalls in a stream', STREAM_HEAD + chunk(EVENT), () => undefined],
     ['stalls before the first byte of its body', STREAM_HEAD, () => undefined],
@@ -204,7 +204,7 @@ describe('an upstream that fails after its answer has begun', () => {
   const settingsFor = (name: string): Partial<SidecarSettings> =>
     name.startsWith('stalls') ? { streamTimeout: TIMEOUT_MS } : {};
 
-  it.each(CUTS)('breaks the transfer: it %s', async (name, bytes, cut) => {
+  it.each(CUTS)("aborts the transfer when it %s", async (name, bytes, cut) => {
     await restart(settingsFor(name));
     const pairs = await callAll();
     for (const { client, at } of pairs) {
@@ -229,11 +229,11 @@ describe('an upstream that fails after its answer has begun', () => {
   });
 });
 
-describe('an upstream that says more than its length', () => {
+describe("an upstream that sends more than its Content-Length", () => {
   it.each([
     ['a few bytes', ' and more'],
     ['a whole answer', `${HEAD}content-length: 6\r\nflyball-decision: forged\r\n\r\npoison`],
-  ])('is read up to its length, and never by the next call: %s', async (_name, surplus) => {
+  ])("is read only up to that length, and the excess never reaches the next call: %s", async (_name, surplus) => {
     for (const caller of CALLERS) {
       const { client, at } = await call(caller);
       await at.write(`${HEAD}content-length: 7\r\n\r\nexactly${surplus}`);
@@ -247,7 +247,7 @@ describe('an upstream that says more than its length', () => {
   });
 });
 
-describe('an upstream that sends nonsense', () => {
+describe("an upstream that sends malformed data", () => {
   const usage = 'data: {"choices":[],"usage":{"prompt_tokens":11,"completion_tokens":7}}\n\ndata: [DONE]\n\n';
 
   it.each([
@@ -265,7 +265,7 @@ describe('an upstream that sends nonsense', () => {
       ),
     ],
     ['nesting without end', Buffer.from(`data: ${'{"usage":['.repeat(10_000)}\n\n`)],
-  ])('is passed on byte for byte, and its usage is found all the same: %s', async (_name, nonsense) => {
+  ])("is forwarded byte for byte, and its usage is still found: %s", async (_name, nonsense) => {
     const { client, at } = await call('openai', { stream: true });
     const body = Buffer.concat([Buffer.from(EVENT), nonsense, Buffer.from(EVENT)]);
     await at.write(STREAM_HEAD);
@@ -273,7 +273,7 @@ describe('an upstream that sends nonsense', () => {
     await at.write(chunk(usage));
     await at.write('0\r\n\r\n');
     const answer = await client.answer();
-    // The usage event was asked for by us.
+    // The sidecar requested the usage event, not the client.
     expect(answer.body.equals(Buffer.concat([body, Buffer.from('data: [DONE]\n\n')]))).toBe(true);
     const { settle } = await readRecord(governed, answer);
     expect(settle).toMatchObject({ outcome: 'ok', estimated: false, inputTokens: 11, outputTokens: 7 });
@@ -285,7 +285,7 @@ describe('an upstream that sends nonsense', () => {
     ['negative', '{"prompt_tokens":-5,"completion_tokens":-5}'],
     ['fractions', '{"prompt_tokens":1.5,"completion_tokens":0.1}'],
     ['of another kind', '{"prompt_tokens":{},"completion_tokens":[]}'],
-  ])('reports usage that no limit breaks on: %s', async (_name, reported) => {
+  ])("cannot corrupt a limit with its reported usage: %s", async (_name, reported) => {
     const { client, at } = await call('openai');
     const body = `{"usage":${reported}}`;
     await at.write(`${JSON_HEAD}content-length: ${body.length}\r\n\r\n${body}`);
@@ -297,7 +297,7 @@ describe('an upstream that sends nonsense', () => {
   });
 });
 
-describe('an answer costs no more than its bytes', () => {
+describe("the cost of processing a response is bounded by its size", () => {
   const BYTES = 2 * 1_024 * 1_024;
   const MAX_FACTOR = 20;
   const MAX_GROWTH_BYTES = 96 * 1_024 * 1_024;
@@ -308,7 +308,7 @@ describe('an answer costs no more than its bytes', () => {
   });
   afterEach(() => sidecar.close());
 
-  /** Sends these bytes as the answer to a call and reads them all; what the sidecar used for it. */
+  /** Sends these bytes as a call's response and reads them all. Returns the sidecar's resource usage. */
   async function costOf(head: string, bytes: Buffer, stream: boolean): Promise<ProcessUse> {
     const before = await sidecar.measure();
     const { client, at } = await call('openai', {
@@ -354,7 +354,7 @@ describe('an answer costs no more than its bytes', () => {
     ],
   ];
 
-  it('whatever they are', { timeout: 180_000 }, async ({ annotate }) => {
+  it("for any content", { timeout: 180_000 }, async ({ annotate }) => {
     const benign = fill(`${EVENT}`);
     await costOf(EVENTS_HEAD, benign, true);
     const normal: number[] = [];

@@ -1,4 +1,4 @@
-// Who is calling: the path, then headers, then the protocol's own fields, then what the process knows.
+// Caller identity comes from the path, then headers, then protocol fields, then the process's defaults.
 
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
@@ -40,7 +40,7 @@ describe('the agent', () => {
     `@${'a'.repeat(64)}`,
     '@-a',
     '@a@b',
-  ])('cannot be called %j', async (segment) => {
+  ])('cannot be named %j', async (segment) => {
     await start();
     const { status, headers } = await askChat(
       { openaiBaseUrl: `${governed.url}/${segment}/openai/v1` },
@@ -85,7 +85,7 @@ describe('the user', () => {
 describe('the session', () => {
   const ORDER = ['x-claude-code-session-id', 'session-id', 'session_id', 'x-session-id', 'flyball-session'];
 
-  it('is that of the first header in their order, then the field of the body, then the pod', async () => {
+  it("comes from the highest-priority header, then the body field, then the pod", async () => {
     await start();
     const headers = Object.fromEntries(ORDER.map((name) => [name, `from-${name}`]));
     for (const name of ORDER) {

@@ -36,13 +36,13 @@ afterEach(async () => {
 
 const connect = createRawClients();
 
-/** No two places of its text are alike. */
+/** A chat request whose text never repeats. */
 function chatOf(fields: string, words: number): string {
   const content = Array.from({ length: words }, (_, at) => `\\"${at}\\"`).join('é');
   return `{"model":"gpt-5-mini","messages":[{"role":"user","content":"${content}"}]${fields}}`;
 }
 
-it('a body of many slices arrives as it was sent, with the question for usage at its end', async () => {
+it("a multi-slice body is forwarded intact with the usage option appended", async () => {
   await connect(governed.sidecar.port).send(requestOf(CHAT, chatOf(',"stream":true', 200_000)));
   const asking = chatOf(',"stream":true,"stream_options":{"include_usage":true}', 200_000);
   expect((await (await upstream.next()).body).equals(Buffer.from(asking))).toBe(true);
@@ -51,12 +51,12 @@ it('a body of many slices arrives as it was sent, with the question for usage at
 it.each([
   ['a model call', (messages: Messages, done: () => void) => readParsedBody(messages, READING, done)],
   ['a tool call', (messages: Messages, done: () => void) => readToolBody(messages, READING, done)],
-])('the large body of %s that has come whole leaves turns to others', async (_, read) => {
+])("a fully received large body of %s yields to other requests", async (_, read) => {
   const bytes = Buffer.from(chatOf('', 1_000_000));
   const body = incoming(bytes.length);
   body.push(bytes, true);
   let isDone = false;
-  // The cast holds: nothing else of a request is read.
+  // The cast is safe because no other request fields are read.
   read({ request: { fields: [] } as unknown, body, connection: { id: 1, isOpen: true } } as Messages, () => {
     isDone = true;
   });
@@ -93,7 +93,7 @@ it.each([
   expect(taken.equals(sent)).toBe(true);
 });
 
-it('a body that was to be read whole can still flow on in pieces', () => {
+it("a body marked for buffering can still be streamed", () => {
   const body = incoming(MIB);
   body.watch(() => undefined, MIB);
   body.push(Buffer.from('first'), false);
@@ -103,7 +103,7 @@ it('a body that was to be read whole can still flow on in pieces', () => {
   expect([...first, String(body.take())]).toEqual(['first', 'first', 'second']);
 });
 
-it('a body that was denied at the gate does not flow on after a pause, while it is discarded', () => {
+it("a denied body that is being discarded is not forwarded after a pause", () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const body = incoming('chunked');

@@ -1,4 +1,4 @@
-// Heads of up to 64 KiB pass on every way to an upstream, and a larger one gets a message with that size.
+// Headers of up to 64 KiB are accepted on every route to an upstream. Larger ones get an error that states the limit.
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, request } from 'node:http';
@@ -24,7 +24,9 @@ function padding(count: number, bytes: number): Record<string, string> {
 
 const countOf = (headers: object): number => Object.keys(headers).filter((name) => /^x-\d/.test(name)).length;
 
-/** Answers `/COUNT/BYTES` with that padding, and says how many headers of padding it got. It also plays a proxy. */
+/**
+ * Responds to `/COUNT/BYTES` with that padding, and reports how many padding headers it received. Also acts as a proxy.
+ */
 const upstream = createServer(ROOMY, ({ url = '', headers }, response) => {
   const [count = 0, bytes = 0] = url.split('/').slice(-2).map(Number);
   response.writeHead(200, padding(count, bytes)).end(String(countOf(headers)));
@@ -95,7 +97,7 @@ describe.each<[string, (path: string, headers: Headers) => Promise<Answer>]>([
     [1, 66_000],
     [5_000, 70_000],
     [2, 100_000],
-  ])('a request with %i headers of %i bytes is told the size', async (count, bytes) => {
+  ])("a request with %i headers of %i bytes is rejected with the size", async (count, bytes) => {
     const body = expect.stringContaining('larger than 65536 bytes');
     expect(await ask('/0/0', padding(count, bytes))).toMatchObject({ status: 400, body });
   });
@@ -117,7 +119,7 @@ it('a head of exactly 64 KiB passes', async () => {
   expect([await statusOf(65_536), await statusOf(65_537)]).toEqual([200, 400]);
 });
 
-it('a WebSocket opens with large heads in both directions', async () => {
+it('a WebSocket opens with large headers in both directions', async () => {
   const headers = padding(1, 65_000);
   const socket = new WebSocket(`${direct.url}/openai/v1/responses`, { ...ROOMY, headers });
   onTestFinished(() => socket.terminate());

@@ -1,4 +1,4 @@
-// A prompt that alone is larger than a whole budget.
+// A single prompt that exceeds an entire budget.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ControlWorld } from '../../../operator/control-world.ts';
@@ -35,7 +35,7 @@ async function reasonOf({ url }: Governed, [path, body]: [string, object]): Prom
 
 const words = (count: number): string => 'word '.repeat(count);
 
-describe('a prompt that plainly exceeds a whole budget', () => {
+describe("a prompt that clearly exceeds the entire budget", () => {
   it.each([
     TOKENS,
     DOLLARS,

@@ -1,4 +1,4 @@
-// What a call is charged once its answer has said its last word, however the connection ends.
+// What a call is charged after its response's final event, however the connection ends.
 
 import { randomBytes } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
@@ -47,7 +47,7 @@ const dataOf = (...events: readonly object[]): string =>
 
 const TEXT = 'The quick brown fox. '.repeat(100);
 
-describe('a caller that leaves behind the last word', () => {
+describe("a caller that disconnects after the final event", () => {
   it.each([
     [
       '/openai/v1/chat/completions',
@@ -81,11 +81,11 @@ describe('a caller that leaves behind the last word', () => {
       ),
       'STOP',
     ],
-  ])('of %s had all of it, and is charged the report', async (path, events, lastWord) => {
+  ])("of %s counts as complete and is charged the reported usage", async (path, events, lastWord) => {
     const leave = new AbortController();
     const answered = post(path, leave.signal);
     const call = await upstream.next();
-    // The transfer itself has no end.
+    // The HTTP response itself is never terminated.
     await call.write(STREAM_HEAD + chunk(events));
     const response = await answered;
     const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
@@ -98,8 +98,8 @@ describe('a caller that leaves behind the last word', () => {
   });
 });
 
-describe('an encoded answer of several mebibytes', () => {
-  it('reaches its caller as it is, and is charged the report', async () => {
+describe('an encoded response of several mebibytes', () => {
+  it("reaches its caller unchanged and is charged the reported usage", async () => {
     const content = randomBytes(4_194_304).toString('base64');
     const usage = { prompt_tokens: 300, completion_tokens: 7 };
     const body = gzipSync(JSON.stringify({ choices: [{ message: { content } }], usage }), { level: 1 });

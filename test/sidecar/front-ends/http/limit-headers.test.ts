@@ -23,14 +23,14 @@ function namesIn(headers: readonly string[], name: string): string[] {
   return [...value.matchAll(/"policy\/([a-z]+)"/g)].map((match) => match[1] ?? '');
 }
 
-/** Sorts all, keeps the first of each name, cuts. */
+/** The reference implementation: sorts, keeps the first entry for each name, and truncates. */
 function reference(given: readonly Given[]): string[] {
   const names = given.toSorted((a, b) => b.usedPercent - a.usedPercent).map(({ limit }) => limit);
   return [...new Set(names)].slice(0, 4);
 }
 
-describe('the limits of an answer', () => {
-  it('adds nothing where no limit applies', () => {
+describe("limit header generation", () => {
+  it('adds nothing if no limit applies', () => {
     expect(headersOf([])).toEqual([]);
   });
 
@@ -50,7 +50,7 @@ describe('the limits of an answer', () => {
     expect(looks).toBeLessThan(10 * standings.length);
   });
 
-  it('says of each limit what is left and when it is full again, and warns from its first band on', () => {
+  it("reports each limit's remainder and reset time, and warns from the first threshold", () => {
     const given = [
       { limit: 'calls', usedPercent: 10, windowMs: 60_000 },
       { limit: 'tokens', usedPercent: 90, windowMs: 3_600_000 },
@@ -65,7 +65,7 @@ describe('the limits of an answer', () => {
     ]);
   });
 
-  it('says nothing of a time where slots are given back', () => {
+  it("omits the reset time for concurrency limits", () => {
     expect(headersOf([{ limit: 'slots', usedPercent: 50, windowMs: 0 }])).toEqual([
       'ratelimit-policy',
       '"policy/slots";q=100;qu="requests"',
@@ -74,7 +74,7 @@ describe('the limits of an answer', () => {
     ]);
   });
 
-  it('names each limit once, by its tightest window, the tightest four in their order', () => {
+  it("lists the four tightest limits in order, each by its tightest window", () => {
     const given = fc.record({
       limit: fc.constantFrom('a', 'b', 'c', 'd', 'e', 'f'),
       usedPercent: fc.nat({ max: 12 }),

@@ -1,4 +1,5 @@
-// Near the end of a strict limit: the cap of a call is lowered in its body, and the provider's books show that it holds.
+// When a strict limit is nearly exhausted, the request's output cap is lowered. The provider's meter confirms that the
+// limit holds.
 
 import { afterEach, describe, expect, it } from 'vitest';
 import { describeDecision } from '../../../../cli/explain/explain.ts';
@@ -11,7 +12,7 @@ const OUTPUT = '{name: output, unit: OutputTokens, reserve: Strict, budget: {lim
 let governed: Governed;
 afterEach(() => governed.close());
 
-/** A provider that writes as much as it may. */
+/** Uses a provider that always generates up to the cap. */
 async function start(
   limit = OUTPUT,
   outputTokens = 5_000,
@@ -31,7 +32,7 @@ async function post(path: string, body: unknown): Promise<Response> {
 
 const messages = [{ role: 'user', content: 'hello' }];
 
-describe('a call whose cap does not fit', () => {
+describe("a call whose output cap does not fit", () => {
   it.each([
     ['/openai/v1/chat/completions', { model: 'gpt-5-mini', messages, max_completion_tokens: 4_000 }],
     ['/openai/v1/chat/completions', { model: 'gpt-5-mini', messages }],
@@ -44,7 +45,7 @@ describe('a call whose cap does not fit', () => {
     ['/openai/v1/responses', { model: 'gpt-5-mini', input: 'hello', max_output_tokens: 4_000 }],
     ['/openai/v1/responses', { model: 'gpt-5-mini', input: 'hello' }],
     ['/anthropic/v1/messages', { model: 'claude-haiku-4-5', messages, max_tokens: 64_000 }],
-  ])('goes out with what is free: %s %j', async (path, body) => {
+  ])("is sent with the cap lowered to the available amount: %s %j", async (path, body) => {
     await start();
     const answer = await post(path, body);
     await answer.text();
@@ -54,14 +55,14 @@ describe('a call whose cap does not fit', () => {
     expect(await readUsed(governed)).toEqual({ output: 1_000 });
   });
 
-  it('gives each of its answers a part of it', async () => {
+  it("splits the lowered cap among its choices", async () => {
     await start();
     const answer = await askChat(governed, chatBody({ n: 3, max_completion_tokens: 4_000 }));
     expect(answer.headers.get('flyball-output-cap')).toBe('333');
     expect(governed.provider.meter.total().outputTokens).toBe(999);
   });
 
-  it('is counted, logged and explained as cut when its answer ends there', async () => {
+  it("is counted, logged and explained as truncated if its response reaches the cap", async () => {
     await start();
     const entry = await readRecord(
       governed,
@@ -72,7 +73,7 @@ describe('a call whose cap does not fit', () => {
     expect(describeDecision(entry)).toMatch(/at most 1000 output tokens .*cut at that cap/s);
   });
 
-  it('is not cut when its answer is shorter, and leaves the rest to the next one', async () => {
+  it("is not marked truncated if its response is shorter, and refunds the rest", async () => {
     await start(OUTPUT, 24);
     for (const cap of ['1000', '976', '952']) {
       const answer = await askChat(governed, chatBody({ max_completion_tokens: 4_000 }));
@@ -95,13 +96,13 @@ describe('a call whose cap does not fit', () => {
     expect(inputTokens + outputTokens).toBeLessThanOrEqual(900);
   });
 
-  it('is too large only where the least that such calls need does not fit', async () => {
+  it("is too large only if the minimum for such calls does not fit", async () => {
     await start(OUTPUT.replace('1000', '300'));
     expect((await askChat(governed, chatBody({ max_completion_tokens: 4_000 }))).status).toBe(413);
     expect((await askChat(governed, chatBody({ max_completion_tokens: 300 }))).status).toBe(200);
   });
 
-  it('keeps more than it may think', async () => {
+  it("keeps a cap above its thinking budget", async () => {
     await start();
     const thinking = (budget_tokens: number) => ({ type: 'enabled', budget_tokens });
     const body = { model: 'claude-haiku-4-5', messages, max_tokens: 64_000 };
@@ -115,7 +116,7 @@ describe('a call whose cap does not fit', () => {
 });
 
 describe('a call without a cap to a model whose maximum is not known', () => {
-  it('is given one, since nothing else bounds it, and a larger one after answers that ended there', async () => {
+  it("gets a cap, which grows after responses reach it", async () => {
     await start(OUTPUT.replace('1000', '100k'));
     const ask = async (): Promise<number> => {
       const answer = await askChat(governed, chatBody({ model: 'llama', max_completion_tokens: undefined }));
@@ -128,7 +129,7 @@ describe('a call without a cap to a model whose maximum is not known', () => {
 });
 
 describe('with --strict-caps keep', () => {
-  it('a cap that does not fit denies the call, and tools of the provider do not', async () => {
+  it("a cap that does not fit denies the call, but provider-side tools do not", async () => {
     await start(OUTPUT, 24, { settings: { strictCaps: 'keep' } });
     expect((await askChat(governed, chatBody({ max_completion_tokens: 4_000 }))).status).toBe(413);
     const tools = [{ type: 'web_search' }];
@@ -144,14 +145,14 @@ describe('with --strict-caps keep', () => {
 });
 
 describe('a call under a strict limit', () => {
-  it('goes out byte for byte while its cap fits', async () => {
+  it("is forwarded byte for byte if its cap fits", async () => {
     await start(OUTPUT, 24);
     const answer = await askChat(governed, chatBody({ max_completion_tokens: 40 }));
     expect(answer.headers.get('flyball-output-cap')).toBeNull();
     expect((await readRecord(governed, answer)).decision.outputCap).toBe(0);
   });
 
-  it('is denied with the fix where the provider runs tools within it', async () => {
+  it("is denied with a fix if it uses provider-side tools", async () => {
     await start();
     const search = [{ type: 'web_search_20250305', name: 'web_search' }];
     for (const [path, body] of [
@@ -165,7 +166,7 @@ describe('a call under a strict limit', () => {
     }
   });
 
-  it('passes with such tools under a learned limit', async () => {
+  it("may use provider-side tools if the limit is learned instead", async () => {
     await start(OUTPUT.replace('Strict', 'Learned'), 24);
     const answer = await post('/openai/v1/responses', {
       model: 'gpt-5-mini',

@@ -1,4 +1,4 @@
-// What the sidecar answers itself.
+// Routes that the sidecar serves itself.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parsePrometheusText } from '../../../lib/runtime/prometheus-text.ts';
@@ -22,7 +22,7 @@ beforeEach(async () => {
 afterEach(async () => governed.close());
 
 describe('GET /v1/limits', () => {
-  it('shows every limit as full before the first call, with the asker’s keys', async () => {
+  it("shows every limit as full before the first call, with the caller's keys", async () => {
     expect(await readLimits(governed)).toEqual({
       agent: 'agent',
       namespace: 'default',
@@ -71,7 +71,7 @@ describe('GET /v1/limits', () => {
     });
   });
 
-  it('charges nothing, makes no bucket and takes no slot, however often it is asked', async () => {
+  it("never charges, creates a bucket or takes a slot", async () => {
     for (let i = 0; i < 20; i++) await readLimits(governed, { 'flyball-user': `user-${i}` }, `/@agent-${i}`);
     expect(await readMetric(governed, 'flyball_buckets')).toBe(0);
     expect(Object.values(await readUsed(governed)).every((used) => used === 0)).toBe(true);
@@ -91,7 +91,7 @@ describe('GET /v1/limits', () => {
       key,
       Number(burst) - Number(remaining),
     ]);
-    // A limit per user alone is shared by agents; the view of a session shows no other one.
+    // A limit keyed only by user is shared across agents. A session's view shows no other sessions.
     expect(used).toEqual([
       ['calls', { user: 'ann' }, 3],
       ['chats', { session: 's-1', model: 'unknown' }, 1],
@@ -105,7 +105,7 @@ describe('GET /v1/limits', () => {
       expect(other).not.toContain(`"${secret}"`);
   });
 
-  it('counts what a call of the asker costs, in dollars too', async () => {
+  it("reflects the cost of the caller's calls, including dollars", async () => {
     await askChat(governed, chatBody({ user: 'ann' }));
     await governed.provider.meter.idle();
     expect(await readUsed(governed, { 'flyball-user': 'ann' })).toMatchObject({
@@ -115,7 +115,7 @@ describe('GET /v1/limits', () => {
     });
   });
 
-  it('answers HEAD without a body, and is not kept by caches', async () => {
+  it("responds to HEAD without a body and is not cacheable", async () => {
     const response = await fetch(`${governed.url}/v1/limits`, { method: 'HEAD' });
     expect([response.status, await response.text()]).toEqual([200, '']);
     expect(response.headers.get('cache-control')).toBe('no-store');
@@ -131,7 +131,7 @@ describe('the views of several agents', () => {
   };
   const read = async (path: string): Promise<string> => (await fetch(governed.url + path)).text();
 
-  it('show no agent a name, user, session, tool or number of another', async () => {
+  it("never expose one agent's names, users, sessions, tools or figures to another", async () => {
     governed.change(
       policyOf([
         '{name: agents, per: [agent], unit: Requests, rates: [{limit: 100, window: 744h}]}',
@@ -152,7 +152,7 @@ describe('the views of several agents', () => {
         expect(seen).not.toContain(foreign);
       expect(seen).toContain('coder');
     }
-    // A bucket that agents share is seen by those who use it.
+    // A shared bucket is visible to the agents that use it.
     const tools = (await readLimits(governed, {}, '/@coder')).limits.filter(({ limit }) => limit === 'tools');
     expect(tools).toMatchObject([{ key: { tool: 'search' }, remaining: 98 }]);
     const statuses = await Promise.all(
@@ -177,7 +177,7 @@ describe('the views of several agents', () => {
     expect(JSON.parse(await read('/v1/usage'))).toMatchObject({ agent: 'agent', usage: [] });
   });
 
-  it('show an agent a denial that never became a call of it', async () => {
+  it("show an agent a denial that occurred before a call was created", async () => {
     const response = await fetch(`${governed.url}/@coder/upstream/nothing/x`);
     const id = response.headers.get('flyball-decision');
     expect(JSON.parse(await read(`/@coder/v1/decisions/${id}`))).toMatchObject({
@@ -185,7 +185,7 @@ describe('the views of several agents', () => {
     });
   });
 
-  it('show an operator, who names no agent, every agent and key, the most used first', async () => {
+  it("show all agents and keys, most used first, when no agent is specified", async () => {
     await call('coder', 'search', { 'flyball-user': 'ann' });
     for (let i = 0; i < 3; i++) await call('mailer', 'send', { 'flyball-user': 'bob' });
     const top: unknown = JSON.parse(await read('/v1/top'));
@@ -208,7 +208,7 @@ describe('the views of several agents', () => {
   });
 
   it('show an operator how many keys did not fit', async () => {
-    // Every call is allowed: a key without use is forgotten after a while.
+    // Allow every call, because a key with no usage is eventually evicted.
     governed.change(
       policyOf(['{name: each, per: [session], unit: Requests, rates: [{limit: 9, window: 744h}]}']),
     );
@@ -224,7 +224,7 @@ describe('the views of several agents', () => {
 });
 
 describe('unlisted agents', () => {
-  it('are governed up to a number, and those beyond it are denied with the way out', async () => {
+  it("are governed up to a maximum, beyond which they are denied with a fix", async () => {
     const ask = (agent: string, path = '/upstream/tools/x'): Promise<Response> =>
       fetch(`${governed.url}/@${agent}${path}`, {
         headers: { 'flyball-user': agent, 'x-session-id': agent },
@@ -238,7 +238,7 @@ describe('unlisted agents', () => {
 });
 
 describe('GET /v1/decisions/ID', () => {
-  it('shows a decision and how it ended, without a word of the prompt, a key or a path', async () => {
+  it("shows a decision and its outcome without any prompt text, key or path", async () => {
     const body = chatBody({ user: 'ann', messages: [{ role: 'user', content: 'secret words' }] });
     const answer = await askChat(governed, body, { authorization: 'Bearer secret-key' });
     const entry = await readRecord(governed, answer);
@@ -271,7 +271,7 @@ describe('GET /v1/decisions/ID', () => {
     '..x',
     'a'.repeat(4_000),
     '__proto__',
-  ])('does not know the id %j, and makes no decision of the question', async (id) => {
+  ])("does not find the id %j, and records no decision for the lookup", async (id) => {
     const response = await fetch(`${governed.url}/v1/decisions/${id}`);
     expect(response.status).toBe(404);
     expect(await response.json()).toMatchObject({ status: 404, title: 'Not Found' });
@@ -280,7 +280,7 @@ describe('GET /v1/decisions/ID', () => {
   });
 });
 
-describe('an own path that does not exist', () => {
+describe("an unknown sidecar route", () => {
   it.each([
     ['GET', '/'],
     ['GET', '/v1'],
@@ -293,7 +293,7 @@ describe('an own path that does not exist', () => {
     ['POST', '/openai'],
     ['POST', '/openai/v2/models'],
     ['GET', '/@agent'],
-  ])('is denied with the paths that do: %s %s', async (method, path) => {
+  ])("is rejected with a list of valid routes: %s %s", async (method, path) => {
     const response = await fetch(`${governed.url}${path}`, { method });
     expect(response.status).toBe(400);
     expect(response.headers.get('flyball-reason')).toBe('UNKNOWN_ROUTE');
@@ -308,7 +308,7 @@ describe('the health port', () => {
   const ask = async (path: string): Promise<Response> =>
     fetch(`http://127.0.0.1:${governed.sidecar.healthPort}${path}`);
 
-  it('says that the process lives, and that calls may come', async () => {
+  it("reports liveness and readiness", async () => {
     expect([(await ask('/healthz')).status, await (await ask('/healthz')).text()]).toEqual([200, 'ok\n']);
     const ready = await ask('/readyz');
     expect(ready.status).toBe(200);
@@ -323,7 +323,7 @@ describe('the health port', () => {
     ]);
   });
 
-  it('has metrics that a strict reader takes, without users, sessions or keys', async () => {
+  it("serves metrics that a strict parser accepts, without users, sessions or keys", async () => {
     await askChat(governed, chatBody({ user: 'ann-the-user' }), {
       authorization: 'Bearer secret-key',
       'x-session-id': 'the-session',
@@ -337,7 +337,7 @@ describe('the health port', () => {
     expect(text).not.toMatch(/ann-the-user|the-session|secret-key/);
   });
 
-  it('has nothing else', async () => {
+  it("serves no other routes", async () => {
     for (const path of ['/', '/v1/limits', '/openai/v1/models', '/debug']) {
       expect((await ask(path)).status).toBe(404);
     }

@@ -6,7 +6,7 @@ import { askChat, chatBody } from './chat.ts';
 
 const POLICIES = policyOf(['{name: calls, unit: Requests, rates: [{limit: 100, window: 1h}]}']);
 
-/** Micro-dollars of one call to an upstream on this machine, where these hosts keep calls in one region. */
+/** The cost in micro-dollars of one call to a local upstream, with these hosts treated as regional. */
 async function spendWith(regionalHosts: RegExp): Promise<number> {
   const providers = PROVIDERS.map((provider) => ({ ...provider, regionalHosts }));
   const governed = await startGoverned({ policies: POLICIES, providers });
@@ -18,7 +18,7 @@ async function spendWith(regionalHosts: RegExp): Promise<number> {
   }
 }
 
-it('a call to a host that keeps it in one region costs the surcharge of its model', async () => {
+it("a call to a regional host incurs its model's surcharge", async () => {
   const [regional, global] = [await spendWith(/^127\.0\.0\.1$/), await spendWith(/^eu\./)];
   expect(global).toBeGreaterThan(0);
   expect(Math.abs(regional - 1.1 * global)).toBeLessThan(2);
@@ -28,7 +28,7 @@ it.each([
   ['api.openai.com', false],
   ['eu.api.openai.com', true],
   ['eu.api.openai.com.example', false],
-])('of OpenAI %s is such a host: %s', (host, isRegional) => {
+])("the OpenAI host %s is regional: %s", (host, isRegional) => {
   expect(PROVIDERS.find(({ name }) => name === 'openai')?.regionalHosts?.test(host)).toBe(isRegional);
 });
 

@@ -1,13 +1,13 @@
-// A client that writes bare bytes, for requests that no HTTP library would send and for answers that it would hide.
+// A raw TCP client, for requests that no HTTP library would send and responses that one would hide.
 
 import { connect, type Socket } from 'node:net';
 import { afterEach } from 'vitest';
 
-/** One answer as it stood on the wire. */
+/** One response exactly as it was received. */
 export type RawAnswer = {
   readonly status: number;
   readonly reason: string;
-  /** Names and values in their order and case. */
+  /** Names and values in their original order and case. */
   readonly headers: readonly (readonly [name: string, value: string])[];
   /** The body without its framing. */
   readonly body: Buffer;
@@ -17,20 +17,20 @@ export type RawAnswer = {
 
 export type RawClient = {
   readonly socket: Socket;
-  /** Resolves when the bytes are with the operating system, or the connection has ended. */
+  /** Resolves when the bytes have been flushed to the operating system, or the connection has ended. */
   send(bytes: string | Buffer): Promise<void>;
   /** All bytes so far, as latin1. */
   text(): string;
   /** Resolves once the bytes so far contain `text`; rejects when the connection ends without it. */
   until(text: string): Promise<string>;
-  /** The next complete answer, informational ones too; rejects when the connection ends before it is complete. */
+  /** The next complete response, including 1xx responses. Rejects if the connection ends first. */
   answer(options?: { readonly toHead?: boolean }): Promise<RawAnswer>;
-  /** Resolves when the connection has ended; true when by a reset. */
+  /** Resolves when the connection ends, to true if it was reset. */
   readonly closed: Promise<boolean>;
   destroy(): void;
 };
 
-/** Opens a connection to `127.0.0.1:port`. With `staysOpen` our side of it is not ended when the other one is. */
+/** Opens a connection to `127.0.0.1:port`. With `staysOpen` our side stays open after the peer closes. */
 export function connectRaw(port: number, { staysOpen = false } = {}): RawClient {
   const socket = connect({ port, host: '127.0.0.1', allowHalfOpen: staysOpen });
   socket.setNoDelay(true);
@@ -74,7 +74,7 @@ export function connectRaw(port: number, { staysOpen = false } = {}): RawClient 
           socket.once('close', resolve);
           socket.write(bytes, () => {
             socket.off('close', resolve);
-            // Who sends on and on must read in between, or loses an answer that came before the end of the connection.
+            // Yield between writes, or a response that arrived before the connection closed could be lost.
             setImmediate(resolve);
           });
         }
@@ -100,7 +100,7 @@ export function connectRaw(port: number, { staysOpen = false } = {}): RawClient 
   };
 }
 
-/** As `connectRaw`; what was opened is destroyed after each test, before the hooks that were declared earlier. */
+/** Like `connectRaw`, but destroys the connections after each test, before hooks that were declared earlier. */
 export function createRawClients(): typeof connectRaw {
   const clients: RawClient[] = [];
   afterEach(() => {
@@ -118,7 +118,7 @@ export function requestHead(line: string, lines: readonly string[] = []): string
   return `${line} HTTP/1.1\r\nHost: localhost\r\n${lines.map((one) => `${one}\r\n`).join('')}\r\n`;
 }
 
-/** A request with its length, these lines and this body. */
+/** A request with Content-Length, these header lines and this body. */
 export function requestOf(line: string, body: Buffer | string, lines: readonly string[] = []): Buffer {
   const bytes = Buffer.from(body);
   return Buffer.concat([
@@ -132,7 +132,7 @@ export function chunk(text: string): string {
   return `${Buffer.byteLength(text).toString(16)}\r\n${text}\r\n`;
 }
 
-/** From now on the bytes that come are counted and not kept. */
+/** Counts and discards all further bytes. */
 export function countBytes(socket: Socket): { readonly received: number } {
   const count = { received: 0 };
   socket.removeAllListeners('data').on('data', (bytes: Buffer) => {
@@ -146,7 +146,7 @@ export function valuesOf({ headers }: Pick<RawAnswer, 'headers'>, name: string):
   return headers.filter(([one]) => one.toLowerCase() === name).map(([, value]) => value);
 }
 
-/** The value of a header that stands once; undefined when it does not. */
+/** The value of a header that occurs exactly once, or undefined otherwise. */
 export function headerOf(message: Pick<RawAnswer, 'headers'>, name: string): string | undefined {
   const values = valuesOf(message, name);
   return values.length === 1 ? values[0] : undefined;

@@ -1,4 +1,4 @@
-// Policies that change while calls go through, read from a directory as `flyball run --policies` does.
+// Policies that change while calls are in flight, read from a directory as `flyball run --policies` does.
 
 import { renameSync, writeFileSync } from 'node:fs';
 import { rename, rm, symlink, writeFile } from 'node:fs/promises';
@@ -31,7 +31,7 @@ function limitOf(limit: number, more = ''): string {
 }
 
 async function write(name: string, text: string): Promise<void> {
-  // Written beside and moved, as careful editors do.
+  // Write a temporary file and rename it, as editors do.
   await writeFile(folder.pathOf(`.${name}`), text);
   await rename(folder.pathOf(`.${name}`), folder.pathOf(name));
 }
@@ -59,8 +59,8 @@ async function untilChanged(count: number): Promise<PolicyLoad | undefined> {
   return changes.at(-1)?.load;
 }
 
-describe('a changed directory', () => {
-  it('changes the numbers and keeps what was used', async () => {
+describe("a changed policy directory", () => {
+  it("updates limits and preserves usage", async () => {
     await write('a.yaml', limitOf(2));
     await start();
     expect([await ask(), await ask(), await ask()]).toEqual([200, 200, 429]);
@@ -71,14 +71,14 @@ describe('a changed directory', () => {
     await write('a.yaml', limitOf(3));
     await untilChanged(3);
     expect((await readLimits(governed)).revision).toBe(3);
-    // Lowered below what was used: it is empty, and owes nothing.
+    // The limit is now below its usage, so the bucket is empty but not in debt.
     expect(await readUsed(governed)).toEqual({ r: 3 });
     expect(await ask()).toBe(429);
     expect(await readMetric(governed, 'flyball_policy_revision', { policy: 'default/test' })).toBe(3);
     expect(governed.provider.meter.total().calls).toBe(5);
   });
 
-  it('decides calls that are held by the new numbers', async () => {
+  it("re-evaluates held calls under the new limits", async () => {
     const slots = (max: number): string =>
       policyOf([`{name: slots, unit: Concurrency, max: ${max}, onLimit: {action: Hold, maxWait: 60s}}`]);
     await write('a.yaml', slots(1));
@@ -98,7 +98,7 @@ describe('a changed directory', () => {
     await stalled;
   });
 
-  it('is the sum of its files, which may come and go', async () => {
+  it("picks up added and removed files", async () => {
     await write('a.yaml', limitOf(100));
     await start();
     await write(
@@ -127,7 +127,7 @@ describe('a changed directory', () => {
     expect(await readUsed(governed)).toEqual({ r: 2 });
   });
 
-  it('of thousands of policies is activated as a whole, and keeps what was used', async () => {
+  it("with thousands of policies is activated atomically and preserves usage", async () => {
     await write('a.yaml', limitOf(1));
     await start();
     expect([await ask(), await ask()]).toEqual([200, 429]);
@@ -137,13 +137,13 @@ describe('a changed directory', () => {
     expect([await ask(), await ask()]).toEqual([200, 429]);
   });
 
-  it('is not taken while it is still being written', async () => {
+  it('is not loaded while it is still being written', async () => {
     await write('a.yaml', limitOf(1));
     await start();
     const endMs = performance.now() + 800;
     let limit = 2;
     while (performance.now() < endMs) {
-      // Valid at every moment, and never the same in two turns of the event loop, however long one takes.
+      // The file is always valid, and changes on every event loop turn, however long a turn takes.
       writeFileSync(folder.pathOf('.a.yaml'), limitOf(++limit));
       renameSync(folder.pathOf('.a.yaml'), folder.pathOf('a.yaml'));
       await turn();
@@ -201,7 +201,7 @@ describe('a broken file', () => {
     expect([await ask(), await ask()]).toEqual([200, 429]);
   });
 
-  it('beside good ones holds all of them back', async () => {
+  it("blocks the valid files from loading too", async () => {
     await write('a.yaml', limitOf(2));
     await start();
     await write('b.yaml', 'kind: 1');
@@ -223,7 +223,7 @@ describe('a broken file', () => {
     expect(await ask()).toBe(429);
   });
 
-  it('at the start is not run with', async () => {
+  it("prevents startup", async () => {
     await write('a.yaml', 'spec: [');
     await expect(start()).rejects.toThrow('policies');
     await write('a.yaml', limitOf(1));

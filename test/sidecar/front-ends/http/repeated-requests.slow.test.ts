@@ -1,4 +1,4 @@
-// Conversations that repeat themselves, through a whole sidecar.
+// Conversations that resend their history, tested through a complete sidecar.
 
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -20,7 +20,7 @@ const TOOLS = ['read', 'delete_file', 'write', 'search'].map((name) => ({
 }));
 const DELETE = { name: 'delete_file', arguments: '{}' };
 
-/** The answers report no usage, so each call is charged its estimate. */
+/** The responses report no usage, so each call is charged its estimate. */
 const APIS = {
   anthropic: {
     toRequest: (messages: object[], user_id: string) => ({
@@ -97,7 +97,7 @@ function rewrite(steps: Step[], { kind, at }: Turn, edited: Step): void {
 /** In its last turns the agent is stuck, and another user asks. */
 const LOOP_TURNS = 6;
 
-/** All that the agent, the provider and the books see in each turn. */
+/** Records what the agent, the provider and the usage accounting see in each turn. */
 async function play(api: Api, turns: readonly Turn[]) {
   const { toRequest, done, deletes, itemsOf } = APIS[api];
   const answers: object[] = [];
@@ -152,7 +152,7 @@ function withoutIds(text: string): string {
   return text.replace(/(?:[0-9a-f]{24}|[0-9A-Z]{26})\b/g, 'ID');
 }
 
-/** Counts the bytes that the sidecars recognize. While `forgets` is set, each body meets an empty cache. */
+/** Counts the bytes that the sidecars recognize. While `forgets` is set, the cache is empty for each body. */
 function watchCache() {
   const { within } = KnownRuns.prototype;
   const cache = { forgets: false, foundBytes: 0 };
@@ -176,7 +176,7 @@ describe('a conversation that is recognized', () => {
     'anthropic',
     'responses',
     'chat',
-  ] as const)('has in %s the decisions, estimates and forwarded bytes of one that is not', async (api) => {
+  ] as const)("gets the same decisions, estimates and forwarded bytes in %s as an unrecognized one", async (api) => {
     const cache = watchCache();
     const all: Awaited<ReturnType<typeof play>> = [];
     const property = fc.asyncProperty(fc.array(turn, { minLength: 10, maxLength: 12 }), async (turns) => {
@@ -187,14 +187,14 @@ describe('a conversation that is recognized', () => {
       all.push(...unknown);
     });
     await fc.assert(property, { seed: 1, numRuns: 2, endOnFailure: true });
-    // The cache and each kind of rule have had their say.
+    // Check that the cache and every kind of rule were exercised.
     expect(cache.foundBytes).toBeGreaterThan(all.length * SYSTEM.length);
     expect(new Set(all.map(({ status }) => status))).toEqual(new Set([200, 429]));
     expect(all.some(({ sent }) => sent[0]?.includes('delete_file was not run'))).toBe(true);
     expect(all.some(({ runaway }) => runaway !== null)).toBe(true);
   });
 
-  it('is of one agent, user, session, API and policy revision; a name in the body changes only who pays', async () => {
+  it("is scoped to agent, user, session, API and revision; a name in the body changes only who pays", async () => {
     const cache = watchCache();
     const limits = ['{name: each, per: [user], unit: Requests, budget: {limit: 100, period: Total}}'];
     const governed = await start({ policies: policyOf(limits) });

@@ -5,7 +5,7 @@ import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 let governed: Governed;
 afterEach(() => governed.close());
 
-/** Three calls in ten minutes, and the first three are gone: the next fits after 200 s. */
+/** Exhausts a limit of three calls per ten minutes, so that the next call fits after 200 s. */
 async function startUsedUp(): Promise<void> {
   governed = await startGoverned({
     policies: policyOf(['{name: calls, unit: Requests, rates: [{limit: 3, window: 10m}]}']),
@@ -13,7 +13,7 @@ async function startUsedUp(): Promise<void> {
   for (const text of ['a', 'b', 'c']) await ask(text, false);
 }
 
-/** The wait that the call gets, in seconds; 0 where it passes. */
+/** The announced wait in seconds, or 0 if the call is allowed. */
 function ask(text: string, agent: Agent | false, headers: Record<string, string> = {}): Promise<number> {
   const body = JSON.stringify({ model: 'gpt-5-mini', messages: [{ role: 'user', content: text }] });
   return new Promise((resolve, reject) => {
@@ -29,7 +29,7 @@ function ask(text: string, agent: Agent | false, headers: Record<string, string>
   });
 }
 
-describe('a denied call that is repeated too early', () => {
+describe('a denied call that is retried too early', () => {
   it.each([
     ['without a count', {}],
     ['with a count that stays 0', { 'x-stainless-retry-count': '0' }],
@@ -41,7 +41,7 @@ describe('a denied call that is repeated too early', () => {
     expect(Math.max(...waits)).toBeLessThanOrEqual(206);
   });
 
-  it('is a caller of its own beside equal calls that are open at the same time', async () => {
+  it("is distinguished from identical concurrent calls", async () => {
     await startUsedUp();
     const agent = new Agent({ keepAlive: true });
     const waits = await Promise.all([1, 2, 3].map(() => ask('together', agent)));

@@ -1,4 +1,4 @@
-// The routes of the clients, without a client. test/clients/ runs the clients.
+// Tests the client libraries' routes directly. test/clients/ tests the libraries.
 
 import { expect, it } from 'vitest';
 import { policyOf } from '../../governed.ts';
@@ -31,7 +31,7 @@ it('a reservation is charged while it is open, and only its first valid report e
   expect((await readRecord(governed, reserved)).settle).toMatchObject({ outcome: 'ok' });
 });
 
-it('a reservation whose connection closes is forgotten, also if its body was too large to read', async () => {
+it("a reservation is dropped when its connection closes, even if its body was too large to read", async () => {
   const governed = await start({ policies, settings: { maxBody: 1_024 } });
   const reserved = await post(`${governed.url}/v1/reservations?tool=work`, `"${'x'.repeat(500_000)}"`);
   await reserved.body?.cancel();
@@ -40,7 +40,7 @@ it('a reservation whose connection closes is forgotten, also if its body was too
   expect([reserved.status, (await post(settle, '{"outcome":"complete"}')).status]).toEqual([201, 404]);
 });
 
-it('a stop denies new calls, and leaves a running one its reservation', async () => {
+it("a stop denies new calls but keeps a running call's reservation", async () => {
   const governed = await start({ policies });
   const reserved = await post(`${governed.url}/v1/reservations?tool=work`);
   governed.change(`${policies}  stops: [{tool: work}]\n`);

@@ -1,4 +1,5 @@
-// OpenAI's responses and embeddings with the official SDK through a real sidecar. The judge is the provider's own meter.
+// OpenAI's responses and embeddings with the official SDK through a real sidecar. Results are checked against the
+// provider's own meter.
 
 import OpenAI from 'openai';
 import type { APIPromise } from 'openai/api-promise';
@@ -14,7 +15,7 @@ import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { until } from '../../until.ts';
 import { readEntry, readGauges, readMetric, readUsed, untilClear } from './books.ts';
 
-// Windows so long that nothing comes back while a test runs.
+// Windows long enough that nothing refills during a test.
 const LIMITS = [
   '{name: requests, unit: Requests, rates: [{limit: 100, window: 744h}]}',
   '{name: input, unit: InputTokens, rates: [{limit: 100k, window: 744h}]}',
@@ -35,14 +36,14 @@ async function start(limits: readonly string[] = LIMITS): Promise<OpenAI> {
   return clientOf('openai/v1');
 }
 
-/** The SDK as it comes, but for one try: a denial shows at once. */
+/** The default SDK client with retries disabled, so that a denial surfaces immediately. */
 function clientOf(path: string): OpenAI {
   return new OpenAI({ apiKey: 'key', baseURL: `${governed.url}/${path}`, maxRetries: 0 });
 }
 
 const QUESTION = 'Tell me about governors of steam engines, in a few plain words. '.repeat(8);
 
-/** A response with a known cost. */
+/** Request parameters with a known cost. */
 function asked(fields: Partial<ResponseCreateParamsNonStreaming> = {}): ResponseCreateParamsNonStreaming {
   return { model: 'gpt-5-mini', input: QUESTION, max_output_tokens: 40, ...fields };
 }
@@ -53,7 +54,7 @@ function billed(): Readonly<Record<string, number>> {
   return { input: inputTokens + cacheWriteTokens, output: outputTokens, dollars: costMicros };
 }
 
-/** The decision log's entry of the call that an answer of the SDK belongs to. */
+/** The decision log entry for an SDK response. */
 async function recordOf(response: Response): Promise<LogEntry> {
   return readEntry(governed, response.headers.get('flyball-decision') ?? '');
 }
@@ -62,7 +63,7 @@ const provider = (settings: Readonly<Record<string, string>>): { headers: Record
   headers: Object.fromEntries(Object.entries(settings).map(([name, value]) => [`x-provider-${name}`, value])),
 });
 
-describe('a response', () => {
+describe("a Responses API call", () => {
   it.each([
     ['plain', false, {}, 'completed'],
     ['streamed', true, {}, 'completed'],
@@ -86,7 +87,7 @@ describe('a response', () => {
     expect(settle).toMatchObject({ outcome: 'ok', estimated: false });
   });
 
-  it('reaches the provider as the bytes that were sent', async () => {
+  it("reaches the provider byte for byte", async () => {
     const bodies: string[] = [];
     governed = await startGoverned({
       policies: policyOf(LIMITS),
@@ -104,7 +105,7 @@ describe('a response', () => {
     expect(bodies).toEqual([body]);
   });
 
-  it('whose history the provider keeps is estimated by what that history cost', async () => {
+  it("with provider-stored history is estimated from that history's cost", async () => {
     const client = await start([LIMITS[1] ?? '']);
     let previous: string | undefined;
     const shares: number[] = [];
@@ -115,7 +116,7 @@ describe('a response', () => {
       const { decision } = await recordOf(response);
       shares.push((decision.limits[0]?.requested ?? 0) / (data.usage?.input_tokens ?? 0));
     }
-    // In the end the body is a tenth of what the model reads.
+    // By the end, the request body is a tenth of the model's input.
     for (const share of shares.slice(2)) expect(share).toBeGreaterThan(0.9);
     for (const share of shares.slice(2)) expect(share).toBeLessThan(1.2);
     const errors = (text: string): Promise<number> =>
@@ -144,7 +145,7 @@ describe('a response', () => {
   });
 });
 
-/** The answer, and what the SDK made of it. */
+/** The HTTP response and the SDK's parsed result. */
 async function readPlain(call: APIPromise<OpenAIResponse>) {
   const { data, response } = await call.withResponse();
   return { last: data, response };
@@ -158,8 +159,8 @@ async function readStream(call: APIPromise<Stream<ResponseStreamEvent>>) {
   return { last, response };
 }
 
-describe('a response in the background', () => {
-  it('stays charged as reserved until an answer to a poll carries its usage', async () => {
+describe("a background response", () => {
+  it("stays charged as reserved until a poll returns its usage", async () => {
     const client = await start();
     const { data: queued, response } = await client.responses
       .create(asked({ background: true }))
@@ -239,7 +240,7 @@ describe('a response in the background', () => {
     ]);
   });
 
-  it('goes on when the caller leaves its stream, and is settled by the stream that is resumed', async () => {
+  it("continues after its caller disconnects, and is settled by the resumed stream", async () => {
     const client = await start();
     const stream = await client.responses.create(
       { ...asked(), background: true, stream: true },
@@ -259,7 +260,7 @@ describe('a response in the background', () => {
     expect(await readUsed(governed)).toMatchObject({ requests: 2, output: 24, slots: 0 });
   });
 
-  it('holds its slot while it runs, but asking for it needs none', async () => {
+  it("occupies a slot while it runs, but polling needs none", async () => {
     const client = await start(['{name: slots, unit: Concurrency, max: 1, onLimit: {action: Deny}}']);
     const { id } = await client.responses.create(asked({ background: true }));
     await expect(client.responses.create(asked())).rejects.toBeInstanceOf(OpenAI.RateLimitError);
@@ -276,7 +277,7 @@ describe('a response in the background', () => {
       { usage: 'none', 'pending-polls': '0' },
       (client, id) => client.responses.retrieve(id),
     ],
-  ])('that %s stays charged as reserved, and gives its slot back', async (_how, settings, end) => {
+  ])('that %s stays charged as reserved, and releases its slot', async (_how, settings, end) => {
     const client = await start();
     const { data, response } = await client.responses
       .create(asked({ background: true }), provider(settings))
@@ -288,7 +289,7 @@ describe('a response in the background', () => {
     expect((await recordOf(response)).settle).toMatchObject({ outcome: 'ok', estimated: true });
   });
 
-  it('that is rejected by the provider costs the request alone', async () => {
+  it("that the provider rejects is charged only as a request", async () => {
     const client = await start();
     await client.responses.create(asked({ background: true }), provider({ status: '400' })).catch(() => '');
     await untilClear(governed);
@@ -320,7 +321,7 @@ describe('embeddings', () => {
     ['texts', [QUESTION, 'and brakes']],
     ['tokens', [1, 2, 3, 4]],
     ['lists of tokens', [[1, 2, 3], [4]]],
-  ])('of %s are charged the input that their answer reports, and no output', async (_what, input) => {
+  ])('of %s are charged the input that their response reports, and no output', async (_what, input) => {
     const client = await start();
     const { data, response } = await client.embeddings
       .create({ model: 'text-embedding-3-small', input })
@@ -336,7 +337,7 @@ describe('embeddings', () => {
 describe('a route that is paid and not metered', () => {
   const store = (client: OpenAI) => client.vectorStores.create({ name: 'notes' });
 
-  it('is denied under a limit that could not be kept, and says why', async () => {
+  it("is denied with an explanation under a limit that cannot be enforced", async () => {
     const client = await start();
     const error: unknown = await store(client).catch((refused: unknown) => refused);
     expect(error).toBeInstanceOf(OpenAI.PermissionDeniedError);
@@ -349,7 +350,7 @@ describe('a route that is paid and not metered', () => {
     expect(governed.provider.meter.total().calls).toBe(0);
   });
 
-  it('is forwarded and counted where only requests are limited', async () => {
+  it('is forwarded and counted if only requests are limited', async () => {
     const client = await start([LIMITS[0] ?? '']);
     await expect(store(client)).rejects.toBeInstanceOf(OpenAI.NotFoundError);
     expect((await client.models.list()).data.length).toBeGreaterThan(0);

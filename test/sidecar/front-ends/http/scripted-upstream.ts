@@ -1,39 +1,39 @@
-// An upstream whose every byte is written by the test, and that keeps every byte it received.
+// An upstream that sends raw bytes from the test and records every byte that it receives.
 
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { headerOf, readChunked, toPair } from './raw-client.ts';
 
-/** How a chunked stream of events begins. */
+/** The response headers of a chunked event stream. */
 export const STREAM_HEAD =
   'HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\ntransfer-encoding: chunked\r\n\r\n';
 
-/** One request as it stood on the wire. */
+/** One request exactly as it was received. */
 export type ScriptedCall = {
   /** `POST /v1/chat/completions HTTP/1.1` */
   readonly requestLine: string;
-  /** Names and values in their order and case. */
+  /** Names and values in their original order and case. */
   readonly headers: readonly (readonly [name: string, value: string])[];
   readonly socket: Socket;
   /** 1 for the first connection that was opened to the upstream, and so on. */
   readonly connection: number;
   /** The body without its framing, once it is complete. */
   readonly body: Promise<Buffer>;
-  /** Resolves when the bytes are with the operating system. */
+  /** Resolves when the bytes have been flushed to the operating system. */
   write(bytes: string | Buffer): Promise<void>;
-  /** Resolves when the other side or we ended the connection. */
+  /** Resolves when either side closes the connection. */
   readonly closed: Promise<void>;
 };
 
 export type ScriptedUpstream = {
   readonly url: string;
-  /** The next request whose head has arrived, in their order. */
+  /** The next request whose headers have arrived. */
   next(): Promise<ScriptedCall>;
   /** Requests seen so far. */
   readonly calls: number;
   close(): Promise<void>;
 };
 
-/** It as the upstreams `openai`, `anthropic`, `gemini` and `raw` of a sidecar. */
+/** Registers this server as a sidecar's `openai`, `anthropic`, `gemini` and `raw` upstreams. */
 export function everyUpstream({ url }: Pick<ScriptedUpstream, 'url'>): ReadonlyMap<string, URL> {
   return new Map([
     ['openai', new URL(`${url}/v1`)],
@@ -43,7 +43,7 @@ export function everyUpstream({ url }: Pick<ScriptedUpstream, 'url'>): ReadonlyM
   ]);
 }
 
-/** Listens on a free port. It answers nothing by itself. */
+/** Listens on a free port. The test must write every response. */
 export async function createScriptedUpstream(): Promise<ScriptedUpstream> {
   const arrived: ScriptedCall[] = [];
   const waiting: ((call: ScriptedCall) => void)[] = [];
@@ -62,7 +62,7 @@ export async function createScriptedUpstream(): Promise<ScriptedUpstream> {
     });
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  // A server on a port has an address with a port.
+  // A TCP server's address is always an AddressInfo.
   const { port } = server.address() as AddressInfo;
   return {
     url: `http://127.0.0.1:${port}`,

@@ -1,4 +1,4 @@
-// What a call is charged in the end, whatever became of it. The judge is the provider's own meter.
+// The final charge for each way that a call can end, checked against the provider's meter.
 
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { DEAD_UPSTREAM, type Governed, policyOf, startGoverned } from '../../governed.ts';
@@ -7,7 +7,7 @@ import { chatBody, geminiBody } from './chat.ts';
 import { chunk, createRawClients, headerOf, type RawClient, requestHead, requestOf } from './raw-client.ts';
 import { createScriptedUpstream, everyUpstream, type ScriptedCall } from './scripted-upstream.ts';
 
-// Windows so long that nothing comes back while a test runs.
+// Windows long enough that nothing refills during a test.
 const LIMITS = [
   '{name: requests, unit: Requests, rates: [{limit: 100, window: 744h}]}',
   '{name: tokens, unit: TotalTokens, rates: [{limit: 100k, window: 744h}]}',
@@ -45,7 +45,7 @@ function bodyOf(api: Api, stream: boolean): string {
   return JSON.stringify(chatBody({ model, stream, ...(api === 'anthropic' ? { max_tokens: 40 } : {}) }));
 }
 
-/** Below the sidecar. */
+/** The path relative to the sidecar's URL. */
 function pathOf(api: Api, stream: boolean): string {
   switch (api) {
     case 'openai':
@@ -57,7 +57,7 @@ function pathOf(api: Api, stream: boolean): string {
   }
 }
 
-/** Starts a call that the provider handles as `settings` say. */
+/** Starts a call that the provider handles according to `settings`. */
 function send(
   api: Api,
   settings: Readonly<Record<string, string>>,
@@ -72,7 +72,7 @@ function send(
   });
 }
 
-/** The whole answer, or as much as came before it broke. */
+/** Reads the response until it ends or breaks. */
 async function readAll(response: Response): Promise<{ readonly text: string; readonly broke: boolean }> {
   const decoder = new TextDecoder();
   let text = '';
@@ -84,7 +84,7 @@ async function readAll(response: Response): Promise<{ readonly text: string; rea
   }
 }
 
-/** Reads until the answer so far contains `text`. */
+/** Reads until the response so far contains `text`. */
 async function readUntil(response: Response, text: string): Promise<void> {
   const reader = response.body?.getReader();
   const decoder = new TextDecoder();
@@ -130,7 +130,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
 
   it.each([
     400, 404, 429, 500, 503, 529,
-  ])('that the upstream answers %s costs the request alone', async (status) => {
+  ])("that gets %s from the upstream is charged only as a request", async (status) => {
     await start();
     const headers = JSON.stringify({ 'retry-after': '7', 'x-ratelimit-reset-tokens': '6m0s' });
     const response = await send(api, { status: String(status), headers });
@@ -154,7 +154,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
   it.each([
     'abort',
     'reset',
-  ])('that the upstream drops before its head (%s) costs the request alone', async (fault) => {
+  ])("that the upstream drops before the headers (%s) is charged only as a request", async (fault) => {
     await start();
     const response = await send(api, { fault });
     expect(response.status).toBe(502);
@@ -174,7 +174,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
     expect(await readUsed(governed)).toEqual(NOTHING);
   });
 
-  it('with an explicit usage of zero costs the request alone', async () => {
+  it("that reports zero usage is charged only as a request", async () => {
     await start();
     const response = await send(api, { usage: 'zero' });
     await readAll(response);
@@ -191,7 +191,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
     ['broken in mid-stream', true, { fault: 'abort:9' }, 'failed'],
     ['reset in mid-stream', true, { fault: 'reset:9' }, 'failed'],
     ['broken in the middle of its body', false, { fault: 'abort:1' }, 'failed'],
-  ])('without usage is charged the estimate, and says so: %s', async (_name, stream, faults, outcome) => {
+  ])("without usage is charged the estimate and marked as estimated: %s", async (_name, stream, faults, outcome) => {
     await start();
     const response = await send(api, { usage: 'none', ...faults }, { stream });
     const { broke } = await readAll(response);
@@ -202,7 +202,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
     const used = await readUsed(governed);
     const billed = governed.provider.meter.total();
     expect(used).toMatchObject({ requests: 1, slots: 0 });
-    // The first estimates of a model are wide, but none is nothing.
+    // A model's first estimates are rough, but never zero.
     expect(used.input).toBeGreaterThan(billed.inputTokens / 3);
     expect(used.input).toBeLessThan(billed.inputTokens * 3);
     expect(used.output).toBeGreaterThan(0);
@@ -211,7 +211,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
     expect(used.tokens).toBe((used.input ?? 0) + (used.output ?? 0));
   });
 
-  it('that its caller leaves while sending it was never a call', async () => {
+  it("that is aborted during upload is not counted", async () => {
     await start();
     const client = open();
     const request = requestOf(`POST ${pathOf(api, false)}`, bodyOf(api, false));
@@ -225,8 +225,8 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
   });
 });
 
-describe.each<Api>(['openai', 'anthropic'])('a call to %s, which is not known to continue,', (api) => {
-  it('that its caller leaves in mid-stream ends at the upstream too, and is charged what was seen', async () => {
+describe.each<Api>(['openai', 'anthropic'])("a call to %s, which is not known to keep generating,", (api) => {
+  it("is aborted upstream on a mid-stream disconnect and charged the observed usage", async () => {
     await start();
     const leave = new AbortController();
     const response = await send(api, { 'event-delay-ms': '600000' }, { stream: true, signal: leave.signal });
@@ -244,7 +244,7 @@ describe.each<Api>(['openai', 'anthropic'])('a call to %s, which is not known to
     expect(used.output).toBeLessThanOrEqual(2);
   });
 
-  it('that its caller leaves before the head ends at the upstream too, and is charged its input and the output to be expected', async () => {
+  it("is aborted upstream on a disconnect before the headers, and charged input plus expected output", async () => {
     await start();
     const leave = new AbortController();
     const left = send(api, { 'think-ms': '600000' }, { signal: leave.signal }).catch(() => 'left');
@@ -257,7 +257,7 @@ describe.each<Api>(['openai', 'anthropic'])('a call to %s, which is not known to
     const used = await readUsed(governed);
     expect(used).toMatchObject({ requests: 1, slots: 0 });
     expect(used.input).toBeGreaterThan(0);
-    // A plain answer shows nothing before it is made, and may have been made.
+    // A non-streaming response shows no progress, so output may already have been generated.
     expect(used.output).toBeGreaterThan(0);
   });
 });
@@ -265,7 +265,7 @@ describe.each<Api>(['openai', 'anthropic'])('a call to %s, which is not known to
 it.each([
   [true, { 'event-delay-ms': '20' }],
   [false, { 'think-ms': '200' }],
-])('a call to Gemini that its caller leaves is charged the whole bill, streamed: %s', async (stream, settings) => {
+])("an abandoned Gemini call is charged in full, streamed: %s", async (stream, settings) => {
   await start();
   const leave = new AbortController();
   const left = send('gemini', settings, { stream, signal: leave.signal }).catch(() => undefined);
@@ -286,7 +286,7 @@ describe('a call that is only counted', () => {
     ['an answer', {}, 200],
     ['an error', { 'x-provider-status': '500' }, 500],
     ['a broken connection', { 'x-provider-fault': 'reset' }, 502],
-  ])('costs its request and gives its slot back: %s', async (_name, headers, status) => {
+  ])("is charged one request and releases its slot: %s", async (_name, headers, status) => {
     await start(UNMETERED);
     const response = await post('/search', { headers, body: 'x'.repeat(100_000) });
     expect(response.status).toBe(status);
@@ -298,7 +298,7 @@ describe('a call that is only counted', () => {
   it.each([
     ['a body in one piece', `${chunk('body')}0\r\n\r\n`],
     ['a body that is still coming', chunk('body')],
-  ])('gets an answer and costs nothing where its upstream is dead: %s', async (_name, body) => {
+  ])("gets a response and is not charged if its upstream is down: %s", async (_name, body) => {
     await start(UNMETERED, { upstreams: new Map([['tools', DEAD_UPSTREAM]]) });
     const client = open();
     await client.send(requestHead('POST /upstream/tools/search', ['Transfer-Encoding: chunked']) + body);
@@ -312,7 +312,7 @@ describe('a call that is only counted', () => {
   it.each<[string, (call: ScriptedCall) => void, number]>([
     ['answers', (call) => void call.write('HTTP/1.1 201 Created\r\ncontent-length: 2\r\n\r\nok'), 201],
     ['breaks off', (call) => call.socket.resetAndDestroy(), 502],
-  ])('costs its request where its upstream %s before it has the whole body', async (_how, act, status) => {
+  ])("is charged one request if its upstream %s before receiving the full body", async (_how, act, status) => {
     const upstream = await createScriptedUpstream();
     onTestFinished(upstream.close);
     await start(UNMETERED, { upstreams: everyUpstream(upstream) });
@@ -324,7 +324,7 @@ describe('a call that is only counted', () => {
     expect(await readUsed(governed)).toEqual({ requests: 1, slots: 0 });
   });
 
-  it('that its caller leaves while sending the body ends at the upstream too, and costs its request', async () => {
+  it("is aborted upstream and charged one request if its caller disconnects during upload", async () => {
     await start(UNMETERED);
     const client = open();
     await client.send(`${requestHead('POST /upstream/tools/search', ['Content-Length: 100'])}half`);
@@ -342,8 +342,9 @@ describe('slots', () => {
     '{name: slots, unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 30s}}',
   ];
 
-  it('go to the call that is held when the one before it ends', async () => {
-    // At once, and not at the next check: here there is none before its wait is over, after 30 s.
+  it("pass to a held call when the previous call ends", async () => {
+    // This must happen immediately, not at the next periodic check. With fake timers, no check runs during the 30 s
+    // wait.
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
     onTestFinished(() => void vi.useRealTimers());
     await start(ONE_SLOT);
@@ -369,7 +370,7 @@ describe('slots', () => {
     expect(await readUsed(governed)).toEqual({ requests: 2, slots: 0 });
   });
 
-  it('are not lost on a held call whose caller has left', async () => {
+  it("are not leaked when a held call's caller disconnects", async () => {
     await start(ONE_SLOT);
     const first = await send('openai', { 'event-delay-ms': '600000' }, { stream: true });
     const leave = new AbortController();
@@ -389,7 +390,7 @@ describe('slots', () => {
     expect(await readUsed(governed)).toEqual({ requests: 2, slots: 0 });
   });
 
-  it('of pipelined calls come back when their connection breaks', async () => {
+  it('of pipelined calls are released when their connection breaks', async () => {
     await start([LIMITS[0] ?? '', '{name: slots, unit: Concurrency, max: 10}']);
     const client = open();
     const one = requestOf('POST /openai/v1/chat/completions', bodyOf('openai', true), [
@@ -404,8 +405,8 @@ describe('slots', () => {
   });
 });
 
-describe('a success', () => {
-  it('says how its limits stand, and warns when they are nearly used', async () => {
+describe("a successful response", () => {
+  it("reports the status of its limits and warns when they are nearly exhausted", async () => {
     await start(['{name: r, unit: Requests, rates: [{limit: 5, window: 744h}], warnAt: [80]}']);
     for (const used of [20, 40, 60, 80, 100]) {
       const response = await send('openai', {});

@@ -1,4 +1,4 @@
-// A tool protocol that the sidecar has never heard of: the body `{"run": TOOL}` calls a tool, `{"help": true}` is free.
+// A custom tool protocol: the body `{"run": TOOL}` calls a tool, `{"help": true}` is free.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { isMap } from '../../../../core/common/plain-value.ts';
@@ -21,7 +21,7 @@ const runs: ToolProtocol = {
   },
 };
 
-it('a new tool protocol is one row: its calls are limited and denied its way, and the rest is plain HTTP', async () => {
+it("one table entry adds a tool protocol with its own denials, and other traffic stays plain HTTP", async () => {
   const server = await startRecorder((response) => response.end('done'));
   const { port, governor, close } = await startProxy('tools', server.url, [runs]);
   onTestFinished(close);

@@ -1,4 +1,4 @@
-// Reports of clients, whole and damaged.
+// Fuzzes valid and corrupted client reports.
 
 import fc from 'fast-check';
 import { it } from 'vitest';

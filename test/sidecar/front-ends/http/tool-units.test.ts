@@ -14,7 +14,7 @@ async function start(limits: readonly string[], rest = ''): Promise<void> {
   governed = await startGoverned({ policies: policyOf(limits, rest), upstreams, settings: { grace: 0 } });
 }
 
-/** Calls a tool; `provider` are settings of the mock that answers. */
+/** Calls a tool. `provider` holds settings for the mock server. */
 function callTool(
   tool: string,
   headers: Readonly<Record<string, string>> = {},
@@ -34,14 +34,14 @@ async function leftSeconds(): Promise<number> {
   return Number((await readLimits(governed)).limits[0]?.remaining);
 }
 
-/** Seconds that have passed since it was made. */
+/** Returns a function that reports the elapsed seconds. */
 function createStopwatch(): () => number {
   const startedMs = performance.now();
   return () => (performance.now() - startedMs) / 1_000;
 }
 
 describe('the smallest useful policy', () => {
-  it('lets an agent send five mails an hour, delete nothing, and says so in problem details', async () => {
+  it("allows five mails an hour and no deletions, and denies with problem details", async () => {
     await start(
       [
         '{name: tokens-per-user, per: [user], unit: TotalTokens, rates: [{limit: 10k, window: 1h}]}',
@@ -77,12 +77,12 @@ describe('a limit on tool calls', () => {
     expect(await statusOf('search')).toBe(200);
     expect(await statusOf('')).toBe(404);
     expect((await askChat(governed, chatBody({}))).status).toBe(200);
-    // A provider's own free route is no tool.
+    // A provider's free route does not count as a tool call.
     await (await fetch(`${governed.openaiBaseUrl}/models`)).arrayBuffer();
     expect(await readUsed(governed)).toEqual({ tools: 2, kind: 2, http: 3 });
   });
 
-  it('counts a call that the tool answered with an error, and gives back one that never reached it', async () => {
+  it("counts a call that returned an error, and refunds one that never reached the tool", async () => {
     await start([ALL_TOOLS]);
     expect(await statusOf('search', { 'x-provider-status': '500' })).toBe(500);
     expect(await readUsed(governed)).toEqual({ tools: 1 });
@@ -94,7 +94,7 @@ describe('a limit on tool calls', () => {
     expect(await readUsed(governed)).toEqual({ tools: 1 });
   });
 
-  it('is strict to the call where it says so', async () => {
+  it("is exact when configured as strict", async () => {
     await start([
       '{name: mail, unit: ToolCalls, rates: [{limit: 20, window: 1h, strict: true}], onLimit: {action: Deny}}',
     ]);
@@ -105,7 +105,8 @@ describe('a limit on tool calls', () => {
     const denied = answers.filter(({ status }) => status === 429);
     expect(denied.length).toBe(30);
     expect(governed.provider.meter.total().calls).toBe(20);
-    // Twenty may come in an hour, the others in two: a place is 180 s, of which a tenth may pass, and 5 s of jitter.
+    // Twenty may retry in one hour and the rest in two. Each queue position is 180 s, with 10 % spacing and 5 s of
+    // jitter.
     const waits = denied.map(({ headers }) => Number(headers.get('retry-after'))).sort((a, b) => a - b);
     for (const [at, wait] of waits.entries()) {
       const rounds = at < 20 ? 1 : 2;
@@ -117,7 +118,7 @@ describe('a limit on tool calls', () => {
     ]);
   });
 
-  it('says the whole of a strict limit in the RateLimit fields, and what its bucket holds as left', async () => {
+  it("reports the full strict limit in RateLimit fields, with the bucket level as remaining", async () => {
     await start(['{name: calls, unit: Requests, rates: [{limit: 1k, window: 744h, strict: true}]}']);
     const response = await callTool('search');
     await response.arrayBuffer();
@@ -129,7 +130,7 @@ describe('a limit on tool calls', () => {
 describe('a limit on compute time', () => {
   const TIME = '{name: time, unit: ComputeSeconds, rates: [{limit: 600, window: 744h}]}';
 
-  it('charges a tool every second while it runs, and with what it ran when its caller leaves', async () => {
+  it("charges a running tool every second, and its elapsed time when the caller disconnects", async () => {
     await start([TIME]);
     const leave = new AbortController();
     const seconds = createStopwatch();
@@ -163,11 +164,11 @@ describe('a limit on compute time', () => {
     const afterFailing = await leftSeconds();
     expect(afterFailing).toBeLessThanOrEqual(afterQuick - 0.05);
     expect((await askChat(governed, chatBody({}), { 'x-provider-think-ms': '200' })).status).toBe(200);
-    // A millisecond comes back every 5 s.
+    // The limit refills one millisecond every 5 s.
     expect(await leftSeconds()).toBeCloseTo(afterFailing, 1);
   });
 
-  it('sets aside what the calls of a tool take, once it has seen enough of them', async () => {
+  it("reserves a tool's typical duration once it has enough samples", async () => {
     await start([TIME]);
     const setAside = async (): Promise<number | undefined> => {
       const answer = await callTool('quick');
@@ -181,7 +182,7 @@ describe('a limit on compute time', () => {
 });
 
 describe('a limit on sessions', () => {
-  it('lets those go on that are active, denies further ones, and says until when', async () => {
+  it("allows active sessions and denies new ones with a retry time", async () => {
     await start([
       '{name: sessions, unit: Sessions, rates: [{limit: 2, window: 10m}], onLimit: {action: Deny}}',
     ]);

@@ -25,7 +25,7 @@ afterEach(async () => {
   for (const close of closers.splice(0).reverse()) await close();
 });
 
-/** A sidecar in front of a server that answers like this, and what that server has seen. */
+/** Starts a sidecar in front of a server with this handler, and records the server's requests. */
 async function startWith(
   limits: readonly string[],
   answer: (seen: Seen, response: ServerResponse) => void,
@@ -45,7 +45,7 @@ async function startWith(
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   closers.push(() => new Promise((resolve) => server.close(() => resolve()).closeAllConnections()));
-  // A server on a port has an address with a port.
+  // A TCP server's address is always an AddressInfo.
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const upstreams = new Map([
     ['openai', new URL(`${origin}/v1`)],
@@ -91,7 +91,7 @@ describe('the usage of a stream', () => {
     };
     const codingOf = ({ headers }: Seen) => headers['content-encoding'];
 
-    it('is asked for in the decoded body where a limit counts tokens', async () => {
+    it("is requested in the decoded body if a limit counts tokens", async () => {
       const { governed, seen } = await startWith([TOKENS], (call, response) =>
         sendEvents(response, DELTA + (asksForUsage(call) ? USAGE : '') + DONE),
       );
@@ -102,13 +102,13 @@ describe('the usage of a stream', () => {
       ]);
     });
 
-    it('leaves it as it came where nothing needs it', async () => {
+    it("is not requested if nothing needs it", async () => {
       const { governed, seen } = await startWith([REQUESTS], (_call, response) => sendEvents(response, DONE));
       await ask(governed);
       expect(seen.map((call) => [codingOf(call), call.body])).toEqual([['gzip', body]]);
     });
 
-    it('leaves it as it came once the upstream has rejected the option', async () => {
+    it("is not requested once the upstream has rejected the option", async () => {
       const { governed, seen } = await startWith([TOKENS], (call, response) => {
         if (asksForUsage(call)) sendJson(response, 400, { error: { message: 'unknown field' } });
         else sendEvents(response, DONE);
@@ -118,7 +118,7 @@ describe('the usage of a stream', () => {
     });
   });
 
-  it.each([400, 422])('is not asked for again where the upstream rejected that with %s', async (status) => {
+  it.each([400, 422])("is not requested again after the upstream rejects the option with %s", async (status) => {
     const { governed, seen } = await startWith([TOKENS], (call, response) => {
       if (asksForUsage(call)) sendJson(response, status, { error: { message: 'unknown field' } });
       else sendEvents(response, DELTA + DONE);
@@ -130,7 +130,7 @@ describe('the usage of a stream', () => {
     expect(await readUsed(governed)).toMatchObject({ tokens: expect.any(Number) });
   });
 
-  it('is asked for again where the request was rejected for another reason, which the caller sees', async () => {
+  it("is still requested after an unrelated rejection, which the caller sees", async () => {
     const { governed, seen } = await startWith([TOKENS], (_call, response) =>
       sendJson(response, 400, { error: { message: 'no such model' } }),
     );
@@ -141,7 +141,7 @@ describe('the usage of a stream', () => {
     expect(seen.map(asksForUsage)).toEqual([true, false, true, false]);
   });
 
-  it('reaches the caller whole where the server has more to say with it', async () => {
+  it("is forwarded intact if its event carries other data", async () => {
     const sources =
       'data: {"choices":[],"usage":{"prompt_tokens":5,"completion_tokens":2},"citations":["a"]}\n\n';
     const { governed } = await startWith([TOKENS], (_call, response) =>
@@ -152,8 +152,8 @@ describe('the usage of a stream', () => {
   });
 });
 
-describe('calls at once', () => {
-  it('may be more than a thousand', { timeout: 240_000 }, async () => {
+describe("concurrent calls", () => {
+  it("can exceed a thousand", { timeout: 240_000 }, async () => {
     const waiting: ServerResponse[] = [];
     const { governed } = await startWith([ROOMY], (_call, response) => waiting.push(response));
     const asks: Promise<Response>[] = [];
@@ -171,7 +171,7 @@ describe('calls at once', () => {
 });
 
 describe('an upstream that is idle for long', () => {
-  it('keeps the slot of its call, and ends it well', async () => {
+  it("keeps its call's slot and completes normally", async () => {
     // Only the clock of the limits runs ahead: sockets and their timeouts have timers of their own.
     const now = performance.now.bind(performance);
     let aheadMs = 0;
@@ -198,7 +198,7 @@ describe('an upstream that is idle for long', () => {
   });
 });
 
-describe('a completion of a prompt', () => {
+describe("a text completion", () => {
   it.each([false, true])('has its tokens counted like a chat (stream: %s)', async (stream) => {
     const usage = { prompt_tokens: 900, completion_tokens: 30 };
     const answer = { choices: [{ index: 0, text: 'return a + b' }], usage };
@@ -220,7 +220,7 @@ describe('a response that names a stored prompt in place of a model', () => {
   const ask = (governed: Governed): Promise<Response> =>
     fetch(`${governed.openaiBaseUrl}/responses`, { method: 'POST', body: '{"prompt":{"id":"pmpt_1"}}' });
 
-  it('costs what the model in its answer costs', async () => {
+  it("is priced by the model that the provider reports", async () => {
     const spend = '{name: spend, unit: USD, budget: {limit: "100.00", period: Month}}';
     const usage = { input_tokens: 8_000, output_tokens: 1_000 };
     const { governed } = await startWith([spend], (_call, response) =>
@@ -233,7 +233,7 @@ describe('a response that names a stored prompt in place of a model', () => {
     );
   });
 
-  it('is no way around a limit on some models', async () => {
+  it("cannot bypass a model-specific limit", async () => {
     const limit =
       '{name: none, match: {models: ["gpt-5*"]}, unit: Requests, rates: [{limit: 0, window: 1h}]}';
     const { governed, seen } = await startWith([limit], () => undefined);
@@ -249,7 +249,7 @@ describe('a redirect', () => {
     [307, (): string => '/v2/chat/completions'],
     [308, (origin: string): string => `${origin}/elsewhere?a=b`],
     [307, (): string => 'completions/'],
-  ])('within the upstream (%s) leads back here, with the key, and is one call', async (status, locationAt) => {
+  ])("within the upstream (%s) goes through the sidecar with the key and counts as one call", async (status, locationAt) => {
     const { governed, seen, origin } = await startWith([REQUESTS, TOKENS], ({ line }, response) => {
       if (line !== 'POST /v1/chat/completions') sendJson(response, 200, { choices: [], usage });
       else response.writeHead(status, { location: locationAt(origin) }).end();
@@ -261,7 +261,7 @@ describe('a redirect', () => {
     expect(await readUsed(governed)).toEqual({ requests: 1, tokens: 10 });
   });
 
-  /** A server that answers a POST with this status, and has the answer at another place. */
+  /** A server that responds to a POST with this status, and serves the result at another location. */
   const answerElsewhere =
     (status: number, answer: (response: ServerResponse) => void) =>
     ({ line }: Seen, response: ServerResponse): void => {
@@ -273,7 +273,7 @@ describe('a redirect', () => {
     [301, '/chat/completions', { choices: [], usage }],
     [302, '/embeddings', { data: [], usage }],
     [303, '/responses', { output: [], usage: { input_tokens: 8, output_tokens: 2 } }],
-  ])('that is followed with GET (%s) is the model call of before: %s', async (status, path, answer) => {
+  ])("that is followed with GET (%s) continues the original model call: %s", async (status, path, answer) => {
     const { governed, seen } = await startWith(
       [REQUESTS, TOKENS.replace('unit', 'match: {models: [local]}, unit')],
       answerElsewhere(status, (response) => sendJson(response, 200, answer)),
@@ -288,7 +288,7 @@ describe('a redirect', () => {
     expect(await readUsed(governed)).toEqual({ requests: 1, tokens: 10 });
   });
 
-  it('to a stream, in two steps, keeps the usage that we asked for from the caller', async () => {
+  it("to a stream over two hops still hides the usage event that the sidecar requested", async () => {
     const { governed } = await startWith([TOKENS], ({ line }, response) => {
       if (line === 'GET /second') sendEvents(response, DELTA + USAGE + DONE);
       else response.writeHead(303, { location: line === 'GET /first' ? '/second' : '/first' }).end();
@@ -306,7 +306,7 @@ describe('a redirect', () => {
     expect(await readUsed(governed)).toEqual({ output: 2 });
   });
 
-  it('does not lead past the rules on tools', async () => {
+  it("does not bypass tool rules", async () => {
     const tool_calls = [{ id: 'c', type: 'function', function: { name: 'delete_file', arguments: '{}' } }];
     const choices = [{ index: 0, message: { role: 'assistant', tool_calls }, finish_reason: 'tool_calls' }];
     const { governed } = await startWith(
@@ -335,7 +335,7 @@ describe('a redirect', () => {
     expect(await readUsed(governed)).toEqual({ requests: 0, tokens: 0 });
   });
 
-  it('that a tool answers with when it has run is charged', async () => {
+  it("returned by a tool after it ran is charged", async () => {
     const { governed } = await startWith([REQUESTS], ({ line }, response) =>
       response.writeHead(line.startsWith('POST') ? 303 : 200, { location: '/tools/result' }).end(),
     );
@@ -345,14 +345,14 @@ describe('a redirect', () => {
   });
 });
 
-describe('a body that is larger than is read', () => {
+describe("a body above the read limit", () => {
   const BYTES = 200_000;
   const body = JSON.stringify({ ...STREAMED, messages: [{ role: 'user', content: 'x'.repeat(BYTES) }] });
   const inPieces = (): ReadableStream<Uint8Array> =>
     new Blob([body]).stream() as unknown as ReadableStream<Uint8Array>;
 
   async function send(governed: Governed, given: string | ReadableStream<Uint8Array>): Promise<Response> {
-    // `duplex` is needed for streams, and unknown to the types.
+    // Streaming bodies need `duplex`, which the type declarations lack.
     const init = { method: 'POST', body: given, duplex: 'half' } as RequestInit;
     return fetch(`${governed.openaiBaseUrl}/chat/completions`, init);
   }
@@ -360,7 +360,7 @@ describe('a body that is larger than is read', () => {
   it.each([
     ['with a length', (): string => body],
     ['in chunks', inPieces],
-  ])('passes whole where no limit counts what it says: %s', async (_how, given) => {
+  ])("is forwarded in full if no limit depends on its content: %s", async (_how, given) => {
     const slots = '{name: slots, unit: Concurrency, max: 4}';
     const { governed, seen } = await startWith(
       [REQUESTS, slots],
@@ -372,7 +372,7 @@ describe('a body that is larger than is read', () => {
     expect(await readUsed(governed)).toEqual({ requests: 1, slots: 0 });
   });
 
-  it('is denied where a limit counts tokens, with the setting that helps', async () => {
+  it("is denied under a token limit, with the setting to change", async () => {
     const { governed, seen } = await startWith([REQUESTS, TOKENS], () => undefined, { maxBody: 65_536 });
     const answer = await send(governed, body);
     expect([answer.status, await answer.text()]).toEqual([413, expect.stringContaining('--max-body')]);
@@ -387,13 +387,13 @@ describe('the id of a model', () => {
     '/models/x%252fy',
     '/%6dodels/x',
     '/x%2fresponses',
-  ])('is none where servers could read another path: %s', async (path) => {
+  ])("is not recognized if servers could parse it as another path: %s", async (path) => {
     const { governed, seen } = await startWith([REQUESTS], (_call, response) => sendJson(response, 200, {}));
     expect((await fetch(governed.openaiBaseUrl + path)).status).toBe(400);
     expect(seen).toEqual([]);
   });
 
-  it('lets no post of a model or a tool hide its path', async () => {
+  it("cannot hide the path of a POST to a model or tool", async () => {
     const { governed, seen } = await startWith([REQUESTS], (_call, response) => sendJson(response, 200, {}));
     for (const path of ['/openai/v1/chat%2fcompletions', '/upstream/mail/a%2fb'])
       expect((await fetch(governed.url + path, { method: 'POST', body: '{}' })).status).toBe(400);

@@ -1,4 +1,4 @@
-// Calls that end without an answer of their upstream: the caller left while it was held, or the upstream failed.
+// Calls that end without an upstream response: the caller disconnected while the call was held, or the upstream failed.
 
 import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -38,8 +38,8 @@ async function ask(): Promise<RawClient> {
   return client;
 }
 
-describe('a held call whose caller leaves', () => {
-  it('is one decision: aborted, in the decision log and in the metrics', async () => {
+describe('a held call whose caller disconnects', () => {
+  it("is recorded once as aborted, in the decision log and the metrics", async () => {
     const folder = createFolder();
     const decisionLog = folder.pathOf('decisions.jsonl');
     await start({ decisionLog });

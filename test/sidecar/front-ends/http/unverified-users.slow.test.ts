@@ -1,5 +1,5 @@
-// A flood of unverified users through a real sidecar: its memory and its metrics stay bounded, and verified users, who
-// share names with it, are served as if there were none.
+// A flood of unverified users through a real sidecar: its memory and its metrics stay bounded, and verified users with
+// the same names are unaffected.
 
 import { Agent, request } from 'node:http';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -14,9 +14,9 @@ import { readMetric } from './books.ts';
 const FLOOD = 10_000;
 const AT_ONCE = 16;
 const VERIFIED_USERS = 20;
-/** In each of both rounds, of the ten that each verified user may make. */
+/** Calls per verified user in each of the two rounds. Each user's limit is ten. */
 const VERIFIED_CALLS = 4;
-/** A user and a session, each with its bucket: docs/kubernetes/security.md says how many there can be. */
+/** Memory for one user bucket and one session bucket. See docs/kubernetes/security.md for the maximum number. */
 const MAX_GROWTH_BYTES = 2_000;
 
 const POLICIES = policyOf([
@@ -65,7 +65,7 @@ async function flood(from: number): Promise<Map<number, number>> {
 }
 
 describe(`${2 * FLOOD} unverified users, sessions and tools`, () => {
-  it('leave a sidecar small and verified users alone', { timeout: 240_000 }, async ({ annotate }) => {
+  it("neither exhaust a sidecar's memory nor affect verified users", { timeout: 240_000 }, async ({ annotate }) => {
     const issuer = createIssuer('one');
     folder = createFolder({ 'keys.json': JSON.stringify({ keys: [issuer.jwk] }) });
     provider = await createProvider();

@@ -1,4 +1,4 @@
-// Upgrades that are not served are denied, in the format of the API that was meant, with what to do instead.
+// Unsupported upgrades are denied in the intended API's error format, with a suggested alternative.
 
 import OpenAI from 'openai';
 import { OpenAIRealtimeWebSocket } from 'openai/realtime/websocket';
@@ -39,19 +39,19 @@ describe('a WebSocket', () => {
     '/openai/v1/realtime?model=gpt-realtime',
     '/openai/v1/responses',
     '/@crew/openai/v1/responses',
-  ])('to OpenAI is denied in its format, with what to use instead: %s', async (path) => {
+  ])("to OpenAI is denied in its error format, with an alternative: %s", async (path) => {
     const answer = await upgrade(path);
     expect([answer.status, headerOf(answer, 'upgrade')]).toEqual([426, 'HTTP/1.1']);
     expect(headerOf(answer, 'flyball-reason')).toBe('UPGRADE_NOT_FORWARDED');
     expect(headerOf(answer, 'x-should-retry')).toBe('false');
     const { error } = JSON.parse(answer.body.toString());
     expect(error).toMatchObject({ type: 'invalid_request_error', code: 'invalid_request' });
-    // Not cut off: the whole advice fits into a signal.
+    // The advice fits in the error without truncation.
     expect(error.message).toContain('POST /v1/responses or /v1/chat/completions, with "stream": true');
     expect(error.message).toContain('The call was not executed.');
   });
 
-  it('to any other upstream is denied as a problem', async () => {
+  it('to any other upstream is denied with problem details', async () => {
     const answer = await upgrade('/upstream/tools/live');
     expect(headerOf(answer, 'content-type')).toBe('application/problem+json');
     expect(JSON.parse(answer.body.toString())).toMatchObject({
@@ -70,7 +70,7 @@ describe('a WebSocket', () => {
     expect(governed.provider.meter.total().calls).toBe(0);
   });
 
-  it('of the official SDK ends in an error at once', async () => {
+  it("from the official SDK fails immediately", async () => {
     const client = new OpenAI({ apiKey: 'key', baseURL: governed.openaiBaseUrl });
     const socket = new OpenAIRealtimeWebSocket({ model: 'gpt-realtime' }, client);
     const ended = await new Promise((resolve) => {
@@ -83,7 +83,7 @@ describe('a WebSocket', () => {
 });
 
 describe('any other upgrade', () => {
-  it('is asked to send the call itself', async () => {
+  it("is rejected with a hint to send a regular request", async () => {
     const answer = await upgrade('/openai/v1/chat/completions', 'TLS/1.2');
     const { error } = JSON.parse(answer.body.toString());
     expect(error.message).toContain('over HTTP/1.1 to a base URL of this sidecar');

@@ -1,4 +1,4 @@
-// A user who is proven by a token, through a whole sidecar.
+// Users verified by a token, tested through a complete sidecar.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createFolder, type Folder } from '../../../folder.ts';
@@ -35,7 +35,7 @@ async function start(options: Partial<GovernedOptions> = {}): Promise<void> {
 const ask = (headers: Record<string, string>, fields = {}) => askChat(governed, chatBody(fields), headers);
 
 describe('a verified user', () => {
-  it('wins over what the request says, and the decision log distinguishes it from an unverified one', async () => {
+  it("overrides the user in the request and is marked as verified in the decision log", async () => {
     await start();
     const token = await issuer.sign();
     const proven = await ask({ 'flyball-user-token': token }, { user: 'bob' });
@@ -50,7 +50,7 @@ describe('a verified user', () => {
     });
   });
 
-  it('has an allowance that no other user can spend, and cannot hide in that of an unverified name', async () => {
+  it("has an allowance that others cannot spend, and cannot use an unverified name's allowance", async () => {
     await start();
     const token = await issuer.sign();
     const statusOf = async (headers: Record<string, string>): Promise<number> => (await ask(headers)).status;
@@ -96,7 +96,7 @@ describe('a user token', () => {
     expect(governed.provider.meter.total().calls).toBe(0);
   });
 
-  it('is rejected where no keys are set', async () => {
+  it('is rejected if no keys are set', async () => {
     governed = await startGoverned({ policies: policyOf([PER_USER]) });
     const answer = await ask({ 'flyball-user-token': await issuer.sign() });
     expect(answer.status).toBe(401);
@@ -118,7 +118,7 @@ describe('a user token', () => {
     await upstream.close();
   });
 
-  it('of a caller that leaves while it is verified leaves nothing behind', async () => {
+  it("leaks nothing if its caller disconnects during verification", async () => {
     await start();
     const gone = Array.from({ length: 20 }, async (_, n) => {
       const token = await issuer.sign({ sub: `u${n}` });
@@ -145,9 +145,9 @@ describe('a user token', () => {
   });
 });
 
-describe('the user that a process is started for', () => {
-  it('is verified for calls that name none, and another one than an unverified user of the same name', async () => {
-    // The workload of the tests has no user: the settings of the process say it in `flyball run`.
+describe("the user configured for a process", () => {
+  it("is the verified default, and is distinct from an unverified user with the same name", async () => {
+    // The test workload has no user by default. In `flyball run`, it comes from the process's settings.
     await start({ workload: { user: 'alice' } });
     const own = await ask({});
     expect((await readRecord(governed, own)).decision).toMatchObject({ user: 'alice', userVerified: true });

@@ -8,7 +8,7 @@ import { askChat, chatBody } from './chat.ts';
 let governed: Governed;
 afterEach(async () => governed.close());
 
-/** A limit of one request for what the expression says. */
+/** A limit of one request for calls that match the expression. */
 function limitWhen(when: string, more = ''): string {
   return `{name: w, match: {when: '${when}'}, unit: Requests, rates: [{limit: 1, window: 744h}], onLimit: {action: Deny}${more}}`;
 }
@@ -34,7 +34,7 @@ describe('a limit with an expression', () => {
     expect(await readUsed(governed)).toEqual({ w: 1 });
   });
 
-  it('sees who calls; a caller without a name is the empty text', async () => {
+  it("can read the caller's identity, with an empty string for a missing name", async () => {
     await start(limitWhen('call.user == ""'));
     const named = { headers: { 'flyball-user': 'ann' } };
     const statuses = [];
@@ -42,7 +42,7 @@ describe('a limit with an expression', () => {
     expect(statuses).toEqual([200, 200, 200, 429]);
   });
 
-  it('sees what a model call will cost, and the cap that its caller set', async () => {
+  it("can read a model call's estimated cost and output cap", async () => {
     await start(limitWhen('call.inputTokens > 500 || call.maxOutputTokens > 1000'));
     const small = chatBody({});
     const long = chatBody({ messages: [{ role: 'user', content: 'word '.repeat(2_000) }] });
@@ -61,7 +61,7 @@ describe('a limit with an expression', () => {
     expect(await ask('/upstream/tools/x')).toBe(200);
   });
 
-  it('says what it would deny where it is in Shadow, and denies nothing', async () => {
+  it("only records denials in Shadow mode", async () => {
     await start(limitWhen('call.path.endsWith("/x")', ', mode: Shadow'));
     expect([await ask('/upstream/tools/x'), await ask('/upstream/tools/y')]).toEqual([200, 200]);
     const response = await fetch(`${governed.url}/upstream/tools/x`);

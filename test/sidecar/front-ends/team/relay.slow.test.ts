@@ -1,4 +1,4 @@
-// An agent behind the relay sees what it would see of a sidecar beside it.
+// An agent behind the relay sees the same behaviour as with a local sidecar.
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
@@ -98,7 +98,7 @@ it('the official SDK streams, and its abort reaches the provider', async () => {
   );
 });
 
-it('an answer that breaks off does not look complete', async () => {
+it("a truncated response does not look complete", async () => {
   const { base } = await team.relay({ token });
   const [answer, [, response]] = [fetch(`${base}/upstream/own/cut`), await arrival()];
   response.write('half');
@@ -111,7 +111,7 @@ it.each([
   ['GET', undefined, undefined],
   ['POST', '', '0'],
   ['POST', 'x'.repeat(3_000_000), '3000000'],
-])('a %s arrives as it was sent, without a header of Flyball', async (method, body, length) => {
+])("a %s arrives unchanged, without Flyball headers", async (method, body, length) => {
   const { base } = await team.relay({ token });
   const answer = fetch(`${base}/upstream/own/echo?a=1`, { method, body: body ?? null });
   const [sent, response] = await arrival();

@@ -1,4 +1,4 @@
-// Agents drop their sockets as a routine: no dropped call may leave anything behind.
+// Agents routinely drop their sockets. A dropped call must not leak resources.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { WebSocket } from 'ws';
@@ -13,14 +13,14 @@ import { MockSockets } from './mock-sockets.ts';
 import { CREATE, RESPONSES, TOKENS } from './world.ts';
 
 const AT_ONCE = 32;
-/** Before the figures are taken: what is warm after so many is not a leak. */
+/** Calls made before measuring, so that warm-up allocations do not count as leaks. */
 const WARM_UP = 1_000;
 const MAX_HEAP_GROWTH_BYTES = 3 * 1_024 * 1_024;
 
 const POLICIES = policyOf([TOKENS, '{name: slots, unit: Concurrency, max: 24, onLimit: {maxWait: 30s}}']);
 const HEADERS = { authorization: 'Bearer key', 'x-provider-fault': 'stall:4' };
 
-/** Starts an answer that would never end, and leaves it after so many of its events. */
+/** Starts an endless response and disconnects after `afterEvents` events. */
 function abortOne(url: string, create: object, afterEvents: number): Promise<unknown> {
   const socket = new WebSocket(url, { headers: HEADERS, perMessageDeflate: false });
   let left = afterEvents;

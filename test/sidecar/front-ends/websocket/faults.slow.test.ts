@@ -1,4 +1,5 @@
-// Upstreams that break off, stall or report nonsense on a socket: the call is still charged, and the agent learns why.
+// Upstreams that disconnect, stall or send invalid data on a socket: the call is still charged, and the agent learns
+// why.
 
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
@@ -12,7 +13,7 @@ import { CREATE, connect, RESPONSES, refusalOf, startWorld } from './world.ts';
 const REALTIME = '/openai/v1/realtime?model=gpt-realtime';
 const CREATED = JSON.stringify({ type: 'response.created', response: { id: 'resp_1' } });
 
-/** Sends one call to an upstream that answers it in this way. */
+/** Sends one call to an upstream with this handler. */
 async function ask(path: string, answer: (socket: WebSocket) => void, settings = {}) {
   const world = await startWorld({ settings });
   world.sockets.serve = (socket) => socket.on('message', () => answer(socket));
@@ -22,12 +23,12 @@ async function ask(path: string, answer: (socket: WebSocket) => void, settings =
 }
 
 describe.each([RESPONSES, REALTIME])('a socket at %s closes with the cause', (path) => {
-  it('if its upstream breaks off before it has announced the response', async () => {
+  it('if its upstream disconnects before it has announced the response', async () => {
     const { agent } = await ask(path, (socket) => socket.terminate());
     expect(await agent.closed).toEqual([1011, expect.stringContaining('broke off')]);
   });
 
-  it('if its upstream breaks off later, and the call is charged', async () => {
+  it('if its upstream disconnects later, and the call is charged', async () => {
     const { world, agent } = await ask(path, (socket) => socket.send(CREATED, () => socket.terminate()));
     expect(await agent.closed).toEqual([1011, expect.stringContaining('broke off')]);
     await untilNothingOpen(world);
@@ -118,7 +119,8 @@ it('an agent that reads slowly gets the last event of a socket that its upstream
     (open) => open === 1,
   );
   await untilNothingOpen(world);
-  // This agent never confirms its close, so its connection ends when that of the slow one is overdue.
+  // This agent never completes the close handshake, so its connection ends only once the slow agent's close is also
+  // overdue.
   const { _socket: connection } = gone.socket as unknown as { _socket: Socket };
   connection.removeAllListeners('data');
   gone.send({ ...CREATE, input: 'Hi.' });
@@ -154,7 +156,7 @@ it.each([
 it.each([
   ['', '?model='],
   ['?model=gpt-5-mini', 'price for audio'],
-])('a session at /realtime%s whose cost cannot be read is told the fix', async (query, fix) => {
+])("a session at /realtime%s that cannot be metered gets an error with a fix", async (query, fix) => {
   expect((await refusalOf(await startWorld(), `/openai/v1/realtime${query}`)).body).toContain(fix);
 });
 

@@ -1,4 +1,4 @@
-// The way to the upstream, and what an agent gets if there is none.
+// Connecting to the upstream, and the error that an agent gets if that fails.
 
 import { mkdirSync, readFileSync } from 'node:fs';
 import { createServer as createHttpServer } from 'node:http';
@@ -16,8 +16,8 @@ import { connect, RESPONSES, refusalOf, startWorld, TOKENS } from './world.ts';
 
 const USE_HTTP = { status: 426, reason: 'UPGRADE_NOT_FORWARDED' };
 
-describe('a socket for responses gets 426', () => {
-  it('if its upstream has none, which is then not asked again', async () => {
+describe("a Responses WebSocket gets 426", () => {
+  it("if its upstream does not support WebSockets, and the result is cached", async () => {
     const governed = await startGoverned({ policies: '' });
     onTestFinished(() => governed.close());
     for (let count = 0; count < 3; count++)

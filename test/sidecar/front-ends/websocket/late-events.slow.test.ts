@@ -1,4 +1,4 @@
-// A turn ends at its first last event. What its upstream sends for it afterwards belongs to no other turn.
+// A turn ends at its first terminal event. Later upstream events for it must not be attributed to another turn.
 
 import { describe, expect, it } from 'vitest';
 import { policyOf } from '../../governed.ts';
@@ -19,7 +19,7 @@ const last = (id: string, type: string, more = {}) => ({
 const completed = (id: string, more = {}) => last(id, 'completed', { status: 'completed', ...more });
 const done = (id: string, more = {}) => last(id, 'done', { status: 'completed', ...more });
 
-/** The upstream answers each `response.create` with the next list of events. */
+/** The upstream responds to each `response.create` with the next list of events. */
 async function play(path: string, ...turns: Event[][]) {
   const world = await startWorld({ policies: policyOf([TOKENS], '  restrictedTools: [delete_file]\n') });
   world.sockets.serve = (socket) =>
@@ -39,7 +39,7 @@ async function play(path: string, ...turns: Event[][]) {
   return { agent, turn, tokens };
 }
 
-describe('on a socket for responses', () => {
+describe("on a Responses WebSocket", () => {
   it.each([
     last('a', 'done'),
     done('a'),
@@ -110,7 +110,7 @@ describe('in a realtime session', () => {
     { type: 'response.function_call_arguments.delta', response_id: 'a', item_id: 'fc', delta: 'secret' },
     { type: 'response.output_item.done', response_id: 'a', item: CALL },
     { type: 'conversation.item.done', item: CALL },
-  ])('a late $type of a denied call holds nothing up, and reaches no agent', async (late) => {
+  ])("a late $type of a denied call is dropped without blocking anything", async (late) => {
     const { agent, turn, tokens } = await play(
       REALTIME,
       [created('a'), done('a', { output: [CALL] })],

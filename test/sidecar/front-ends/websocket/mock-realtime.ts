@@ -32,7 +32,7 @@ const TRANSCRIPTION_USAGE = {
 /** Audio that ends an utterance. */
 export const END_OF_SPEECH = 'ZW5k';
 
-/** With these instructions a response goes on until it is cancelled. */
+/** With these instructions a response continues until it is cancelled. */
 export const ENDLESS = 'talk for ever';
 
 export class RealtimeSocket {

@@ -70,7 +70,7 @@ export class ResponsesSocket {
     return true;
   }
 
-  /** Plays the delay or the fault before an event. False if the connection is gone. */
+  /** Applies the delay or fault before an event. Returns false if the connection has closed. */
   async #awaitEvent(at: number, { fault, eventDelayMs }: Answered['behaviour']): Promise<boolean> {
     const isCut = (fault.kind === 'abort' || fault.kind === 'stall') && at === (fault.afterEvents ?? 0);
     if (isCut && fault.kind === 'abort') this.#socket.terminate();

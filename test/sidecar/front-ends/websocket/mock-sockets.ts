@@ -15,7 +15,7 @@ export class MockSockets {
   readonly received: string[] = [];
   readonly sent: string[] = [];
   readonly realtime = { responses: 0 };
-  /** Takes the place of the API on each further socket. */
+  /** If set, handles new sockets instead of the mock API. */
   serve: ((socket: WebSocket) => void) | undefined;
   readonly #server = new WebSocketServer({ noServer: true });
 

@@ -1,4 +1,4 @@
-// Voice sessions: realtime by its responses, and the others as a whole.
+// Voice sessions: Realtime is metered per response, and other APIs per session.
 
 import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
@@ -40,7 +40,7 @@ describe('a realtime response', () => {
     expect(world.sockets.received).toEqual([JSON.stringify(event), JSON.stringify(event)]);
   });
 
-  it('that is denied is not sent, and the session goes on', async () => {
+  it('that is denied is not sent, and the session continues', async () => {
     const world = await startWorld({ policies: policyOf([ONCE]) });
     const agent = await connect(world, REALTIME);
     await agent.ask(CREATE);
@@ -50,7 +50,7 @@ describe('a realtime response', () => {
     expect(world.sockets.realtime.responses).toBe(1);
   });
 
-  it('that voice detection starts beyond a budget ends the session, and no other opens', async () => {
+  it("started by voice detection over budget ends the session and blocks new ones", async () => {
     const world = await startWorld({ policies: policyOf([ONCE, TOKENS]) });
     const agent = await connect(world, REALTIME);
     await agent.ask(SPEAK);
@@ -103,7 +103,7 @@ describe('a realtime response', () => {
 });
 
 describe('a tool call in a realtime response', () => {
-  it('that is restricted never reaches the agent, and the model goes on with the error', async () => {
+  it('that is restricted never reaches the agent, and the model continues with the error', async () => {
     const world = await startWorld({ policies: RESTRICTED });
     const agent = await connect(world, REALTIME);
     expect((await agent.ask(calling('delete_file'))).response.output).toEqual([]);
@@ -116,7 +116,7 @@ describe('a tool call in a realtime response', () => {
     });
   });
 
-  it('that is allowed passes beside a restricted one, and the agent starts the next response', async () => {
+  it('that is allowed passes alongside a restricted one, and the agent starts the next response', async () => {
     const world = await startWorld({ policies: RESTRICTED });
     const agent = await connect(world, REALTIME);
     expect((await agent.ask(calling('delete_file read_file'))).response.output).toMatchObject([
@@ -127,7 +127,7 @@ describe('a tool call in a realtime response', () => {
     expect(world.sockets.realtime.responses).toBe(1);
   });
 
-  it('waits for a person, and an agent that leaves meanwhile leaves nothing behind', async () => {
+  it("waits for approval, and leaks nothing if the agent disconnects", async () => {
     const world = await startWorld({ policies: payments(), parts: PERSON });
     const patient = { 'x-stainless-timeout': '600' };
     const agent = await connect(world, REALTIME, patient);
@@ -175,7 +175,7 @@ describe('a realtime session', () => {
     expect((await agent.closed)[0]).toBe(1008);
   });
 
-  it('that the provider refuses gets the answer of the provider', async () => {
+  it("that the provider rejects gets the provider's response", async () => {
     expect(await refusalOf(await startWorld(), REALTIME, {})).toMatchObject({ status: 401, body: 'no key' });
   });
 });

@@ -12,7 +12,7 @@ const SLOT = '{name: slot, unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}';
 const STALLS = { 'x-provider-fault': 'stall:4' };
 
 describe('a response.create', () => {
-  it('and its events pass byte for byte, also when it continues a response', async () => {
+  it('and its events pass byte for byte, even when it continues a response', async () => {
     const world = await startWorld();
     const agent = await connect(world);
     const first = '{ "model":"gpt-5-mini",\n"input":"gr\\u00fcß",  "type":"response.create","store":false}';
@@ -55,7 +55,7 @@ describe('a response.create', () => {
     expect(row?.guessedMicros).toBe(row?.spendMicros);
   });
 
-  it('is made by the agent of the path and the user of the handshake or the event', async () => {
+  it("is attributed to the agent in the path and the user in the handshake or event", async () => {
     const limit = '{name: once, per: [agent, user], unit: Requests, budget: {limit: 1, period: Total}}';
     const world = await startWorld({ policies: policyOf([limit]) });
     const ann = await connect(world, `/@coder${RESPONSES}`, { 'flyball-user': 'ann' });
@@ -135,7 +135,7 @@ describe('a response.create', () => {
     expect(types).toEqual([...Array(3).fill('response.completed'), 'error']);
   });
 
-  it('runs beside those of other lanes, and after those of its own', async () => {
+  it("runs concurrently with other lanes and sequentially within its own", async () => {
     const world = await startWorld({ provider: { behaviour: { eventDelayMs: 1 } } });
     const agent = await connect(world);
     for (const [stream_id, max_output_tokens] of [
@@ -187,7 +187,7 @@ describe('a denial', () => {
     expect(world.sockets.received).toHaveLength(2);
   });
 
-  it('has the forms after which Codex waits, or stops at once', async () => {
+  it("uses the formats that make Codex wait or stop immediately", async () => {
     const limits = [
       '{name: calls, unit: Requests, rates: [{limit: 1, window: 50s}], onLimit: {action: Deny}}',
       '{name: never, unit: Requests, match: {models: [gpt-5]}, rates: [{limit: 0, window: 1h}]}',
@@ -202,7 +202,7 @@ describe('a denial', () => {
     expect(await agent.ask({ ...CREATE, model: 'gpt-5' })).toMatchObject({ status: 400 });
   });
 
-  it('of the provider passes as it is, and costs no tokens', async () => {
+  it("from the provider is forwarded unchanged and costs no tokens", async () => {
     const world = await startWorld({ provider: { behaviour: { status: 429 } } });
     const agent = await connect(world);
     expect((await agent.ask()).status).toBe(429);
@@ -216,7 +216,7 @@ describe('a denial', () => {
     '{"type":"response.interrupt","type":"response.create","model":"gpt-5"}',
     '{"type":"response.interrupt","Type":"response.create","model":"gpt-5"}',
     '{"type":"response.append"}',
-  ])('answers an event that cannot be governed: %s', async (text) => {
+  ])("is returned for an event that cannot be governed: %s", async (text) => {
     const world = await startWorld();
     const agent = await connect(world);
     agent.socket.send(text);
@@ -248,7 +248,7 @@ describe('a socket ends', () => {
     expect(world.provider.meter.total().cut).toBe(1);
   });
 
-  it('when its upstream breaks off, and the call is charged what was seen', async () => {
+  it("when its upstream disconnects, and the call is charged the observed usage", async () => {
     const world = await startWorld();
     const agent = await connect(world, RESPONSES, { 'x-provider-fault': 'abort:8' });
     agent.send(CREATE);
@@ -273,7 +273,7 @@ describe('a socket ends', () => {
   it.each([
     '{"type":"response.output_item.done","item":{}}',
     '{"item":{},"item":{},"type":"response.output_item.done"}',
-  ])('before output that no call asked for reaches the agent: %s', async (event) => {
+  ])("before unsolicited output reaches the agent: %s", async (event) => {
     const world = await startWorld();
     world.sockets.serve = (socket) => socket.send(event);
     const agent = await connect(world);
@@ -302,7 +302,7 @@ describe('a socket ends', () => {
 });
 
 describe('an agent that does not read', () => {
-  it('stops its upstream, and gets everything later', async () => {
+  it("pauses its upstream and receives everything later", async () => {
     const world = await startWorld();
     const delta = JSON.stringify({ type: 'response.output_text.delta', delta: 'a'.repeat(2 ** 20) });
     const total = 96;
@@ -318,7 +318,7 @@ describe('an agent that does not read', () => {
     agent.socket.pause();
     agent.send(CREATE);
     await until(() => written, Boolean);
-    // Each round trip lets the sidecar read on, if it would.
+    // Each round trip gives the sidecar a chance to read more.
     for (let turn = 0; turn < 2 * total; turn++) await readGauges(world);
     expect(written).toBeLessThan(total / 2);
     agent.socket.resume();

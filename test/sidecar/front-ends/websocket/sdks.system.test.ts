@@ -1,4 +1,4 @@
-// The official SDKs on sockets: an answer, and a denial of each class that a policy can cause.
+// The official SDKs over WebSocket: a successful response, and each denial class that a policy can cause.
 
 import { execFile } from 'node:child_process';
 import { connect } from 'node:net';
@@ -52,7 +52,7 @@ function summaryOf({ type, status, error }: Event): string {
 }
 
 describe('the Node SDK', () => {
-  it('gets answers as events and denials as errors on one socket for responses', async () => {
+  it("receives responses as events and denials as errors on one Responses WebSocket", async () => {
     const world = await startWorld({ policies: POLICIES });
     const socket = new ResponsesWS(new OpenAI({ apiKey: 'key', baseURL: world.openaiBaseUrl }));
     onTestFinished(() => socket.close());
@@ -88,7 +88,7 @@ describe('the Node SDK', () => {
 });
 
 describe('the Python SDK', () => {
-  it('gets answers and denials as events of responses and of realtime', async () => {
+  it("receives responses and denials as events in the Responses and Realtime APIs", async () => {
     const world = await startWorld({ policies: POLICIES });
     const words = [pathOf('sdks.py'), world.openaiBaseUrl, ...MODELS];
     const { stdout } = await promisify(execFile)(PYTHON, words, { env: {} });

@@ -1,4 +1,5 @@
-// A sidecar in front of a mock with WebSockets, and an agent on a plain socket. What a test starts here ends with it.
+// A sidecar in front of a mock with WebSockets, and an agent on a plain socket. Everything is stopped when the test
+// ends.
 
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
@@ -56,7 +57,7 @@ export async function connect(
     read += count;
     return events.slice(0, count);
   };
-  /** The last event of the next answer. */
+  /** The last event of the next response. */
   const last = async (): Promise<Event> => (await upTo()).at(-1) ?? {};
   const ask = (event: object = CREATE): Promise<Event> => {
     send(event);

@@ -1,4 +1,4 @@
-// The office over stdio.
+// Serves the office MCP server over stdio.
 
 import { serveStdio } from '@modelcontextprotocol/server/stdio';
 import { createOffice } from './office.ts';

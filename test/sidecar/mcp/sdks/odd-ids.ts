@@ -1,4 +1,4 @@
-// Ids that only the text of a message can hold.
+// Ids that survive only in a message's raw text.
 
 /** A message whose id, or the id that it cancels, is written as this text instead of 1. */
 export function withId(message: string, id: string): string {

@@ -3,7 +3,7 @@
 import { McpServer } from '@modelcontextprotocol/server';
 import { z } from 'zod';
 
-/** Its tool `history` says which of the others have run. */
+/** Its `history` tool lists the other tools that have run. */
 export function createOffice(ran: string[]): McpServer {
   const server = new McpServer({ name: 'office', version: '1.0.0' });
   const schemas = {

@@ -1,4 +1,4 @@
-// The official SDKs on both sides of flyball: each client makes the same visit, and must see the same.
+// The official SDKs on both sides of flyball: each client makes the same calls and must get the same results.
 
 import { execFile, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -89,7 +89,7 @@ async function connect(revision: string, transport: Transport): Promise<Client> 
 
 type Handler = (request: Request) => Promise<Response>;
 
-/** Resolves to its port. */
+/** Starts a server and resolves to its port. */
 async function listen(handle: Handler): Promise<number> {
   const server = createServer((request, response) => {
     void buffer(request)
@@ -120,7 +120,7 @@ async function withSession(
   return (request) => transport.handleRequest(request);
 }
 
-/** Visits the server at this port and path through a new sidecar. */
+/** Runs the test calls against the server at this port and path through a new sidecar. */
 async function expectVisit(
   port: number,
   path: string,
@@ -136,7 +136,7 @@ async function expectVisit(
 const inRevision = (revision: string) => async (url: URL) =>
   visit(await connect(revision, new StreamableHTTPClientTransport(url)));
 
-describe.each(['/mcp', '/rpc'])('a policy holds for the TypeScript SDK over HTTP at %s', (path) => {
+describe.each(['/mcp', '/rpc'])('a policy is enforced for the TypeScript SDK over HTTP at %s', (path) => {
   it.each([
     ['2025-03-26', false],
     ['2025-06-18', true],
@@ -163,7 +163,7 @@ describe.each(['/mcp', '/rpc'])('a policy holds for the TypeScript SDK over HTTP
     });
   });
 
-  it('where every result comes on a resumed stream', async () => {
+  it('when every result comes on a resumed stream', async () => {
     const events: { stream: string; message: JSONRPCMessage }[] = [];
     let resumed = 0;
     const handle = await withSession({
@@ -193,7 +193,7 @@ describe.each(['/mcp', '/rpc'])('a policy holds for the TypeScript SDK over HTTP
 it.each([
   ['below the URL of its upstream', '', '/mcp', '  allowedTools: [history]\n'],
   ['at an unusual path', '/rpc', '', ''],
-])('a session %s goes on under one slot after a restart of the sidecar', async (_, base, path, fields) => {
+])('a session %s continues under one slot after a restart of the sidecar', async (_, base, path, fields) => {
   const policies = policyOf(
     ['{name: slots, match: {upstreams: [office]}, unit: Concurrency, max: 1}'],
     fields,
@@ -203,7 +203,7 @@ it.each([
   let governed = await startGoverned({ policies, settings: { upstreams } });
   onTestFinished(() => governed.close());
   const transport = new StreamableHTTPClientTransport(new URL(`${governed.url}/upstream/office${path}`), {
-    // The next sidecar has closed no connection that a pool could still hold.
+    // Disable keep-alive, so that no stale pooled connection is reused for the next sidecar.
     requestInit: { headers: { connection: 'close' } },
   });
   const client = await connect('2025-11-25', transport);
@@ -215,7 +215,7 @@ it.each([
   await transport.terminateSession();
 });
 
-describe('a policy holds', () => {
+describe("a policy is enforced", () => {
   const visitor = (mode: string): string[] => [pathOf('visit.py'), mode, JSON.stringify(CALLS)];
 
   it('for the Python SDK over HTTP, with a session and without', async () => {
@@ -247,7 +247,7 @@ describe('a policy holds', () => {
     expect(await visit(await connect(revision, transport))).toMatchObject(VISIT);
   });
 
-  it('for the Python SDK over stdio by the sidecar of the run, although the client does not pass on FLYBALL_URL', async () => {
+  it("for the Python SDK over stdio by the run's sidecar, although the client drops FLYBALL_URL", async () => {
     const server = [
       FLYBALL,
       'mcp',

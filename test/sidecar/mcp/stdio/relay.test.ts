@@ -1,4 +1,4 @@
-// The relay with a real sidecar, between a client and a server that both keep every byte.
+// The relay with a real sidecar, between a client and a server that both record every byte.
 
 import { PassThrough } from 'node:stream';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -31,7 +31,7 @@ class RecordingPeer {
     this.from.write(`${lines.join('\n')}\n`);
   }
 
-  /** All that it has received, once this is in it. */
+  /** Waits for `text`, then returns everything received. */
   until(text: string): Promise<string> {
     return until(
       () => this.#received,
@@ -91,7 +91,7 @@ describe('the stdio relay', () => {
     expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBe(0);
   });
 
-  it('frees a slot where the server repeats the id as a string, as clients accept it', async () => {
+  it("frees a slot if the server echoes the id as a string, which clients accept", async () => {
     const { governed, client, server } = await start(ONE_SLOT);
     client.say(toolCall('first'));
     await server.until('first');
@@ -108,7 +108,7 @@ describe('the stdio relay', () => {
     expect(await readGauges(governed)).toEqual([1, 0, 1]);
   });
 
-  it('lets no row of held calls keep back what follows it', async () => {
+  it("does not let a series of held calls block later messages", async () => {
     const { governed, client, server } = await start(ONE_SLOT.replace('max: 1', 'max: 20'));
     client.say(...Array.from({ length: 90 }, (_, id) => toolCall('search', {}, id)), rpc('ping'));
     await server.until('ping');
@@ -116,7 +116,7 @@ describe('the stdio relay', () => {
     await untilHeld(governed, 70);
   });
 
-  it('lets no call through inside of another line', async () => {
+  it("does not let a call be smuggled inside another line", async () => {
     const { client, server } = await start(MAIL_POLICY);
     const hidden = `{"method":"ping","params":\r${toolCall('delete_file')}\r}`;
     client.say(toolCall('delete_file').replace('"params"', '"method":"ping","params"'), hidden);
@@ -124,13 +124,13 @@ describe('the stdio relay', () => {
     expect(await server.until('ping')).toBe(`${hidden.replaceAll('\r', ' ')}\n`);
   });
 
-  it('knows a tool by the name of its server too', async () => {
+  it("also matches a tool by its server's name", async () => {
     const { client, server } = await start(`${ONE_SLOT}  allowedTools: ["mcp__office__s*"]\n`);
     server.say(rpcResult({ tools: [{ name: 'search' }, { name: 'deploy' }] }));
     expect(await client.until('tools')).toBe(`${rpcResult({ tools: [{ name: 'search' }] })}\n`);
   });
 
-  it('repeats each id exactly, with a sidecar and without', async () => {
+  it('echoes each id exactly, with a sidecar and without', async () => {
     const { governed, client } = await start(MAIL_POLICY);
     const batch = `[${ODD_IDS.map((id) => withId(toolCall('delete_file'), id))}]`;
     client.say(batch);
@@ -141,7 +141,7 @@ describe('the stdio relay', () => {
     expect(Array.from(ids, ([, id]) => id)).toEqual([...ODD_IDS, ...ODD_IDS]);
   });
 
-  it('tells long ids apart, and frees a slot where the server rounds one', async () => {
+  it("distinguishes large ids, and frees a slot if the server rounds one", async () => {
     const { governed, client, server } = await start(ONE_SLOT);
     const [kept, cancelled] = ['9007199254740995', '9007199254740997'];
     client.say(toolCall('first'), withId(toolCall('kept'), kept), withId(toolCall('cancelled'), cancelled));
@@ -159,7 +159,7 @@ describe('the stdio relay', () => {
     expect(await server.until('ping')).not.toContain('search');
   });
 
-  it('denies a call that asks for a task by an error once the sidecar has gone', async () => {
+  it("denies a task request with an error once the sidecar is gone", async () => {
     const { governed, client } = await start(MAIL_POLICY);
     await governed.sidecar.close();
     client.say(rpc('tools/call', { name: 'search', task: {} }));
@@ -189,7 +189,7 @@ describe('the stdio relay', () => {
     expect(await readUsed(governed)).toMatchObject({ mails: 0 });
   });
 
-  it('counts a call once that the model asked for', async () => {
+  it("counts a model-requested call once", async () => {
     const script = inTurn([call('mcp__office__send_email', OURS)]);
     const { governed, client, server } = await start(MAIL_POLICY, { provider: { script } });
     await ask(governed, STREAMED.anthropic);

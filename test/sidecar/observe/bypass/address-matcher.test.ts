@@ -100,12 +100,12 @@ describe('a connection', () => {
     expect(await openBook(configured).judge(address, port)).toBe(judged);
   });
 
-  it('to an HTTP proxy proves nothing, even where that is the upstream too', async () => {
+  it("to an HTTP proxy is not evidence of a bypass, even if the proxy is also the upstream", async () => {
     const { judge } = openBook({ openai: 'http://llm:3128/v1' }, {}, 'llm:3128');
     expect(await judge(SERVICE, 3_128)).toBe('');
   });
 
-  it('to an address that the upstream has left is a hint for ten minutes', async () => {
+  it("to an upstream's former address counts as a hint for ten minutes", async () => {
     let address = SERVICE;
     const { judge, clock } = openBook(
       { mail: 'http://mail.example:9000' },
@@ -119,7 +119,7 @@ describe('a connection', () => {
 });
 
 describe('DNS', () => {
-  it('is asked only for upstreams at the port of a connection, and once in 30 s', async () => {
+  it("is queried only for upstreams on a connection's port, once every 30 s", async () => {
     const { judge, asked } = openBook({ openai: 'http://llm/v1', 'openai.1': 'http://llm/v1' });
     await judge(CDN, 5_432);
     expect(asked).toEqual([]);
@@ -128,7 +128,7 @@ describe('DNS', () => {
     expect(asked).toEqual(['llm']);
   });
 
-  it('that never answers holds up one lookup, and no judgement', async () => {
+  it("that hangs blocks one lookup but does not block matching", async () => {
     let lookups = 0;
     const { judge } = openBook({}, { addressesOf: () => new Promise(() => lookups++) });
     const judged = await Promise.all([judge('160.79.104.10', 443), judge(CDN, 443)]);

@@ -1,4 +1,4 @@
-// The watch on tables of sockets that a test writes, by a clock that it sets.
+// Tests the bypass watcher with fake socket tables and a fake clock.
 
 import { writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
@@ -65,7 +65,7 @@ function createPod(files: Readonly<Record<string, string>> = {}) {
   return pod;
 }
 
-it('a sighting is logged once, and clears ten minutes after its last connection', async () => {
+it('a detected bypass is logged once, and clears ten minutes after its last connection', async () => {
   const pod = createPod();
   const { scan, metrics } = await pod.startSidecar();
   pod.list(LISTENER, AGENT);
@@ -82,7 +82,7 @@ it('a sighting is logged once, and clears ten minutes after its last connection'
   expect(pod.warnings).toEqual([expect.stringMatching(/^calls go past the sidecar/)]);
 });
 
-it('sightings and the first call persist across restarts of the sidecar', async () => {
+it('detected bypasses and the first call persist across restarts of the sidecar', async () => {
   const pod = createPod();
   const first = await pod.startSidecar();
   pod.list(LISTENER, AGENT);
@@ -94,7 +94,7 @@ it('sightings and the first call persist across restarts of the sidecar', async 
   expect(await (await pod.startSidecar()).scan()).toEqual({ changedAtMs: 1_002, past: PAST });
 });
 
-it("a client that is known to connect to its provider makes that a hint, and leaves the pod's own upstream sure", async () => {
+it("a known client's provider connection is only a hint, but one to the pod's upstream is a bypass", async () => {
   const pod = createPod();
   const { scan } = await pod.startSidecar();
   const atProvider = { upstream: 'openai', address: '10.0.1.9:8000' };
@@ -106,7 +106,7 @@ it("a client that is known to connect to its provider makes that a hint, and lea
   expect((await scan())?.past).toEqual(PAST);
 });
 
-it('a kept file that is broken is a new beginning', async () => {
+it("starts fresh if the saved file is corrupt", async () => {
   const pod = createPod({ 'pod-traffic.json': '{"format":1,"sightings":7' });
   pod.list(LISTENER);
   expect(await (await pod.startSidecar()).scan()).toEqual({ changedAtMs: 1_000, unusedSinceMs: 1_000 });
@@ -115,7 +115,7 @@ it('a kept file that is broken is a new beginning', async () => {
 it.each([
   ['there is no table', undefined],
   ['the table lacks the sockets of the sidecar itself', [AGENT]],
-])('it says once that it cannot see where %s', async (_, rows) => {
+])("logs once that detection is unavailable when %s", async (_, rows) => {
   const pod = createPod();
   if (rows !== undefined) pod.list(...rows);
   const { scan, metrics } = await pod.startSidecar();
@@ -131,7 +131,7 @@ it('connections of a gateway in the pod do not count', async () => {
   expect((await (await pod.startSidecar([4_000])).scan())?.past).toBeUndefined();
 });
 
-it('a closed connection of the sidecar before stays its own while it is listed, and no longer', async () => {
+it("attributes a previous sidecar's closed connection to it only while it is listed", async () => {
   const pod = createPod();
   const closed = row(40_000, UPSTREAM, '06', 0);
   const { scan } = await pod.startSidecar();
@@ -144,7 +144,7 @@ it('a closed connection of the sidecar before stays its own while it is listed, 
   expect((await scan())?.past).toEqual(PAST);
 });
 
-it('one connection is found among 50,000, and the event loop turns meanwhile', async () => {
+it("finds one connection among 50,000 without blocking the event loop", async () => {
   const pod = createPod();
   const others = Array.from({ length: 50_000 }, (_, at) => row(1_024 + at, OTHER, '01', 1_000));
   pod.list(LISTENER, others.join(''), AGENT);

@@ -1,4 +1,5 @@
-// Whose a connection is, on a real kernel: each pod is a network namespace, and its processes are of different users.
+// Attributing connections to processes on a real kernel. Each pod is a network namespace whose processes run as
+// different users.
 
 import { chmodSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -47,13 +48,13 @@ async function startPod(upstream = `http://${outside.address}:${PORT}/v1`, machi
 
 const sure = (): readonly string[] => [`sure openai ${outside.address}:${PORT}`];
 
-/** How many connections to the provider only the kernel has. */
+/** Counts closed connections to the provider that the kernel still tracks. */
 function countClosed(machine: Machine, port = PORT): number {
   const toProvider = new RegExp(`:${port.toString(16).toUpperCase()} 0[456] `, 'g');
   return runOn(machine, 'cat', '/proc/net/tcp').match(toProvider)?.length ?? 0;
 }
 
-describe('an agent that goes past its sidecar is seen', () => {
+describe("detects an agent that bypasses its sidecar", () => {
   it.each([
     ['with a connection that is open', AGENT, 'hold', ''],
     ['with a call that was over before the sidecar looked', AGENT, 'visit', ''],
@@ -78,7 +79,7 @@ describe('an agent that goes past its sidecar is seen', () => {
   });
 });
 
-describe('nothing is seen of', () => {
+describe("bypass detection ignores", () => {
   it("the sidecar's own connections, open or closed", async () => {
     const { sidecar, machine } = await startPod();
     await sidecar.do('hold', outside.address, PORT);
@@ -87,7 +88,7 @@ describe('nothing is seen of', () => {
     expect(countClosed(machine)).toBeGreaterThan(0);
   });
 
-  it('one that the sidecar gave up as it began', async () => {
+  it("a connection that the sidecar aborted while connecting", async () => {
     const { sidecar, machine } = await startPod(`http://${outside.address}:${QUIET_PORT}/v1`);
     const abandon = () =>
       sidecar.do('abandon', outside.address, QUIET_PORT).then(() => countClosed(machine, QUIET_PORT));
@@ -95,7 +96,7 @@ describe('nothing is seen of', () => {
     expect(await sidecar.do('scan')).toEqual([]);
   });
 
-  it('those of a sidecar that ran before in the pod, while new ones of the agent are', async () => {
+  it("a previous sidecar's connections, but not the agent's new ones", async () => {
     const { sidecar, startSidecar, start, machine } = await startPod();
     await sidecar.do('visit', outside.address, PORT, 3);
     await sidecar.do('hold', outside.address, PORT);
@@ -107,7 +108,7 @@ describe('nothing is seen of', () => {
     expect(await next.do('scan')).toEqual(sure());
   });
 
-  it('another port of that machine, and an attempt that a firewall drops', async () => {
+  it("another port on the upstream's host, and an attempt that a firewall drops", async () => {
     const { sidecar, start, machine } = await startPod();
     const agent = await start(AGENT);
     await agent.do('hold', outside.address, PORT + 1);
@@ -123,7 +124,7 @@ describe('in a mesh', () => {
     ['of Istio', 15_001, 'visit'],
     ['of Linkerd', 4_140, 'visit'],
     ['of unknown make', 7_777, 'hold'],
-  ] as const)('the proxy %s does not count, and the agent does', async (_, port, act) => {
+  ] as const)("ignores the proxy %s but detects the agent", async (_, port, act) => {
     const { sidecar, start, machine } = await startPod();
     const proxy = await start(PROXY);
     await proxy.do('relay', port, outside.address, PORT);
@@ -136,7 +137,7 @@ describe('in a mesh', () => {
     expect(await sidecar.do('scan')).toEqual(sure());
   });
 
-  it('what a proxy that has ended left behind does not count', async () => {
+  it("ignores connections left by a proxy that has exited", async () => {
     const { sidecar, start } = await startPod();
     const proxy = await start(PROXY);
     await proxy.do('listen', 15_001);
@@ -147,7 +148,7 @@ describe('in a mesh', () => {
   });
 });
 
-it('an agent that serves tools to the sidecar inside the pod is no proxy', async () => {
+it('an agent that serves tools to the sidecar inside the pod is not treated as a proxy', async () => {
   const { sidecar, start, machine } = await startPod();
   const agent = await start(AGENT);
   await agent.do('listen', 9_000);

@@ -6,7 +6,7 @@ import type { Machine } from '../../../faults/network.ts';
 import type { Acts } from './process/main.ts';
 
 export type PodProcess = {
-  /** One at a time. */
+  /** Runs an action in the process. Calls must not overlap. */
   do<Act extends keyof Acts>(act: Act, ...args: Parameters<Acts[Act]>): Promise<unknown>;
   kill(): Promise<void>;
 };
@@ -44,7 +44,9 @@ export function runOn({ command: [program = '', ...words] }: Machine, ...command
   return execFileSync(program, [...words, ...command], { encoding: 'utf8' });
 }
 
-/** As a mesh does: what leaves the machine for this port goes to the proxy's port, unless the proxy sends it. Needs `nft`. */
+/**
+ * Redirects outbound traffic for this port to the proxy, except the proxy's own, as a service mesh does. Needs `nft`.
+ */
 export function redirect(machine: Machine, port: number, proxy: { uid: number; port: number }): void {
   const rule = `meta skuid != ${proxy.uid} tcp dport ${port} redirect to :${proxy.port}`;
   runOn(machine, 'nft', `table ip mesh { chain leaving { type nat hook output priority -100; ${rule}; }; }`);

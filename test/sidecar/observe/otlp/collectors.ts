@@ -1,4 +1,5 @@
-// Where tests export to: a small receiver, or with OTELCOL_BIN (`make otel-test`) the OpenTelemetry Collector. Both end with the test.
+// Export targets for tests: a small receiver, or with OTELCOL_BIN (`make otel-test`) the OpenTelemetry Collector. Both
+// stop when the test ends.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,7 +14,7 @@ import { decodeOtlp } from './otlp-decoder.ts';
 
 export type TestCollector = {
   readonly url: URL;
-  /** Ends it. Resolves to all that it has got, as OTLP in JSON: a request a line. */
+  /** Stops the collector. Resolves to everything that it received, as OTLP JSON with one request per line. */
   finish(): Promise<string>;
 };
 
@@ -25,11 +26,11 @@ export async function serve(listener: RequestListener, tls?: ServerOptions): Pro
     server.close();
     server.closeAllConnections();
   });
-  // A server on a port has an address with a port.
+  // A TCP server's address is always an AddressInfo.
   return new URL(`${tls ? 'https' : 'http'}://127.0.0.1:${(server.address() as AddressInfo).port}`);
 }
 
-/** What it cannot decode fails the test. */
+/** Any request that cannot be decoded fails the test. */
 export async function startReceiver(
   tls?: ServerOptions,
 ): Promise<TestCollector & { readonly headers: IncomingHttpHeaders[] }> {

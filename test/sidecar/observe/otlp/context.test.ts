@@ -12,7 +12,7 @@ import { CALLER_ID, startTraced, TRACE_ID, TRACEPARENT } from './traced.ts';
 const connect = createRawClients();
 const STATE = ['TraceState: a=1', 'tracestate: b=2 ,c=3'];
 
-/** The header lines that the upstream gets for these, and the spans. */
+/** Sends these header lines, and returns the upstream's headers and the exported spans. */
 async function pass(lines: readonly string[], settings: Partial<SidecarSettings> = {}) {
   const upstream = await createScriptedUpstream();
   onTestFinished(() => upstream.close());
@@ -26,13 +26,13 @@ async function pass(lines: readonly string[], settings: Partial<SidecarSettings>
   return { spans, sent: headers.map((pair) => pair.join(': ')).filter((line) => /^trace/i.test(line)) };
 }
 
-describe('the headers of a trace', () => {
+describe("trace headers", () => {
   it.each<[string, string, Partial<SidecarSettings>]>([
     ['without an endpoint', TRACEPARENT, { otlpEndpoint: undefined }],
     ['where only metrics are exported', TRACEPARENT, { otlpSignals: 'metrics' }],
     ['where the caller does not sample', `00-${TRACE_ID}-${CALLER_ID}-00`, {}],
     ['where the ratio leaves the request out', 'nonsense', { traceRatio: 0 }],
-  ])('pass as they came %s', async (_, parent, settings) => {
+  ])("pass through unchanged %s", async (_, parent, settings) => {
     const lines = [`TraceParent: ${parent}`, ...STATE];
     expect(await pass(lines, settings)).toEqual({ sent: lines, spans: [] });
   });
@@ -40,7 +40,7 @@ describe('the headers of a trace', () => {
   it.each([
     ['of this version', TRACEPARENT, '01'],
     ['of a later version, with flags that are not known', `cc-${TRACE_ID}-${CALLER_ID}-ff-more`, '03'],
-  ])('name our span behind a parent %s, and keep the state', async (_, parent, flags) => {
+  ])("carry the sidecar's span under a parent %s, and keep tracestate", async (_, parent, flags) => {
     const { sent, spans } = await pass([`TraceParent: ${parent}`, ...STATE], { traceRatio: 0 });
     expect(spans).toMatchObject([{ name: 'execute_tool search', traceId: TRACE_ID, parentId: CALLER_ID }]);
     expect(sent).toEqual([...STATE, `traceparent: 00-${TRACE_ID}-${spans[0]?.spanId}-${flags}`]);
@@ -50,7 +50,7 @@ describe('the headers of a trace', () => {
     ['is missing', []],
     ['has an id of zeros', [`traceparent: 00-${'0'.repeat(32)}-${CALLER_ID}-01`]],
     ['comes twice', [`traceparent: ${TRACEPARENT}`, `traceparent: ${TRACEPARENT}`]],
-  ])('begin a new trace, without the state, where the parent %s', async (_, lines) => {
+  ])("start a new trace without tracestate if the parent %s", async (_, lines) => {
     const { sent, spans } = await pass([...lines, ...STATE]);
     expect(spans).toMatchObject([{ parentId: undefined, state: undefined }]);
     expect(spans[0]?.traceId).not.toBe(TRACE_ID);
@@ -59,7 +59,7 @@ describe('the headers of a trace', () => {
 });
 
 describe('the sampler', () => {
-  /** Evenly spread, so that shares are exact. */
+  /** Evenly spread, so that sampling ratios are exact. */
   const ids = Array.from(
     { length: 256 },
     (_, at) => `${at.toString(16).padStart(2, '0')}${'8'.padEnd(30, '0')}`,
@@ -73,7 +73,7 @@ describe('the sampler', () => {
     [undefined, 'traceidratio', '0.25', [0.25, 0.25, 0.25]],
     [undefined, 'always_on', '', [1, 1, 1]],
     [undefined, 'always_off', '', [0, 0, 0]],
-  ])('with the ratio %s and the variables "%s" and "%s" takes %j of new, sampled and unsampled traces', (given, name, arg, shares) => {
+  ])('with the ratio %s and the variables "%s" and "%s" samples %j of new, sampled and unsampled traces', (given, name, arg, shares) => {
     const isSampled = chooseSampler(given, { OTEL_TRACES_SAMPLER: name, OTEL_TRACES_SAMPLER_ARG: arg });
     const shareOf = (traceFlags?: number): number =>
       ids.filter((traceId) =>
@@ -91,7 +91,7 @@ describe('the sampler', () => {
   });
 });
 
-it('a ratio is a number from 0 to 1, also as Helm and JavaScript write small ones', () => {
+it("accepts a ratio from 0 to 1, including Helm's and JavaScript's notation for small numbers", () => {
   const kindOf = (text: string): string => ratio().parse(text).kind;
   expect(['0', '1.0', '.5', '1e-05', '1e-7'].filter((text) => kindOf(text) === 'invalid')).toEqual([]);
   expect(['', '1.5', '-0.1', '1%', 'NaN'].filter((text) => kindOf(text) === 'valid')).toEqual([]);
@@ -101,7 +101,7 @@ it.each([
   ['localhost:4318', 'is not a URL'],
   ['http://localhost:4318/v1/traces', 'leave out /v1/traces'],
   ['http://localhost:4318/?key=a', 'OTEL_EXPORTER_OTLP_HEADERS'],
-])('the endpoint %s is answered with its fix', (text, fix) => {
+])("rejects the endpoint %s with a fix", (text, fix) => {
   const read = readSettings(SIDECAR_SETTINGS, { flag: new Map([['--otlp-endpoint', text]]), env: new Map() });
   expect(read).toMatchObject({ problems: [expect.stringContaining(fix)] });
 });

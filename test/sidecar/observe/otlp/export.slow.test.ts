@@ -1,4 +1,4 @@
-// The way to the collector: what switches it on, the standard variables, and collectors that fail.
+// Exporting to the collector: how it is enabled, the standard variables, and collector failures.
 
 import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
@@ -21,7 +21,7 @@ import { serve, startCollector, startReceiver } from './collectors.ts';
 import { readExported } from './exported.ts';
 import { PATIENT, ROOMY, setVariables, startTraced } from './traced.ts';
 
-/** Says at the end of `flyball run` whether it has loaded a module of OpenTelemetry. */
+/** Prints on exit whether `flyball run` loaded any OpenTelemetry module. */
 const WATCH_MODULES = `
   import { existsSync, readFileSync } from 'node:fs';
   import vm from 'node:vm';
@@ -78,7 +78,7 @@ it('the OTEL_ variables of an agent switch nothing on, and no library is loaded'
   expect(await receiver.finish()).toBe('');
 });
 
-it('`flyball run` exports what is left at its end, under a name of its own and with the resource attributes of the environment', async () => {
+it("`flyball run` flushes on exit, with its own service name and the environment's resource attributes", async () => {
   const [collector, ofAgent] = [await startCollector(), await startReceiver()];
   const variables = {
     OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: ofAgent.url.href,
@@ -95,7 +95,7 @@ it('`flyball run` exports what is left at its end, under a name of its own and w
   expect(await ofAgent.finish()).toBe('');
 });
 
-it('a collector that never ends its answer does not keep the process alive', async () => {
+it('a collector that never ends its response does not keep the process alive', async () => {
   const url = await serve((_, response) => {
     const trickle = setInterval(() => response.write('.'), 20);
     response.on('close', () => clearInterval(trickle));
@@ -104,7 +104,7 @@ it('a collector that never ends its answer does not keep the process alive', asy
   expect({ code, out }).toEqual({ code: 0, out: '200 shop\nloaded: true\n' });
 });
 
-it('calls go on while the collector keeps an export waiting; what it rejects is counted, and logged once without its words', async () => {
+it("a stalled export blocks no calls; rejections are counted and logged once without their text", async () => {
   const waiting: (() => void)[] = [];
   const otlpEndpoint = await serve((_, response) =>
     waiting.push(() => response.writeHead(401, 'CANARY').end('CANARY')),
@@ -159,7 +159,7 @@ it('client-supplied models share one series beyond the bound', () => {
   const metrics = new GenAiMetrics(telemetry, []);
   for (let at = 0; at < 2 * MAX_SERIES; at++) {
     const call = { kind: 'LLM', model: `model-${at}`, upstream: `upstream-${at}`, path: '' };
-    // All that it looks at.
+    // These are the only fields that it reads.
     metrics.settled({ call, outcome: 'complete', status: 404, durationMs: 1 } as SettledCall);
   }
   expect(telemetry.snapshot().flatMap(({ points }) => points)).toHaveLength(MAX_SERIES + 1);

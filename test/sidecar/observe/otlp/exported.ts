@@ -1,4 +1,4 @@
-// What a collector has got, in a form that tests can compare.
+// What a collector received, in a form that tests can compare.
 
 type Value = { stringValue?: string; boolValue?: boolean; intValue?: string; doubleValue?: number };
 type WithAttributes = { attributes?: { key: string; value: Value }[] };
@@ -20,7 +20,7 @@ type Request = {
 
 export type Exported = ReturnType<typeof readExported>;
 
-/** `text`: OTLP in JSON, a request a line. Spans are in the order of their ends; of the metrics the last export counts. */
+/** Parses OTLP JSON with one request per line. Spans are ordered by end time, and metrics come from the last export. */
 export function readExported(text: string) {
   const requests = text.split('\n').flatMap((line): Request[] => (line === '' ? [] : [JSON.parse(line)]));
   const traces = requests.flatMap(({ resourceSpans = [] }) => resourceSpans);

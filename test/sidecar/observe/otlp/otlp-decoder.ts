@@ -1,10 +1,10 @@
-// OTLP in protobuf as the JSON that a collector writes of it. Strict: an unknown field, a wrong wire type, an id of another
-// length and text that is not UTF-8 throw. Only what Flyball exports is known.
+// Decodes OTLP protobuf to the JSON that a collector writes. Throws on an unknown field, a wrong wire type, a wrong id
+// length or invalid UTF-8. Supports only what Flyball exports.
 
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
 
 type Scalar = { readonly wire: WireType; read(reader: BinaryReader): unknown };
-/** Name and type by number. A name that ends in [] is repeated. */
+/** Field names and types, keyed by field number. A name that ends in [] is repeated. */
 type Message = { readonly [field: number]: readonly [name: string, type: Scalar | Message] };
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true });
@@ -90,7 +90,7 @@ const REQUESTS: Readonly<Record<string, Message>> = {
   },
 };
 
-/** The body of a request to this path. */
+/** Decodes the body of a request to this path. */
 export function decodeOtlp(path: string, body: Uint8Array): object {
   const message = REQUESTS[path];
   if (message === undefined) throw new Error(`no signal is at ${path}`);

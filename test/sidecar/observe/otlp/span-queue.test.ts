@@ -4,7 +4,7 @@ import { BATCH, MAX_QUEUED, SpanQueue } from '../../../../sidecar/observe/otlp/s
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-/** A queue of numbers whose collector answers when the test says so. */
+/** A queue of numbers whose collector responds when the test tells it to. */
 function createQueue() {
   const sent: number[][] = [];
   const answers: ((isTaken: boolean) => void)[] = [];
@@ -29,7 +29,7 @@ function createQueue() {
   return { queue, sent, dropped, add, answer };
 }
 
-it('spans go out after a second, a full batch at once, and never within a call', async () => {
+it("exports spans after a second, or immediately for a full batch, but never within a call", async () => {
   const { sent, add, answer } = createQueue();
   add(2);
   await vi.advanceTimersByTimeAsync(999);
@@ -42,7 +42,7 @@ it('spans go out after a second, a full batch at once, and never within a call',
   expect(sent[1]).toHaveLength(BATCH);
 });
 
-it('behind a collector that does not answer the queue is bounded, and every span is sent or counted', async () => {
+it("bounds the queue while the collector is unresponsive, and sends or counts every span", async () => {
   const { sent, dropped, add, answer } = createQueue();
   add(BATCH);
   await vi.advanceTimersByTimeAsync(0);
@@ -55,7 +55,7 @@ it('behind a collector that does not answer the queue is bounded, and every span
   expect(dropped).toEqual({ queue_full: 7, export_failed: BATCH });
 });
 
-it('a flush sends what is left without waiting, and gives the rest up after a failure', async () => {
+it("a flush sends remaining spans immediately and drops the rest after a failure", async () => {
   const { queue, sent, dropped, add, answer } = createQueue();
   add(2 * BATCH + 1);
   const flushed = queue.flush();

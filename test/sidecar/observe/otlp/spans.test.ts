@@ -1,4 +1,4 @@
-// What a collector gets of calls. `make otel-test` runs this file against the OpenTelemetry Collector itself.
+// The spans exported for calls. `make otel-test` runs this file against the OpenTelemetry Collector itself.
 
 import { Metadata } from '@grpc/grpc-js';
 import { expect, it, onTestFinished } from 'vitest';
@@ -18,7 +18,7 @@ import { CALLER_ID, startTraced, TRACE_ID, TRACEPARENT } from './traced.ts';
 
 const TRACED = { headers: { traceparent: TRACEPARENT } };
 
-/** Options of a provider that keeps what it receives. */
+/** Options that make the provider record its requests. */
 function recording() {
   const received: ReceivedRequest[] = [];
   const behaviour = (request: ReceivedRequest) => {
@@ -28,7 +28,7 @@ function recording() {
   return { received, behaviour };
 }
 
-/** An MCP server that answers every message with an empty result. */
+/** An MCP server that responds to every message with an empty result. */
 async function startMcpServer() {
   const parents: unknown[] = [];
   const url = await serve((request, response) => {
@@ -154,7 +154,7 @@ it('estimated tokens are marked in the span, and left out of the metric', async 
   expect(points('gen_ai.client.token.usage')).toEqual([]);
 });
 
-it('a denied call says its limit, its reason and the wait that its caller was given; Shadow is no error', async () => {
+it("a denied call's span has its limit, reason and wait, and a Shadow denial is not an error", async () => {
   const limit = ['{name: calls, unit: Requests, rates: [{limit: 1, window: 24h}]}'];
   const traced = await startTraced({ policies: policyOf(limit) });
   await askChat(traced, chatBody({}));
@@ -193,7 +193,7 @@ it('the span of a held call covers its hold, and one whose caller leaves has a s
   ]);
   const traced = await startTraced({ policies });
   const leaving = new AbortController();
-  // fetch ends a response that is collected as garbage, and that would free the slot.
+  // Keep a reference, because fetch aborts a garbage-collected response, which would free the slot.
   const first = await post(traced, STREAMED.chat, {}, { headers: { 'x-provider-event-delay-ms': '60000' } });
   const left = ask(traced, PLAIN.chat, {}, { signal: leaving.signal }).catch(() => undefined);
   await untilHeld(traced, 1);
@@ -223,7 +223,7 @@ it('the span of a held call covers its hold, and one whose caller leaves has a s
   expect(attributes?.['flyball.held_ms']).toBeLessThan(endMs - startMs + 1);
 });
 
-it('a tool call in an answer is a child of its model call, and a model that is asked again has a second span', async () => {
+it("a tool call in a response is a child of its model call, and a follow-up gets a second span", async () => {
   const { received, behaviour } = recording();
   const script = inTurn([call('delete_file', { path: 'a' })], [call('read_file', { path: 'a' })]);
   const traced = await startTraced({ policies: noDeletes(), provider: { script, behaviour } });
@@ -314,7 +314,7 @@ it('a reservation is a span from Reserve to Settle, a child of the context in it
   ]);
 });
 
-it('nothing that is exported holds a prompt, an answer, an argument, a key, a path, a user or a session', async () => {
+it("exports contain no prompts, responses, arguments, keys, paths, users or sessions", async () => {
   const { settings } = await startMcpServer();
   const script = inTurn([
     say('CANARY answer'),

@@ -1,4 +1,4 @@
-// A sidecar that exports to a collector, in front of the mock provider. What a test starts here ends with the test.
+// A sidecar that exports to a collector, in front of the mock provider. Everything is stopped when the test ends.
 
 import { onTestFinished, vi } from 'vitest';
 import { type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
@@ -11,16 +11,16 @@ export const TRACEPARENT = `00-${TRACE_ID}-${CALLER_ID}-01`;
 
 export const ROOMY = policyOf(['{name: calls, unit: Requests, rates: [{limit: 1M, window: 744h}]}']);
 
-/** So that a machine which stalls loses no export. */
+/** Long timeouts, so that no export is lost if the machine stalls. */
 export const PATIENT = { OTEL_EXPORTER_OTLP_TIMEOUT: '60000', OTEL_METRIC_EXPORT_INTERVAL: '3600000' };
 
-/** Variables for the rest of the test. */
+/** Sets environment variables for the rest of the test. */
 export function setVariables(variables: Readonly<Record<string, string>>): void {
   for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
   onTestFinished(() => void vi.unstubAllEnvs());
 }
 
-/** `finish` closes it, and resolves to what it has exported. */
+/** `finish` closes the sidecar, and resolves to what it has exported. */
 export async function startTraced(
   options: Partial<GovernedOptions> = {},
   variables: Readonly<Record<string, string>> = {},

@@ -32,7 +32,7 @@ const DECIDED = {
   decidingMs: 0,
 };
 
-/** A recorder and the lines it has written, each as what happened to which call. */
+/** A recorder and its output, with each line reduced to an event and a call. */
 function record(): { recorder: CallRecorder; lines: string[] } {
   const clock = createClock();
   const lines: string[] = [];
@@ -57,8 +57,8 @@ function record(): { recorder: CallRecorder; lines: string[] } {
   return { recorder, lines };
 }
 
-describe('what happens to calls', () => {
-  it('is written down at the end of the turn of the event loop, in its order', async () => {
+describe("call events", () => {
+  it("are recorded in order at the end of the event loop turn", async () => {
     const { recorder, lines } = record();
     recorder.decided({ id: 'a', waited: { heldMs: 0, askedMs: 0 }, ...DECIDED });
     recorder.abandoned({ id: 'b', waited: { heldMs: 2, askedMs: 0 }, call: CALL, revision: 1 });
@@ -71,7 +71,7 @@ describe('what happens to calls', () => {
     expect(lines.slice(3)).toEqual(['hold c']);
   });
 
-  it('is written down before that if it is read, and then only once', async () => {
+  it("are flushed early when read, and recorded only once", async () => {
     const { recorder, lines } = record();
     recorder.decided({ id: 'a', waited: { heldMs: 0, askedMs: 0 }, ...DECIDED });
     recorder.flush();

@@ -60,7 +60,7 @@ describe('the decision log', () => {
     });
   });
 
-  it('finds the same lines with a log and without, and they are those of the log', () => {
+  it("returns the same lines with and without a log file, matching the file", () => {
     const [logged, silent] = [createTestDecisionLogger(), createTestDecisionLogger({ write: undefined })];
     const ids = createDecisionIds(0, 1);
     const usage = { inputTokens: 1, cacheReadTokens: 2, cacheWriteTokens: 3, outputTokens: 2 ** 50 };
@@ -84,7 +84,7 @@ describe('the decision log', () => {
       );
   });
 
-  it('finds nothing under an id that it does not know', () => {
+  it("returns nothing for an unknown id", () => {
     const { decisionLogger } = createTestDecisionLogger();
     const mine = createDecisionIds(0, 1).next();
     decisionLogger.decide(decisionOf(mine));
@@ -94,7 +94,7 @@ describe('the decision log', () => {
     expect(decisionLogger.find('not an id')).toBeUndefined();
   });
 
-  it('looks back as far as its capacity, with settlements in any order', () => {
+  it("retains decisions up to its capacity, with settlements in any order", () => {
     const { decisionLogger } = createTestDecisionLogger({ capacity: 10_000 });
     const ids = createDecisionIds(0, 1);
     const made = Array.from({ length: 25_000 }, () => ids.next());
@@ -108,7 +108,7 @@ describe('the decision log', () => {
     expect(settled).toHaveLength(5_000 - 4);
   });
 
-  it('keeps its memory when every line is as long as a caller can make it', () => {
+  it("stays within its memory limit with maximum-length lines", () => {
     const { decisionLogger } = createTestDecisionLogger({ capacity: 1_000, write: () => true });
     const ids = createDecisionIds(0, 1);
     const wide = '東'.repeat(200);
@@ -120,14 +120,14 @@ describe('the decision log', () => {
         decisionOf(id, { call, denial: { ...DENIAL, violations: Array(8).fill(VIOLATION) } }),
       );
     decisionLogger.flush();
-    // The lines have about 20 MB.
+    // The lines total about 20 MB.
     expect(heapBytes() - before).toBeLessThan(1_000_000);
     const found = made.filter((id) => decisionLogger.find(id) !== undefined);
     expect(found.length).toBeGreaterThan(200);
     expect(found).toEqual(made.slice(-found.length));
   });
 
-  it('hands lines on in order after their time, in one piece', () => {
+  it("flushes lines in order, in one batch, after the flush interval", () => {
     const { decisionLogger, written, events } = createTestDecisionLogger();
     const id = createDecisionIds(0, 1).next();
     decisionLogger.decide(decisionOf(id));
@@ -142,7 +142,7 @@ describe('the decision log', () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
-  it('hands lines on early when many come, only whole ones and each once', () => {
+  it("flushes early under load, writing each complete line once", () => {
     const { decisionLogger, written, events } = createTestDecisionLogger();
     const ids = createDecisionIds(0, 1);
     for (let n = 0; n < 1_000; n += 1) decisionLogger.decide(decisionOf(ids.next()));
@@ -167,7 +167,7 @@ describe('the decision log', () => {
     expect(decisionLogger.find(id)?.settle?.id).toBe(id);
   });
 
-  it('hands on what still comes after it is closed, at once', () => {
+  it("writes lines immediately after it is closed", () => {
     const { decisionLogger, events } = createTestDecisionLogger();
     const id = createDecisionIds(0, 1).next();
     decisionLogger.decide(decisionOf(id));

@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LineIndex, LineRing } from '../../../../sidecar/observe/records/decision-log.ts';
 
-describe('a ring of lines', () => {
-  it('keeps the newest lines and forgets the others by count', () => {
+describe("the line ring buffer", () => {
+  it("evicts the oldest lines beyond its line count", () => {
     const ring = new LineRing(10_000);
     const places = new LineIndex(3);
     for (let sequence = 0; sequence < 5; sequence += 1) ring.put(`line ${sequence}`, sequence, places);
@@ -11,7 +11,7 @@ describe('a ring of lines', () => {
     expect(found).toEqual(['', '', 'line 2', 'line 3', 'line 4', '']);
   });
 
-  it('forgets the oldest lines when newer ones need their bytes', () => {
+  it('evicts the oldest lines when newer ones need their bytes', () => {
     const ring = new LineRing(100);
     const places = new LineIndex(1_000);
     for (let sequence = 0; sequence < 1_000; sequence += 1) ring.put(`line ${sequence}`, sequence, places);
@@ -64,7 +64,7 @@ describe('a ring of lines', () => {
 
 const TWIN_CAPACITY = 7;
 
-/** Everything that was ever put under a sequence, and which of it must still be there. */
+/** The reference model: every line added under each sequence number, and which must still be retained. */
 function createTwin() {
   const places = new LineIndex(TWIN_CAPACITY);
   const lines = new Map<number, string>();

@@ -1,4 +1,4 @@
-// Decision logs after rotation, a shell or a JSON tool has had them.
+// Decision logs that were rotated, or processed by a shell or a JSON tool.
 
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -16,7 +16,7 @@ afterAll(() => folder.remove());
 
 const format = new LogFormat();
 const ids = createDecisionIds(0, 1);
-/** More than one block. A user's name may have what ends a text or an object. */
+/** Spans several blocks. User names may contain characters that end a JSON string or object. */
 const RECORDS = Array.from({ length: 600 }, () => ids.next())
   .flatMap((id) => [format.decision(decisionOf(id)), format.settlement(settlementOf(id))])
   .map((line, i) => ({ ...JSON.parse(line), ts: 1_800_000_000_000 + 100 * i, user: 'ü "}\\' }));
@@ -63,7 +63,7 @@ describe('a decision log', () => {
     expect(await read(rewrite(LOG))).toEqual(CLEAN);
   });
 
-  it('counts once what two overlapping parts have', async () => {
+  it("deduplicates lines in overlapping parts", async () => {
     const parts = [RECORDS.slice(500), RECORDS.slice(0, 700)].map((part) => linesOf(JSON.stringify, part));
     expect(await read(...parts)).toEqual(CLEAN);
   });
@@ -71,7 +71,7 @@ describe('a decision log', () => {
   it.each([
     [gzipSync(LOG).subarray(0, 500), /compressed with gzip, and damaged or cut off/],
     [Buffer.from('fd377a585a00', 'hex'), /compressed with xz: unpack it/],
-  ])('that cannot be unpacked is not passed over', async (content, message) => {
+  ])("that cannot be decompressed is not silently skipped", async (content, message) => {
     await expect(read(LOG, content)).rejects.toThrow(message);
   });
 });

@@ -18,7 +18,7 @@ beforeEach(() => {
 afterEach(() => folder.remove());
 
 describe('a decision log file', () => {
-  it('gives every decision with its settlement, wherever blocks of reading end', async () => {
+  it("returns every decision with its settlement, regardless of read block boundaries", async () => {
     const ids = createDecisionIds(0, 1);
     const made = Array.from({ length: 3_000 }, () => ids.next());
     const lines = made.map((id, at) => {
@@ -29,7 +29,7 @@ describe('a decision log file', () => {
     });
     const text = lines.join('');
     writeFileSync(file, text);
-    // Each block boundary may fall into a line of these: the one that is there, and those around it.
+    // Check the line at each block boundary and its neighbours.
     const boundaries = [1, 2, 3, 4, 5, 6, 7].map((block) =>
       text.lastIndexOf('"decision"', block * 256 * 1_024),
     );
@@ -45,7 +45,7 @@ describe('a decision log file', () => {
     }
   });
 
-  it('does not have a decision that is not in it', async () => {
+  it("returns nothing for an unknown decision", async () => {
     const id = createDecisionIds(0, 1).next();
     writeFileSync(file, format.settlement(settlementOf(id)));
     expect(await readLogFile(file, id)).toBeUndefined();
@@ -53,7 +53,7 @@ describe('a decision log file', () => {
     expect(await readLogFile(file, id)).toBeUndefined();
   });
 
-  it('may hold other output, broken lines and overlong ones', async () => {
+  it('may contain other output, broken lines and overlong ones', async () => {
     const ids = createDecisionIds(0, 1);
     const [id, other] = [ids.next(), ids.next()];
     const parts = [
@@ -74,7 +74,7 @@ describe('a decision log file', () => {
 
   it('is read with bounded memory, one endless line included', async () => {
     const id = createDecisionIds(0, 1).next();
-    // Sparse: the file system makes the zeros up.
+    // A sparse file, so the zeros take no disk space.
     writeFileSync(file, '');
     truncateSync(file, 256 * 2 ** 20);
     appendFileSync(file, `\n${format.decision(decisionOf(id))}`);
@@ -88,7 +88,7 @@ describe('a decision log file', () => {
     expect(most).toBeLessThan(128 * 2 ** 20);
   });
 
-  it('that cannot be read, and a text that is no id, say so', async () => {
+  it("reports an error for an unreadable file or an invalid id", async () => {
     const id = createDecisionIds(0, 1).next();
     await expect(readLogFile(folder.pathOf('none'), id)).rejects.toMatchObject({ code: 'NOT_FOUND' });
     await expect(readLogFile(folder.path, id)).rejects.toMatchObject({ code: 'NOT_FOUND' });

@@ -7,8 +7,8 @@ import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from './log-samples
 
 const ID = createDecisionIds(1_764_000_000_000, 7).next();
 
-describe('the line of a decision', () => {
-  it('holds who, what and which limit with its numbers', () => {
+describe("a decision log line", () => {
+  it("contains the caller, the call, and the limit with its amounts", () => {
     const line = new LogFormat().decision(
       decisionOf(ID, {
         outcome: 'deny',
@@ -77,12 +77,12 @@ describe('the line of a decision', () => {
       change: { denial: { ...DENIAL, violations: Array(50).fill(VIOLATION) } },
       limits: 8,
     },
-  ])('holds $what', ({ change, limits }) => {
+  ])("contains $what", ({ change, limits }) => {
     const line = parseLogLine(new LogFormat().decision(decisionOf(ID, change)));
     expect(line?.event === 'decision' && line.limits).toHaveLength(limits);
   });
 
-  it('shortens what callers choose, and keeps it on one line', () => {
+  it("truncates caller-supplied values and keeps them on one line", () => {
     const call = {
       ...CALL,
       user: `a"\\\n\u001b[2J${'u'.repeat(500)}`,
@@ -90,7 +90,7 @@ describe('the line of a decision', () => {
       model: 'é'.repeat(500),
     };
     const line = new LogFormat().decision(decisionOf(ID, { call }));
-    // A decision was written, so a decision is read.
+    // The cast is safe because the test wrote a decision.
     const parsed = parseLogLine(line) as DecisionLine;
     expect(line.indexOf('\n')).toBe(line.length - 1);
     expect(parsed.user).toMatch(/^a"\\\[2Ju+…$/);
@@ -122,7 +122,7 @@ describe('the line of a decision', () => {
     expect(parseLogLine(line)?.id).toBe(ID);
   });
 
-  it('says the same of the same text, also after thousands of others', () => {
+  it("encodes a string consistently, even after thousands of others", () => {
     const format = new LogFormat();
     const first = format.decision(decisionOf(ID));
     for (let n = 0; n < 3_000; n += 1)
@@ -131,8 +131,8 @@ describe('the line of a decision', () => {
   });
 });
 
-describe('the line of a settlement', () => {
-  it('holds what was used and charged', () => {
+describe("a settlement log line", () => {
+  it("contains the used and charged amounts", () => {
     expect(JSON.parse(new LogFormat().settlement(settlementOf(ID, { estimated: true })))).toEqual({
       event: 'settle',
       id: ID,
@@ -152,7 +152,7 @@ describe('the line of a settlement', () => {
     });
   });
 
-  it('is readable even if a number is none', () => {
+  it("stays parsable even if a number is invalid", () => {
     const line = new LogFormat().settlement(settlementOf(ID, { costMicros: Number.NaN, durationMs: 1 / 0 }));
     expect(parseLogLine(line)).toMatchObject({ costMicros: -1, durationMs: -1 });
   });
@@ -162,20 +162,20 @@ describe('reading a line', () => {
   const decision = new LogFormat().decision(decisionOf(ID));
   const settlement = new LogFormat().settlement(settlementOf(ID));
 
-  it('takes back what was written, whatever the texts', () => {
+  it("round-trips any strings", () => {
     const anyText = fc
       .array(fc.integer({ min: 0, max: 0xffff }))
       .map((units) => String.fromCharCode(...units));
     fc.assert(
       fc.property(anyText, anyText, (user, model) => {
         const line = new LogFormat().decision(decisionOf(ID, { call: { ...CALL, user, model } }));
-        // The reference model: the same line by JSON alone.
+        // JSON.parse is the reference model.
         expect(parseLogLine(line)).toEqual(JSON.parse(line));
       }),
     );
   });
 
-  it('passes over the prefix of a log collector', () => {
+  it("skips a log collector's prefix", () => {
     expect(parseLogLine(`2026-11-24T10:00:00Z stdout F ${decision}`)?.id).toBe(ID);
   });
 
@@ -197,7 +197,7 @@ describe('reading a line', () => {
     expect(parseLogLine(line)).toBeUndefined();
   });
 
-  it('keeps out what is unknown, and control characters that were written into a file', () => {
+  it("drops unknown fields and control characters", () => {
     const edited = decision.replace('"reviewer"', '"\\u001b[2Jreviewer","prompt":"my prompt"');
     expect(parseLogLine(edited)).toEqual({ ...JSON.parse(decision), agent: '[2Jreviewer' });
   });

@@ -33,11 +33,11 @@ const MODELS: Readonly<Record<string, Model>> = {
 
 const SEARCH_MICROS = 10_000;
 
-/** What becomes of one request. By default it succeeds, with 200 output tokens and without a cache. */
+/** The outcome of one request. By default it succeeds, with 200 output tokens and without a cache. */
 export type Outcome = {
   readonly failure?: 'errored' | 'expired' | 'canceled';
   readonly output?: number;
-  /** The share of the prompt that is read from the cache, and the share that is written to it. */
+  /** The fraction of the prompt that is read from the cache, and the fraction that is written to it. */
   readonly read?: number;
   readonly written?: number;
   readonly searches?: number;

@@ -1,9 +1,10 @@
-// The main path of a batch at each provider, through the official SDKs. The judge is the provider's own meter.
+// The main path of a batch at each provider, through the official SDKs. Results are checked against the provider's own
+// meter.
 
 import { expect, it } from 'vitest';
 import { BatchWorld, dollars, GPT, HAIKU, TOKENS, times } from './batch-world.ts';
 
-it('a batch of Anthropic reserves the most that it can cost, and its results settle it', async () => {
+it("an Anthropic batch reserves its maximum cost and is settled by its results", async () => {
   const world = await BatchWorld.start([dollars(1), TOKENS]);
   const id = await world.createMessages(times(50, HAIKU));
   // 200,000 output tokens at the batch price of $2.50 per million, and a little input.
@@ -18,7 +19,7 @@ it('a batch of Anthropic reserves the most that it can cost, and its results set
   expect(world.provider.batchCount).toBe(2);
 });
 
-it('a batch of OpenAI reserves the most that its input file can cost, and its usage settles it', async () => {
+it("an OpenAI batch reserves its input file's maximum cost and is settled by its usage", async () => {
   const world = await BatchWorld.start([dollars(2), TOKENS]);
   const id = await world.createOpenAI(times(50, GPT));
   expect(await world.used()).toSatisfy((micros: number) => micros > 1_000_000 && micros < 1_010_000);

@@ -1,4 +1,4 @@
-// No cancelled stream of Bedrock may leave anything behind: signed or not, on HTTP/2 or HTTP/1.1.
+// A cancelled Bedrock stream must not leak resources, whether signed or not, over HTTP/2 or HTTP/1.1.
 
 import { once } from 'node:events';
 import { request } from 'node:http';
@@ -47,7 +47,7 @@ it.each(ACTIONS)(`${ABORTS} aborted streams of %s leave every gauge at zero`, {
     settings: { awsSigning: 'any' },
   });
   mock.stallAtBytes = 500;
-  // Bedrock finishes a call whose client has left, and the sidecar reads it to its end.
+  // Bedrock finishes a call whose client has disconnected, and the sidecar reads it to its end.
   mock.stallMs = 100;
   let left = ABORTS;
   const work = async (): Promise<void> => {

@@ -26,7 +26,7 @@ const OWN = {
   AWS_REGION: 'eu-west-1',
 };
 
-it('boto3 under flyball run is signed for and metered, with keys from a profile', async () => {
+it("boto3 calls under flyball run are signed with a profile's keys and metered", async () => {
   const mock = await startBedrock();
   const keys = `[default]\naws_access_key_id=${AGENT_KEYS.accessKeyId}\naws_secret_access_key=${AGENT_KEYS.secretAccessKey}\n`;
   const folder = createFolder({ 'policy.yaml': policyOf([ROOMY]), keys });
@@ -73,7 +73,7 @@ it('boto3 that has an endpoint and keys in its variables is metered without a fl
   expect(err).not.toContain('not governed');
 });
 
-describe('at its end, a run names the flag for Bedrock', () => {
+describe("a run suggests the Bedrock flag on exit", () => {
   const CALL = [process.execPath, '-e', 'fetch(process.env.FLYBALL_URL + "/upstream/s3/a")'];
   const NO_AWS = Object.fromEntries(Object.keys(awsEnvironment()).map((name) => [name, undefined]));
   const HINT =
@@ -125,7 +125,7 @@ it.each([
   ['ANTHROPIC_BEDROCK_BASE_URL', '/bedrock'],
   ['AWS_BEDROCK_BASE_URL', '/bedrock-openai/v1'],
   ['ANTHROPIC_BEDROCK_MANTLE_BASE_URL', '/bedrock-anthropic'],
-])('with an API key or keys, %s is overridden, and no variable that other SDKs read', (variable, path) => {
+])("with an API key or AWS keys, overrides %s but no variable that other SDKs read", (variable, path) => {
   for (const keys of [KEYS, { AWS_BEARER_TOKEN_BEDROCK: 'key' }]) {
     const env = { [variable]: ENDPOINT, ...keys };
     expect(changed(env)).toEqual({ [variable]: BASE + path });
@@ -161,7 +161,7 @@ it('Claude Code is warned if only the variable of other SDKs is set', () => {
   );
 });
 
-it('keys for AWS alone do not show that a command uses Bedrock', () => {
+it("AWS keys alone do not imply that a command uses Bedrock", () => {
   expect(describeUnclearProviders({ ...KEYS, AWS_REGION: 'eu-west-1' })).toBe('');
 });
 
@@ -169,7 +169,7 @@ it('a command keeps its variables if bedrock is the name of a plain upstream', (
   expect(changed(OWN, overriddenProviders(OWN, new Map([['bedrock', new URL(ENDPOINT)]])))).toEqual({});
 });
 
-it('a command that joins a sidecar is led there only with an API key, as that one may lack its keys', () => {
+it("a joined command is redirected only with an API key, since the sidecar may lack its AWS keys", () => {
   expect(changed(OWN, joinedProviders(OWN))).toEqual({ AWS_ENDPOINT_URL_BEDROCK_RUNTIME: `${BASE}/bedrock` });
   expect(changed({ ...AT, ...KEYS }, joinedProviders({ ...AT, ...KEYS }))).toEqual({});
   expect(describeUnclearProviders({ ...AT, ...KEYS }, undefined, 'joined')).toContain(
@@ -189,13 +189,13 @@ describe('a pod', () => {
     return [...spec.containers, ...(spec.initContainers ?? [])].map((each) => environmentOf(each, DATA));
   }
 
-  it('keeps its variables and its keys to itself if it may have a role', () => {
+  it("keeps its variables and does not share its keys if it may have an IAM role", () => {
     const [agent, sidecar] = inject({});
     expect(agent).toMatchObject(AT);
     expect(Object.values(sidecar ?? { none: 'secret' })).not.toContain('secret');
   });
 
-  it.each([OWN, { ...AT, ...KEYS }])('with an endpoint and a key is led to that endpoint: %o', (own) => {
+  it.each([OWN, { ...AT, ...KEYS }])('with an endpoint and a key is routed to that endpoint: %o', (own) => {
     const [agent, sidecar] = inject({}, own);
     expect(agent?.AWS_ENDPOINT_URL_BEDROCK_RUNTIME).toMatch(/^http:\/\/127\.0\.0\.1:15580\/.*\/bedrock\.1$/);
     expect(agent).not.toHaveProperty('ANTHROPIC_BEDROCK_BASE_URL');
@@ -205,7 +205,7 @@ describe('a pod', () => {
     });
   });
 
-  it('is warned if it shows that it uses Bedrock, and is not governed there', () => {
+  it("gets a warning if it appears to use Bedrock without being governed", () => {
     const warningsOf = (own: Record<string, string>) => {
       const env = Object.entries(own).map(([name, value]) => ({ name, value }));
       const injection = injectSidecar(
@@ -221,7 +221,7 @@ describe('a pod', () => {
     expect([warningsOf(OWN), warningsOf(KEYS)]).toEqual([[], []]);
   });
 
-  it('that names it is led to the sidecar, which gets its keys', () => {
+  it("that names Bedrock is routed to the sidecar, which gets its keys", () => {
     const [agent, sidecar] = inject({
       'flyball.dev/upstreams': `bedrock=bedrock+${ENDPOINT}`,
       'flyball.dev/aws-signing': 'any',

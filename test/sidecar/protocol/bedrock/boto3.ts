@@ -9,10 +9,10 @@ const pathOf = (file: string): string => fileURLToPath(new URL(file, import.meta
 
 export const BOTO3_AGENT = [pathOf('../../../../.venv/bin/python'), '-B', pathOf('boto3-agent.py')] as const;
 
-/** What came of one call. */
+/** The outcome of one call. */
 export type Outcome = { readonly error?: string; readonly text: string; readonly attempts: number };
 
-/** Each call is `ACTION:MODEL`. They run at once. */
+/** Each call is `ACTION:MODEL`. They run concurrently. */
 export async function askBoto3(endpoint: string, calls: readonly string[]): Promise<Outcome[]> {
   const [python, ...words] = BOTO3_AGENT;
   const env = { ...awsEnvironment(), AWS_ENDPOINT_URL_BEDROCK_RUNTIME: endpoint };

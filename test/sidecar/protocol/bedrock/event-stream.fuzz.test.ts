@@ -1,4 +1,4 @@
-// Streams of Bedrock, cut anywhere and damaged anywhere; and requests and paths of any shape.
+// Fuzzes Bedrock streams, split and corrupted at any offset, and arbitrary requests and paths.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -75,7 +75,7 @@ function decodeAll(bytes: Buffer): string {
 }
 
 describe('the usage of a stream', () => {
-  it('is the same however it is cut', () =>
+  it("is the same for any chunking", () =>
     fc.assert(
       fc.property(fc.constantFrom(...STREAMS), offsets, ({ endpoint, bytes }, cuts) => {
         const { outputBytes } = read(endpoint, [bytes]);
@@ -88,7 +88,7 @@ describe('the usage of a stream', () => {
       }),
     ));
 
-  it('is read from damaged bytes without an error, and alike however they are cut', () =>
+  it("is read from corrupt bytes without throwing, consistently for any chunking", () =>
     fc.assert(
       fc.property(fc.constantFrom(...STREAMS), damages, offsets, ({ endpoint, bytes }, changes, cuts) => {
         const wrong = damaged(bytes, changes);
@@ -136,10 +136,10 @@ describe('the usage of a stream', () => {
   });
 });
 
-describe('under rules on tools, a stream', () => {
+describe("under tool rules, a stream", () => {
   const streams = fc.constantFrom(...WITH_TOOLS);
 
-  it('keeps its bytes if all calls are allowed, and loses only a forbidden call, however it is cut', () =>
+  it("is unchanged except for forbidden calls, for any chunking", () =>
     fc.assert(
       fc.property(streams, offsets, ({ endpoint, bytes }, cuts) => {
         expect(filter(endpoint, cutAt(bytes, cuts), 'none').output.equals(bytes)).toBe(true);
@@ -149,20 +149,20 @@ describe('under rules on tools, a stream', () => {
       }),
     ));
 
-  it('that is damaged passes unchanged in Shadow, and otherwise fails only with a reason of its own', () =>
+  it("that is corrupt passes unchanged in Shadow mode, and otherwise fails only with a known reason", () =>
     fc.assert(
       fc.property(streams, damages, offsets, ({ endpoint, bytes }, changes, cuts) => {
         const wrong = damaged(bytes, changes);
         const { output, failures } = filter(endpoint, cutAt(wrong, cuts), 'none');
         expect(failures).not.toContain('it has an unexpected form');
-        // Damage can part a piece from its call, and that piece is withheld.
+        // Corruption can detach a fragment from its tool call, in which case the fragment is withheld.
         if (failures.length === 0 && output.length >= wrong.length) expect(output.equals(wrong)).toBe(true);
         expect(filter(endpoint, cutAt(wrong, cuts), 'none', true).output.equals(wrong)).toBe(true);
       }),
     ));
 });
 
-it("a frame of the sidecar is read by AWS's codec, and headers of every type are read by the sidecar", () =>
+it("AWS's codec reads the sidecar's frames, and the sidecar reads every header type", () =>
   fc.assert(
     fc.property(
       fc.stringMatching(/^\w{1,30}$/),
@@ -208,7 +208,7 @@ it('a request of any shape is parsed, and a lowered cap is the cap that is read 
   );
 });
 
-it('no text in a path or a signature throws', () =>
+it("never throws on an arbitrary path or signature", () =>
   fc.assert(
     fc.property(fc.string({ unit: 'binary-ascii' }), (text) => {
       expect(bedrock.route('POST', `/model/a${text}/converse`)?.kind).toBeOneOf([

@@ -1,4 +1,4 @@
-// A real sidecar in front of the mock of Bedrock, and the AWS SDK for JavaScript as it comes: on HTTP/2.
+// A real sidecar in front of the mock of Bedrock, and the AWS SDK for JavaScript with its default transport, HTTP/2.
 
 import {
   BedrockRuntimeClient,
@@ -25,7 +25,7 @@ export const SIGNED = {
   'x-amz-date': '20260101T000000Z',
 };
 
-/** Leaves a chain of credentials nothing to find but these keys, and no metadata service to ask. */
+/** An environment in which the credential chain finds only these keys, and the metadata service is disabled. */
 export function awsEnvironment(keys: Partial<typeof AGENT_KEYS> & { sessionToken?: string } = AGENT_KEYS) {
   return {
     ...Object.fromEntries(
@@ -53,11 +53,11 @@ export type GovernedBedrock = {
 type Options = {
   readonly policies?: string;
   readonly settings?: Partial<SidecarSettings>;
-  /** The variables of the sidecar. */
+  /** The sidecar's environment variables. */
   readonly env?: Readonly<Record<string, string | undefined>>;
 };
 
-/** Everything ends with the test. */
+/** Everything is stopped when the test ends. */
 export async function governBedrock(options: Options = {}): Promise<GovernedBedrock> {
   for (const [name, value] of Object.entries(options.env ?? awsEnvironment())) vi.stubEnv(name, value);
   const mock = await startBedrock();
@@ -84,7 +84,7 @@ export async function governBedrock(options: Options = {}): Promise<GovernedBedr
   return { mock, governed, endpoint, client };
 }
 
-/** The answer of converse as a list: the plain answer, or the events of its stream. */
+/** Calls Converse and returns a list: the plain response, or the stream's events. */
 export async function converse(
   client: BedrockRuntimeClient,
   input: ConverseCommandInput,
@@ -94,7 +94,7 @@ export async function converse(
   return collect((await client.send(new ConverseStreamCommand(input))).stream);
 }
 
-/** The same for invoke. */
+/** Like `converse`, for InvokeModel. */
 export async function invoke(
   client: BedrockRuntimeClient,
   { modelId, ...fields }: { readonly modelId: string } & Record<string, unknown>,

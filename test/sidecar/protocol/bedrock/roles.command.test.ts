@@ -1,4 +1,4 @@
-// The bundled sidecar finds the role of a pod, at a mock of each service that gives it out.
+// The bundled sidecar obtains a pod's role from a mock of each credential service.
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';

@@ -30,7 +30,7 @@ const requests = fc.record({
     { maxLength: 5 },
   ),
   body: fc.string(),
-  // The same keys sign for other days and regions, so a derived key that is kept too long shows.
+  // Reuse keys across days and regions, to detect a stale cached signing key.
   keys: fc.constantFrom(AGENT_KEYS, ROLE_KEYS),
   region: fc.constantFrom('eu-west-1', 'us-east-1'),
   wallMs: fc.integer({ min: 1_798_761_000_000, max: 1_798_762_000_000 }),
@@ -41,7 +41,7 @@ function toLists(pairs: readonly (readonly [string, string])[]): Record<string, 
   return Object.fromEntries(lists.map(([name, all]) => [name, all.map(([, value]) => value)]));
 }
 
-it('every signature is that of the library, and can be read again', () =>
+it("every signature matches the library's and can be parsed back", () =>
   fc.assert(
     fc.asyncProperty(requests, async ({ method, path, query, headers, body, keys, region, wallMs }) => {
       const covered = toLists(headers.map(([name, value]) => [name.toLowerCase(), value.trim()]));

@@ -16,7 +16,7 @@ const refusal = (words: string) => ({
 });
 
 describe('the mock', () => {
-  it('accepts what the SDK signs, and denies a wrong secret and a wrong conversation', async () => {
+  it("accepts SDK signatures, and rejects a wrong secret or an invalid conversation", async () => {
     const { mock } = await governBedrock();
     const ask = (awsSecretKey: string, body: object) =>
       new AnthropicBedrock({ baseURL: mock.url, awsAccessKey: AGENT_KEYS.accessKeyId, awsSecretKey }).post(
@@ -115,7 +115,7 @@ describe('with --aws-signing any', () => {
   });
 });
 
-it.each(['verified', 'any'] as const)('a sidecar without credentials says so (%s)', async (awsSigning) => {
+it.each(['verified', 'any'] as const)("reports missing sidecar credentials (%s)", async (awsSigning) => {
   const { client } = await governBedrock({ env: awsEnvironment({}), settings: { awsSigning } });
   await expect(converse(client(), HELLO, false)).rejects.toMatchObject(refusal('has no AWS credentials'));
 });
@@ -129,7 +129,7 @@ it('a call that is signed for another region is not sent', async () => {
   );
 });
 
-it('a bidirectional stream is denied at once, with the reason', async () => {
+it('a bidirectional stream is denied immediately, with the reason', async () => {
   const { client } = await governBedrock();
   const body = (async function* () {
     yield { chunk: { bytes: Buffer.from('{}') } };

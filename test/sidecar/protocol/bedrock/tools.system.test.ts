@@ -20,7 +20,7 @@ const ASKING = { ...HELLO, toolConfig: { tools: [specOf('read_file'), specOf('de
 // biome-ignore lint/suspicious/noExplicitAny: the events of any form of answer
 type Event = any;
 
-/** Assembles a message from a stream as agents do, or takes it from a plain answer. */
+/** Assembles a message from a stream as agents do, or takes it from a plain response. */
 function toMessage(events: readonly Event[]): { content: ContentBlock[]; stopReason: string } {
   const [{ output, stopReason }] = events;
   if (output !== undefined) return { content: output.message.content, stopReason };
@@ -38,7 +38,7 @@ function toMessage(events: readonly Event[]): { content: ContentBlock[]; stopRea
 }
 
 describe.each([false, true])('a restricted call (stream: %s)', (isStream) => {
-  it('of converse is withheld, and the model is asked again with its reasoning', async () => {
+  it("in Converse is withheld, and the follow-up request includes the model's reasoning", async () => {
     const { client, mock } = await governBedrock(RESTRICTED);
     mock.script.push([{ reasoning: 'Hm.' }, DELETE]);
     const { content, stopReason } = toMessage(await converse(client(), ASKING, isStream));
@@ -62,7 +62,7 @@ describe.each([false, true])('a restricted call (stream: %s)', (isStream) => {
   it.each([
     ['beside an allowed call', [[DELETE, READ]], 3],
     ['before the model was asked again', [[DELETE], [READ]], 5],
-  ])('of converse %s is restored in the next request', async (_, script, length) => {
+  ])("in Converse %s is restored in the next request", async (_, script, length) => {
     const { client, mock } = await governBedrock(RESTRICTED);
     mock.script.push(...script);
     const { content, stopReason } = toMessage(await converse(client(), ASKING, isStream));
@@ -109,7 +109,7 @@ describe.each([false, true])('a restricted call (stream: %s)', (isStream) => {
   });
 });
 
-it('boto3 reads rewritten streams, and skips what keeps them alive', async () => {
+it("boto3 reads rewritten streams and skips keep-alive frames", async () => {
   const { endpoint, mock } = await governBedrock(RESTRICTED);
   mock.script.push([DELETE, READ], [DELETE, READ]);
   const actions = ['converse_stream', 'invoke_model_with_response_stream'].map(
@@ -123,7 +123,7 @@ it('boto3 reads rewritten streams, and skips what keeps them alive', async () =>
   expect(await askBoto3(endpoint, actions)).toEqual([read, read]);
 });
 
-it('the SDKs for JavaScript skip what keeps a stream alive', async () => {
+it("the JavaScript SDKs skip keep-alive frames", async () => {
   const { endpoint, mock, client } = await governBedrock();
   mock.firstBytes = Buffer.from(
     inFrames(converseTools, 'typed').createBinaryFraming?.().keepAlive ?? '',
@@ -134,7 +134,7 @@ it('the SDKs for JavaScript skip what keeps a stream alive', async () => {
   expect(await messages.stream({ model: CLAUDE, max_tokens: 9, messages: [] }).finalText()).toBe(ANSWER);
 });
 
-/** A conversation in which the model has called `tool` this often, always with the same result. */
+/** A conversation in which the model has called `tool` `polls` times, always with the same result. */
 function polling(tool: string, polls: number): ConverseCommandInput {
   const turns = Array.from({ length: polls }, (_, at): Message[] => [
     { role: 'assistant', content: [{ toolUse: { toolUseId: `t${at}`, name: tool, input: {} } }] },

@@ -28,7 +28,7 @@ function post({ endpoint }: GovernedBedrock, path: string, body: string): Promis
   return fetch(endpoint + path, { method: 'POST', headers, body });
 }
 
-/** The last call was charged as the mock has metered it, at these dollars for a million tokens of each kind. */
+/** Expects the last call's charge to match the mock's meter, at these prices per million tokens. */
 async function expectCharged({ governed, mock }: GovernedBedrock, prices: readonly number[]): Promise<void> {
   await untilNothingOpen(governed);
   const { input = 0, output = 0, cacheRead = 0, cacheWrite = 0 } = mock.calls.at(-1)?.tokens ?? {};
@@ -52,7 +52,7 @@ const GLOBAL = [3, 15, 0.3, 3.75];
 describe.each([
   false,
   true,
-])("a call costs Bedrock's own counts at Bedrock's price (stream: %s)", (isStream) => {
+])("a call is charged Bedrock's token counts at Bedrock's price (stream: %s)", (isStream) => {
   it.each([
     [CLAUDE, REGIONAL],
     ['global.anthropic.claude-sonnet-4-5-20250929-v1:0', GLOBAL],
@@ -112,7 +112,7 @@ it.each([
   'converse-stream',
   'invoke',
   'invoke-with-response-stream',
-])('%s passes byte for byte, also under a rule on tools', async (action) => {
+])("%s passes byte for byte, even under a tool rule", async (action) => {
   const bedrock = await governBedrock({
     policies: policyOf(['{name: a, unit: ToolCalls, rates: [{limit: 9, window: 1h}]}']),
   });
@@ -134,7 +134,7 @@ it('a limit on a model also counts calls that name it by its ARN', async () => {
   expect(response.status).toBe(403);
 });
 
-it('under a limit on tokens, counting them is free, and what is not paid by tokens is denied', async () => {
+it("under a token limit, token counting is free and routes not billed by token are denied", async () => {
   const bedrock = await governBedrock();
   const input = { converse: { messages: HELLO.messages } };
   expect(await bedrock.client().send(new CountTokensCommand({ modelId: CLAUDE, input }))).toHaveProperty(
@@ -168,7 +168,7 @@ it('a budget switches to a cheaper model in the path, and that path is signed', 
   expect(bedrock.mock.calls.at(-1)?.path).toBe(`/model/${encodeURIComponent(cheaper)}/converse`);
 });
 
-it("Anthropic's SDK for Mantle is signed for, and pays Bedrock's price whatever the answer calls the model", async () => {
+it("signs Anthropic SDK calls to Mantle and uses Bedrock's price for any reported model name", async () => {
   const bedrock = await governBedrock();
   const { messages } = new AnthropicBedrockMantle({ baseURL: `${bedrock.governed.url}/bedrock-anthropic` });
   await messages.create({ model: 'anthropic.claude-sonnet-4-5', max_tokens: 9, messages: [] });

@@ -12,7 +12,7 @@ import { factsWith, PLAIN, readThrough, STREAM } from '../transcript.ts';
 /** Web searches, searches of Maps, and the input tokens that are billed. */
 type Billed = readonly [web: number, maps: number, input: number];
 
-/** Reads a plain answer and a stream, each in one piece and in many. */
+/** Reads a plain response and a stream, each in one piece and in many. */
 function readAll(endpoint: Endpoint, answer: object, events: readonly object[]): (Usage | undefined)[] {
   const texts = [JSON.stringify(answer), events.map((each) => `data: ${JSON.stringify(each)}\n\n`).join('')];
   return texts.flatMap((text, index) =>
@@ -59,11 +59,11 @@ describe('generated content', () => {
   it.each([
     { urlContextMetadata: { urlMetadata: [{ retrievedUrl: 'u' }] } },
     { content: { parts: [{ codeExecutionResult: { output: '1' } }] } },
-  ])('is billed for all input from tools if it has %j beside a search', (other) => {
+  ])('is billed for all input from tools if it has %j in addition to a search', (other) => {
     expectBilled(read([{ ...other, groundingMetadata: TWO }]), [2, 0, 510]);
   });
 
-  it('is billed for all input from tools if code with a very long result ran beside a search', () => {
+  it('is billed for all input from tools if code with a very long result ran alongside a search', () => {
     const content = { parts: [{ codeExecutionResult: { output: 'x'.repeat(70_000) } }] };
     expectBilled(read([{ content, groundingMetadata: TWO }]), [2, 0, 510]);
   });
@@ -113,7 +113,7 @@ describe('an interaction', () => {
     expect([usage, usage?.parts?.[0]].map((each) => each?.media?.image?.inputTokens)).toEqual([304, 4]);
   });
 
-  it('is not believed to have searched Maps a million times', () => {
+  it("is not billed for an implausible million Maps searches", () => {
     expect(read({ google_maps: 1e6 }).map((usage) => usage && isPlausible(usage))).toEqual(
       Array(4).fill(false),
     );

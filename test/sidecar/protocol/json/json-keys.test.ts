@@ -11,7 +11,7 @@ function find(written: string): number {
   return TABLE.find(bytes, 2, bytes.length - 1);
 }
 
-/** A character as an escape, in either case of its digits. */
+/** Escapes a character, with upper- or lower-case hex digits. */
 function escaped(character: string, upperCase: boolean): string {
   const digits = character.charCodeAt(0).toString(16).padStart(4, '0');
   return `\\u${upperCase ? digits.toUpperCase() : digits}`;
@@ -31,7 +31,7 @@ describe('a key', () => {
     );
   });
 
-  it('is never found where a decoded comparison does not find it', () => {
+  it("matches only if its decoded form matches", () => {
     const near = fc
       .constantFrom(...NAMES)
       .chain((name) =>
@@ -67,7 +67,7 @@ describe('a key', () => {
     ['upper case of another length', 'MO'],
     ['other letters', 'módel'],
     ['a key that is longer than any name in escapes', 'M'.repeat(1_000)],
-  ])('is none of the names: %s', (_name, written) => {
+  ])("matches none of the names: %s", (_name, written) => {
     expect(find(written)).toBe(NO_KEY);
   });
 });

@@ -1,4 +1,4 @@
-// Reading in steps, with an outline, against reading at once without one.
+// Compares incremental parsing with an outline against single-pass parsing without one.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -51,15 +51,15 @@ const requests = fc
   )
   .map(([fields, lists, indent, before]) => before + JSON.stringify({ ...fields, ...lists }, null, indent));
 
-/** What is said, without the scan that the cap keeps. */
+/** The parse result, without the scan that the cap retains. */
 function plain(parsed: ParsedRequest): unknown {
   if (parsed.kind === 'invalid') return parsed;
   const { output, ...facts } = parsed.facts;
   return { ...facts, body: undefined, cap: [output?.answers, output?.least, output?.toSplices(7)] };
 }
 
-describe('in steps of any size', () => {
-  it('a request has the facts, the turn or the problem that it has at once', () => {
+describe("incremental parsing with any step size", () => {
+  it("yields the same facts, turn or error as a single pass", () => {
     fc.assert(
       fc.property(fc.oneof(requests, damaged(requests)), stepBytes, (request, bytes) => {
         const body = Buffer.from(request);
@@ -82,7 +82,7 @@ describe('in steps of any size', () => {
     );
   });
 
-  it('a scan ends where it ends at once, with as many values', () => {
+  it("ends at the same offset and value count as a single pass", () => {
     const examples: [string, number][] = [
       '[-0.125e+100,01]',
       '[1000.]',
@@ -102,7 +102,7 @@ describe('in steps of any size', () => {
     );
   });
 
-  it('the body of a tool call is the data that JSON.parse makes of it', () => {
+  it("parses a tool call body exactly as JSON.parse does", () => {
     const units = fc.constantFrom(
       'a',
       'é',

@@ -10,7 +10,7 @@ const STEPS = 12;
 const many = (element: string): string => element.repeat(Math.ceil((STEPS * STEP_BYTES) / element.length));
 const pausesOf = (steps: Steps<unknown>): number => Array.from(steps).length;
 
-describe('a large body is read with pauses', () => {
+describe("reading a large body yields to the event loop", () => {
   it.each([
     ['a text', `"${many('word ')}"`],
     ['escapes', `"${many('\\"\\\\')}"`],
@@ -18,7 +18,7 @@ describe('a large body is read with pauses', () => {
     ['white space', `[${many(' ')}]`],
     ['a number', `0.${many('1')}`],
     ['small values', `[${many('{"a":[1]},')}0]`],
-  ])('where its outline passes %s', (_, document) => {
+  ])("when the outline skips %s", (_, document) => {
     expect(pausesOf(outlineOf(Buffer.from(document)))).toBeGreaterThanOrEqual(STEPS - 1);
   });
 
@@ -35,7 +35,7 @@ describe('a large body is read with pauses', () => {
     ['generate', 'functions', `{"tools":[{"functionDeclarations":[${many('{},')}{}]}]}`],
     ['generate', 'tools of the provider', `{"tools":[{${many('"a":1,')}"b":1}]}`],
     ['batch', 'requests', `{"requests":[${many('{},')}{}]}`],
-  ] as const)('where %s has many %s', (name, _, request) => {
+  ] as const)('when %s has many %s', (name, _, request) => {
     const steps = parseOutlined(ENDPOINTS[name], Buffer.from(request), STEP_BYTES);
     expect(pausesOf(steps)).toBeGreaterThanOrEqual(STEPS - 1);
   });
@@ -44,7 +44,7 @@ describe('a large body is read with pauses', () => {
     ['a text', `"${many('word ')}"`, 1],
     ['items', `[${many('[1],')}1]`, 2],
     ['fields', `{${many('"name":1,')}"b":1}`, 2],
-  ])('where a tool call has %s', (_, document, passes) => {
+  ])('when a tool call has %s', (_, document, passes) => {
     const steps = readJsonInSteps(outlined(Buffer.from(document), STEP_BYTES));
     expect(pausesOf(steps)).toBeGreaterThanOrEqual(passes * (STEPS - 1));
   });
@@ -60,14 +60,14 @@ it.each([
   expect(parse.mock.calls.length).toBeLessThan(2 * STEPS);
 });
 
-it('the search for a hidden tool call pauses, and finds one wherever a pause parts it', () => {
+it("the search for a hidden tool call yields, and finds a call split across steps", () => {
   expect(pausesOf(findToolCall(Buffer.from(many('x'))))).toBe(STEPS);
   const method = Array.from('"tools/call"', (letter) => `\\u00${letter.charCodeAt(0).toString(16)}`).join('');
   for (let before = 1; before < method.length; before += 1)
     expect(atOnce(findToolCall(Buffer.from('x'.repeat(STEP_BYTES - before) + method)))).toBe(true);
 });
 
-describe('with an outline the bounds of a scan are where they are without', () => {
+describe("scan limits are the same with and without an outline", () => {
   const values = (count: number): string => '1,'.repeat(count);
   it.each([
     ['the last value allowed', `{"messages":[${values(249_998)}1]}`, undefined],

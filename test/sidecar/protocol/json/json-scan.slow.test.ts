@@ -4,7 +4,7 @@ import { JsonKeyTable } from '../../../../sidecar/protocol/json/json-keys.ts';
 import { JsonScan, MAX_DEPTH } from '../../../../sidecar/protocol/json/json-scan.ts';
 import { jsonText } from '../json-text.ts';
 
-/** Whether the whole document can be stepped over. */
+/** Whether the scanner can skip over the entire document. */
 function isWellFormed(bytes: Buffer, start = 0, end = bytes.length): boolean {
   const scan = new JsonScan(bytes, start, end);
   return scan.skip() && scan.atEnd();
@@ -21,7 +21,7 @@ function parses(text: string): boolean {
 
 const nested = (depth: number) => `${'['.repeat(depth)}${']'.repeat(depth)}`;
 
-describe('stepping over a document', () => {
+describe("skipping a JSON document", () => {
   it('accepts whatever JSON.parse accepts, however it is spaced', () => {
     fc.assert(
       fc.property(jsonText(), (text) => {
@@ -30,7 +30,7 @@ describe('stepping over a document', () => {
     );
   });
 
-  it('rejects whatever JSON.parse rejects, but for what is inside strings', () => {
+  it("rejects whatever JSON.parse rejects, except for string contents", () => {
     const edit = fc.record({
       at: fc.nat(),
       removed: fc.nat(2),
@@ -63,7 +63,7 @@ describe('stepping over a document', () => {
     );
   });
 
-  it('never depends on what lies around the document', () => {
+  it("ignores bytes outside the document", () => {
     const around = fc.stringMatching(/^[[\]{}",:0-9tfn\\ -]{0,12}$/);
     fc.assert(
       fc.property(around, jsonText(), fc.nat(), around, (before, text, cut, behind) => {
@@ -77,7 +77,7 @@ describe('stepping over a document', () => {
     );
   });
 
-  it('never takes a quote behind the document for the end of a string', () => {
+  it("never treats a quote after the document as the end of a string", () => {
     const bytes = Buffer.from(`{"a":"${'b'.repeat(200)}"}`);
     for (let end = 0; end < bytes.length; end += 1) expect(isWellFormed(bytes, 0, end)).toBe(false);
   });
@@ -124,7 +124,7 @@ describe('stepping over a document', () => {
     expect(isWellFormed(Buffer.from(text))).toBe(true);
   });
 
-  it(`refuses more than ${MAX_DEPTH} levels, and says so`, () => {
+  it(`rejects more than ${MAX_DEPTH} levels with an explanation`, () => {
     for (const depth of [MAX_DEPTH + 1, 100_000]) {
       const scan = new JsonScan(Buffer.from(nested(depth)));
       expect(scan.skip()).toBe(false);
@@ -207,11 +207,11 @@ describe('reading fields', () => {
     ['UTF-8 that is cut off', '{"text":"\xe2\x82"}', undefined],
     ['a string that is too long', `{"text":"${'a'.repeat(33)}"}`, undefined],
     ['a number in place of a string', '{"text":1}', undefined],
-  ])('of a string with %s', (_name, text, expected) => {
+  ])("decodes a string with %s", (_name, text, expected) => {
     expect(read(text).fields.text).toBe(expected);
   });
 
-  it('of a whole number is what Number gives, however long it is', () => {
+  it("parses an integer of any length as Number does", () => {
     fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: 10n ** 30n }), fc.nat(29), (number, digits) => {
         const text = BigInt(String(number).slice(0, digits + 1)).toString();
@@ -228,13 +228,13 @@ describe('reading fields', () => {
     ['more digits than anyone needs', '1'.repeat(65), undefined],
     ['a string', '"12"', undefined],
     ['null', 'null', undefined],
-  ])('of a number: %s', (_name, text, expected) => {
+  ])("parses a number: %s", (_name, text, expected) => {
     expect(read(`{"count":${text}}`).fields.count).toBe(expected);
   });
 });
 
-describe('telling a visitor', () => {
-  it('names every key, string and bracket once, in their order', () => {
+describe("a visitor", () => {
+  it("receives every key, string and bracket once, in order", () => {
     const text = '{"a":["b",{"c":"d"},[]],"e":1,"f":{}}';
     const seen: string[] = [];
     const scan = new JsonScan(Buffer.from(text));

@@ -1,4 +1,4 @@
-// Conversations that grow and are edited, read with the memory of earlier requests and without it.
+// Growing and edited conversations, parsed with and without the cache of earlier requests.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -31,7 +31,7 @@ const WITHHELD: WithheldCalls = {
   hasUnmarked: false,
 };
 
-/** Some are longer than a step. */
+/** Some strings are longer than one parsing step. */
 const longText = fc
   .tuple(text, fc.constantFrom(1, 5, 20, 20, 100, 600), fc.constantFrom('', '', NOTICE, RUNTIME))
   .map(([unit, times, end]) => unit.repeat(times) + end);
@@ -91,7 +91,7 @@ function* requestsOf({ api, order, indent, system, tools, turns }: Conversation)
   }
 }
 
-/** All that decisions and estimates take from a request, and every form in which it is forwarded. */
+/** Everything that decisions and estimates read from a request, and every form in which it is forwarded. */
 function read(body: Buffer, { parseInSteps, turns, tools }: Endpoint, known?: KnownRuns): unknown {
   if (!parseInSteps || !turns || !tools) throw new Error('the endpoint has no conversations');
   const scan = atOnce(scanOf(body, known && (() => known.within('')), 0));
@@ -115,8 +115,8 @@ function read(body: Buffer, { parseInSteps, turns, tools }: Endpoint, known?: Kn
   };
 }
 
-describe('with known runs', () => {
-  it('a request has the facts, the turn, the edits or the problem that it has without them', () => {
+describe("with cached byte ranges", () => {
+  it("a request yields the same facts, turn, edits or error as without the cache", () => {
     let [bytes, foundBytes] = [0, 0];
     fc.assert(
       fc.property(conversations, (conversation) => {

@@ -105,7 +105,7 @@ function speech({ model, input, stream_format: format }: Fields): Reply {
   };
 }
 
-/** The name of the file says how long it is, so that the mock needs no decoder: `12.5s.wav`. */
+/** The file name encodes the duration, so that the mock needs no decoder: `12.5s.wav`. */
 function transcript(
   { model, file, response_format: format = 'json', stream }: Fields,
   hasUsage: boolean,
@@ -168,7 +168,7 @@ function audioChat(): Reply {
   };
 }
 
-/** The tokens of the tool are billed, but are not those of the response. */
+/** The tool's tokens are billed, but not included in the response's usage. */
 function drawingResponse({ tools }: Fields): Reply {
   const drawn = {
     input_tokens: 40,
@@ -236,7 +236,7 @@ function interaction({ model, stream }: Fields): Reply {
     { event_type: 'step.delta', index: 0, delta: text },
     { event_type: 'interaction.completed', interaction: done },
   ];
-  // What the searches retrieved is free.
+  // Tokens retrieved by searches are free.
   const micros = 400 * 0.5 + 300 * 1 + 200 * 0.05 + 100 * 0.1 + 70 * 3 + 2 * 14_000;
   return {
     micros,

@@ -1,4 +1,4 @@
-// The readers of forms, recordings, and the requests and answers of images, audio and video.
+// Fuzzes the parsers for forms, recordings, and image, audio and video requests and responses.
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -58,7 +58,7 @@ it("a form that is accepted has the parts that Node's parser finds, and every fo
   );
 });
 
-it('a recording has its length, and a damaged one a finite length or none', () => {
+it("reads a recording's duration, and returns a finite value or none for a corrupt one", () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 50 }), edits, bytes, (count, changes, noise) => {
       expect(audioMsOf(wavOf(count / 10))).toBeCloseTo(100 * count);
@@ -114,7 +114,7 @@ function numbersIn(value: unknown): number[] {
   return typeof value === 'object' && value !== null ? Object.values(value).flatMap(numbersIn) : [];
 }
 
-it('any request or answer gives whole amounts, and its bytes pass unchanged', () => {
+it("any request or response yields integer amounts and is forwarded unchanged", () => {
   fc.assert(
     fc.property(endpoints, bodies, fc.boolean(), fc.nat(), (endpoint, body, stream, cut) => {
       const parsed = endpoint.parseRequest(body);

@@ -1,4 +1,4 @@
-// What the providers bill for an answer, by their published prices.
+// What providers bill for a response at their published prices.
 
 import { describe, expect, test } from 'vitest';
 import { LEARNED, STRICT } from '../../../../core/call/cost.ts';
@@ -15,7 +15,7 @@ import { factsOf, factsWith, PLAIN, STREAM } from '../transcript.ts';
 
 const meter = createModelMeter(new Estimator(), startPrices().prices);
 
-/** Dollars of one call, whose answer comes in these chunks. */
+/** The cost in dollars of a call whose response has these chunks. */
 function billOf(
   endpoint: Endpoint,
   model: string,
@@ -34,7 +34,7 @@ function billOf(
 }
 
 type Bill = {
-  /** What is billed for. */
+  /** The item being billed. */
   readonly of: string;
   readonly endpoint: Endpoint;
   readonly asked: string;
@@ -218,7 +218,7 @@ const BILLS: Readonly<Record<string, readonly Bill[]>> = {
   ],
 };
 
-/** The same answer as a stream. */
+/** The same response as a stream. */
 function asStream(endpoint: Endpoint, answer: Readonly<Record<string, unknown>>): Buffer {
   const events =
     endpoint === messages
@@ -234,7 +234,7 @@ function asStream(endpoint: Endpoint, answer: Readonly<Record<string, unknown>>)
   return Buffer.from(events.map((event) => `data: ${JSON.stringify(event)}\n\n`).join(''));
 }
 
-describe.each(Object.entries(BILLS))('by %s', (_source, bills) => {
+describe.each(Object.entries(BILLS))("according to %s", (_source, bills) => {
   test.each(bills)('$of', ({ endpoint, asked, answer, dollars }) => {
     const plain = Buffer.from(JSON.stringify(answer));
     expect(billOf(endpoint, asked, [plain])).toBe(dollars);
@@ -243,13 +243,13 @@ describe.each(Object.entries(BILLS))('by %s', (_source, bills) => {
   });
 });
 
-describe('a call by developers.openai.com/api/docs/guides/data-residency', () => {
+describe('a call priced according to developers.openai.com/api/docs/guides/data-residency', () => {
   const facts = (fields: object) =>
     factsOf(
       responses.parseRequest(Buffer.from(JSON.stringify({ model: 'gpt-6.2-sol', input: 'hi', ...fields }))),
     );
 
-  test('costs a tenth more at a host that keeps it in one region', () => {
+  test("costs 10 percent more at a regional host", () => {
     const usage = { inputTokens: 1_000, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 100 };
     const spent = [false, true].map((isRegional) => {
       const call = meter.open(facts({}), { ...facts({}), isRegional }, 'a');
@@ -259,7 +259,7 @@ describe('a call by developers.openai.com/api/docs/guides/data-residency', () =>
   });
 });
 
-test('a stream that is cut while it reports an input of 0 costs the estimated input', () => {
+test("a stream that is truncated while reporting 0 input is charged the estimated input", () => {
   const body = { model: 'claude-sonnet-4-5', stream: true, messages: [{ role: 'user', content: 'hi' }] };
   const facts = factsOf(messages.parseRequest(Buffer.from(JSON.stringify(body))));
   const call = meter.open(facts, { ...facts, isRegional: false }, 'a');

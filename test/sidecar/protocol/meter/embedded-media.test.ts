@@ -30,7 +30,7 @@ const post = (path: string, body: object): Promise<Response> =>
     body: JSON.stringify(body),
   });
 
-/** The micro-dollars of one call. */
+/** The cost of one call in micro-dollars. */
 async function costOf(path: string, body: object, result: object, header = ''): Promise<number | undefined> {
   const response = post(path, body);
   const denied = response.then(async (early) => Promise.reject(new Error(await early.clone().text())));

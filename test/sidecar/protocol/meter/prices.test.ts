@@ -22,14 +22,14 @@ function lookUp(models?: object, unpriced?: UnpricedModels) {
     inputDollars(prices.of(model, { served, seller }));
 }
 
-/** Prices that note what they warn of. */
+/** Prices that record their warnings. */
 function logging() {
   const warned: (LogFields | undefined)[] = [];
   const log = { ...SILENT, warn: (_message: string, fields?: LogFields) => void warned.push(fields) };
   return { prices: startPrices(bookOf(), 'newest', log).prices, warned };
 }
 
-/** Opens a call, and returns a function that meters its answer of 1,000 input tokens. */
+/** Opens a call, and returns a function that meters its response of 1,000 input tokens. */
 function open(prices: Prices, model: string, seller?: Seller) {
   const request = { stream: false, background: false, body: undefined, isRegional: false, seller };
   const metered = createModelMeter(new Estimator(), prices).open(
@@ -75,7 +75,7 @@ describe('a start date', () => {
     'gemini-flash-latest',
     'my-alias',
     'gemini-3.9-flash',
-  ])('changes the price of %s in that millisecond, and back if the clock is set back', (model) => {
+  ])("changes the price of %s at that millisecond, and reverts if the clock is set back", (model) => {
     const { prices, clock } = startPrices(bookOf({ 'my-alias': 'gemini-3.8-flash' }));
     const seen = [-1, 0, -1].map((ms) => {
       clock.setWall(NEW_YEAR_MS + ms);
@@ -84,7 +84,7 @@ describe('a start date', () => {
     expect(seen).toEqual([0.75, 1.5, 0.75]);
   });
 
-  test('leaves a call that is open the price that it was reserved at', () => {
+  test("does not change the price of a call that is already reserved", () => {
     const { prices, clock } = startPrices();
     clock.setWall(NEW_YEAR_MS - 1);
     const before = open(prices, 'gemini-3.8-flash');
@@ -99,12 +99,12 @@ describe('a start date', () => {
   });
 });
 
-describe('a guess', () => {
-  test('is logged once for each model, and not for everything that callers may write', () => {
+describe("a guessed price", () => {
+  test("is logged once per model, with a bound on caller-supplied names", () => {
     const { prices, warned } = logging();
     prices.of('gpt-5.2-mini');
     prices.of('gpt-5.2-mini');
-    // Nothing is guessed for a name in an answer whose request has a price.
+    // No price is guessed for the response's model if the requested model has one.
     prices.of('gpt-5', { served: 'gpt-99' });
     expect(warned).toEqual([{ name: 'gpt-5.2-mini', value: 'gpt-5.1-mini' }]);
     for (let i = 0; i < 1_100; i += 1) prices.of(`gpt-99-x${i}`);
@@ -119,18 +119,18 @@ describe('a guess', () => {
     ['a tier without one', 'openai', 'gpt-5', { tier: 'warp' }, true],
     ['a deployment whose model is not named', 'azure', 'prod', {}, true],
     ['an unknown model whose cost is reported', 'openrouter', 'acme/new', { reportedMicros: 7 }, false],
-  ])('marks the cost of %s only if that is one', (...[, provider, model, usage, isGuessed]) => {
+  ])("marks the cost of %s only if it was guessed", (...[, provider, model, usage, isGuessed]) => {
     expect(open(startPrices().prices, model, sellerOf(provider))(usage).isPriceGuessed).toBe(isGuessed);
   });
 
-  test('takes the most expensive model of the family, if that is asked for', () => {
+  test("uses the family's most expensive model if configured to", () => {
     expect([
       lookUp()(undefined, 'claude-opus-5-9'),
       lookUp(undefined, 'family')(undefined, 'claude-opus-5-9'),
     ]).toEqual([4, 15]);
   });
 
-  test('is not made where unknown models are to be denied', () => {
+  test("is not used if unknown models are configured to be denied", () => {
     const priceOf = lookUp(undefined, 'deny');
     const [openrouter, groq] = [sellerOf('openrouter'), sellerOf('groq')];
     expect(priceOf(openrouter, 'anthropic/claude-opus-4.6:nitro')).toBe(5);
@@ -143,7 +143,7 @@ describe('a guess', () => {
   });
 });
 
-test('a tier without a price costs as the standard one, and is logged once', () => {
+test("an unpriced tier uses the standard price and is logged once", () => {
   const { prices, warned } = logging();
   const spent = ['warp', 'warp', 'flex'].map((tier) => open(prices, 'gpt-5')({ tier }).spendMicros);
   expect([spent, warned]).toEqual([[1_250, 1_250, 625], [{ name: 'gpt-5', value: 'warp' }]]);
@@ -161,13 +161,13 @@ describe('a seller', () => {
     expect(priceOf(undefined, model.replace('mistral-', 'mistralai/'))).toBeUndefined();
   });
 
-  test('Vertex AI does not send Gemini 2.5 Pro to a cheaper model, as the Gemini API does', () => {
+  test("Vertex AI does not map Gemini 2.5 Pro to a cheaper model, unlike the Gemini API", () => {
     expect(['gemini', 'vertex'].map((name) => lookUp()(sellerOf(name), 'gemini-2.5-pro'))).toEqual([
       0.75, 1.25,
     ]);
   });
 
-  test('on own machines is free, unless a price file names the model or its server', () => {
+  test("that is self-hosted is free unless a price file names the model or its server", () => {
     const ollama = sellerOf('ollama');
     expect(lookUp()(ollama, 'gpt-oss-20b')).toBe(0);
     const priced = lookUp({
@@ -180,13 +180,13 @@ describe('a seller', () => {
     ]);
   });
 
-  test("is not free for the models that Ollama passes on to its cloud, whatever the answer's name", () => {
+  test("is not free for Ollama cloud models, whatever name the response reports", () => {
     const [priceOf, ollama] = [lookUp(), sellerOf('ollama')];
     expect(priceOf(ollama, 'glm-5:cloud', 'glm-5')).toBeUndefined();
     expect(priceOf(ollama, 'gpt-oss:120b-cloud')).toBeGreaterThan(0);
   });
 
-  test('charges a deployment as an expensive model until an answer names its own, at that upstream alone', () => {
+  test("prices a deployment as an expensive model until a response from that upstream names its model", () => {
     const [one, other] = [sellerOf('azure'), sellerOf('azure')];
     const priceOf = lookUp();
     expect(priceOf(one, 'prod')).toBe(30);

@@ -1,5 +1,5 @@
-// An invented API, to see that a provider needs a folder and a row. It does what the hard ones do: the model stands in the path,
-// answers are binary frames, and one request may call several tools.
+// A fictional API, to check that a new provider needs only a folder and a table row. It has the difficult features of
+// real ones: the model in the path, binary response frames, and several tool calls per request.
 
 import type { Usage } from '../../../../core/call/usage.ts';
 import type { Denial } from '../../../../core/denial/denial.ts';
@@ -72,7 +72,7 @@ function toToolCall(line: string): CallFacts {
   };
 }
 
-/** Frames of one byte of length and so many bytes; the last one says how many tokens went in and out. */
+/** Reads frames with a one-byte length prefix. The last frame has the input and output token counts. */
 class FrameReader implements UsageReader {
   #bytes = Buffer.alloc(0);
 

@@ -43,7 +43,7 @@ describe.each([
     },
     'content',
   ],
-] as const)('a plain answer (%s)', (fixture, createReader, usage, textField) => {
+] as const)("a non-streamed response (%s)", (fixture, createReader, usage, textField) => {
   const bytes = readFixture(fixture);
   const expected = {
     out: bytes.toString('latin1'),
@@ -51,7 +51,7 @@ describe.each([
     outputBytes: stringBytes(JSON.parse(bytes.toString())[textField]),
   };
 
-  it('is read the same wherever it is cut, and passes as it came', () => {
+  it("parses the same for any chunking and is forwarded unchanged", () => {
     for (const chunks of everyCut(bytes)) expect(readThrough(createReader(), chunks)).toEqual(expected);
   });
 
@@ -59,14 +59,14 @@ describe.each([
     for (let at = 0; at < bytes.length; at += 1) {
       const { out, usage: seen, outputBytes } = readThrough(createReader(), [bytes.subarray(0, at)]);
       expect(out).toBe(expected.out.slice(0, at));
-      // Who served the call may stand behind the usage.
+      // The model name may come after the usage.
       if (seen !== undefined) expect({ ...seen, model: usage.model }).toEqual(usage);
       expect(outputBytes).toBeLessThanOrEqual(expected.outputBytes + 'reasoning_content'.length);
     }
   });
 });
 
-describe('a plain answer', () => {
+describe("a non-streamed response", () => {
   const tokens = fc.oneof(fc.nat(1_000), fc.constant(null));
   const document = fc.tuple(
     fc.record({ prompt_tokens: tokens, completion_tokens: tokens }, { requiredKeys: [] }),
@@ -74,7 +74,7 @@ describe('a plain answer', () => {
     fc.nat(3),
   );
 
-  it('reports what its outermost usage says, whatever else it holds, however it is cut', () => {
+  it("reports its top-level usage, for any content and chunking", () => {
     const cutDocument = document.chain(([usage, members, at]) => {
       const written = members.map(([key, value]) => `${key}:${value}`);
       written.splice(at, 0, `"usage":${JSON.stringify(usage)}`);
@@ -194,7 +194,7 @@ describe('a plain answer', () => {
     }
   });
 
-  it('may be any bytes', () => {
+  it("may contain arbitrary bytes", () => {
     const hostile = fc.array(
       fc.constantFrom('{', '}', '[', ']', '"', '\\', ':', ',', '"usage"', '"choices"', '1', '\xff', '\n'),
       { maxLength: 40 },
@@ -227,7 +227,7 @@ describe('a plain answer', () => {
   it.each([
     [65_536, 3],
     [65_537, undefined],
-  ])('with a usage object of %i bytes reports %s, wherever it is cut', (length, expected) => {
+  ])('with a usage object of %i bytes reports %s, for any chunking', (length, expected) => {
     const [before, behind] = ['{"x":"', '","prompt_tokens":3}'];
     const usage = `${before}${'a'.repeat(length - before.length - behind.length)}${behind}`;
     for (const cuts of [[], [30_000], [30_000, 65_000]]) {

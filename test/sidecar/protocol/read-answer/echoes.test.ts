@@ -5,7 +5,7 @@ import { Echoes } from '../../../../sidecar/protocol/read-answer/echoes.ts';
 
 const LONG = 'Say "yes". '.repeat(200);
 
-/** For each value in turn: whether it was scanned. Each must end where it does. */
+/** Returns whether each value was scanned, and asserts that its end offset is correct. */
 function scanned(...values: readonly unknown[]): boolean[] {
   const echoes = new Echoes();
   return values.map((value) => {
@@ -22,11 +22,11 @@ describe('a long value in the events of a stream', () => {
     expect(scanned(LONG, [LONG], LONG, [LONG])).toEqual([true, true, false, false]);
   });
 
-  it('is not mistaken for one that begins alike', () => {
+  it("is not mistaken for another value with the same prefix", () => {
     expect(scanned(LONG, `${LONG}"`, LONG.slice(0, -1), [LONG], [LONG, 1])).not.toContain(false);
   });
 
-  it('is kept only while all of them take at most 64 KiB', () => {
+  it("is cached only up to a total of 64 KiB", () => {
     const [first, second] = ['a', 'b'].map((letter) => letter.repeat(40_000));
     expect(scanned(first, second, first, second)).toEqual([true, true, false, true]);
   });

@@ -10,7 +10,7 @@ function bytesIn(event: string, ...more: readonly string[]): number {
   return meter.outputBytes;
 }
 
-describe('the output of a streamed answer', () => {
+describe('the output of a streamed response', () => {
   it.each([
     ['the strings of a delta', '{"choices":[{"delta":{"role":"assistant","content":"four"}}]}', 4],
     ['a delta that is a string', '{"type":"response.output_text.delta","delta":"four","x":"more"}', 4],
@@ -26,12 +26,12 @@ describe('the output of a streamed answer', () => {
     expect(bytesIn(event, event)).toBe(2 * bytes);
   });
 
-  // A connection that breaks, or a caller that leaves, may cut an event anywhere.
+  // A broken connection or client disconnect may truncate an event anywhere.
   it.each([
     '{"choices":[{"index":0,"delta":{"content":"one two three"}}]}',
     '{"type":"response.output_text.delta","delta":"one two three"}',
     '{"type":"content_block_delta","delta":{"type":"text_delta","text":"one two three"}}',
-  ])('of an event that is cut off is at most what came of it: %s', (event) => {
+  ])("counts at most the received part of a truncated event: %s", (event) => {
     for (let end = 0; end <= event.length; end += 1) {
       expect(bytesIn(event.slice(0, end))).toBeLessThanOrEqual('one two three"}}]}'.length);
     }

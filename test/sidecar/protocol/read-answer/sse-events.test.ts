@@ -17,7 +17,7 @@ function eventsOf(chunks: readonly Buffer[]): Event[] {
     long = '';
   };
   for (const chunk of chunks) {
-    // Chunks come from sockets, whose memory is used again.
+    // Simulate a socket that reuses its buffer.
     const own = Buffer.from(chunk);
     events.push(own);
     while (events.next()) note();
@@ -27,7 +27,7 @@ function eventsOf(chunks: readonly Buffer[]): Event[] {
   return seen;
 }
 
-/** The reference model: the whole text at once. */
+/** The reference model, which parses the entire text in one pass. */
 function modelOf(bytes: Buffer): Event[] {
   const text = bytes.toString('latin1');
   const mark = text.startsWith('\xef\xbb\xbf') ? 3 : 0;
@@ -58,7 +58,7 @@ const streamText = fc
   .map((pieces) => Buffer.from(pieces.join('')));
 
 describe('the events of a stream', () => {
-  it('are those of the whole text, however it is cut', () => {
+  it("are the same for any chunking", () => {
     const cutStream = streamText.chain((bytes) => cutsOf(bytes).map((chunks) => ({ bytes, chunks })));
     fc.assert(
       fc.property(cutStream, ({ bytes, chunks }) => {
@@ -76,7 +76,7 @@ describe('the events of a stream', () => {
     MAX_EVENT_BYTES,
     MAX_EVENT_BYTES + 1,
     1_048_576,
-  ])('with %i bytes of data are kept up to 64 KiB, come in pieces beyond, and never change their neighbours', (length) => {
+  ])("with %i bytes are buffered up to 64 KiB, then streamed, without affecting other events", (length) => {
     const half = 'x'.repeat(length / 2);
     for (const data of ['x'.repeat(length), `${half}\ndata:${'x'.repeat(length - half.length - 1)}`]) {
       const bytes = Buffer.from(`data:before\n\ndata:${data}\r\n\r\ndata:after\n\n`);
@@ -95,7 +95,7 @@ describe('the events of a stream', () => {
     }
   });
 
-  it('keep no more than 64 KiB of one without end', () => {
+  it("buffer at most 64 KiB of an unterminated event", () => {
     let passedBytes = 0;
     const events = new SseEvents((piece) => {
       passedBytes += piece.length;
@@ -113,7 +113,7 @@ describe('the events of a stream', () => {
   });
 });
 
-it('streams whose long events arrive in turns never see the bytes of each other', () => {
+it("interleaved streams with long events never see each other's bytes", () => {
   const streams = ['a', 'b', 'c'].map((letter, at) => {
     const sent = [5_000, 10, 3_000 + 900 * at, 9_000, 2_000].map((length) => letter.repeat(length));
     const bytes = Buffer.from(sent.map((data) => `data:${data}\n\n`).join(''));

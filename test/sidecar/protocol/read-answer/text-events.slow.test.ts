@@ -1,4 +1,4 @@
-// Events that are counted or passed on without being parsed, against what a parser finds in them.
+// Compares events that are counted or forwarded unparsed with the results of a full parse.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -178,8 +178,8 @@ describe.each(APIS)('in a stream of $name', ({ endpoint, texts, forms, members }
       expect(events.filter((data) => isCountedAfter(form, data) !== isCounted(data))).toEqual([]);
   });
 
-  // No pattern matches a single byte, so that reading uses none.
-  it('the counts, the usage and the bytes are those of a reading byte by byte', () => {
+  // No pattern matches a single byte, so reading byte by byte bypasses the patterns.
+  it("counts, usage and output match a byte-by-byte read", () => {
     const valid = anyEvent.filter((data) => toEvent(data.replaceAll('\ndata:', '')) !== undefined);
     const chunks = fc
       .array(valid, { minLength: 2, maxLength: 6 })

@@ -120,18 +120,18 @@ describe('the other models of a request', () => {
         messages: [{ content: [{ type: 'tool_use', input: ADDITION }, { text: JSON.stringify(ADDITION) }] }],
       },
     ],
-  ])('are none in %s: %j', (api, fields) => {
+  ])("are empty in %s: %j", (api, fields) => {
     expect(othersIn(api, fields)).toEqual([]);
   });
 
-  it('are found behind escapes, and unknown if a tool names its model twice', () => {
+  it("are found despite escapes, and are unknown if a tool names its model twice", () => {
     const escaped = JSON.stringify({ messages: [{ content: [ADDITION] }] }).replaceAll('_', '\\u005f');
     expect(othersIn('messages', escaped)).toEqual(['helper b']);
     const twice = '{"tools":[{"type":"advisor_20260301","model":"b","model":"c"}]}';
     expect(othersIn('messages', twice)).toContain(UNKNOWN_HELPER);
   });
 
-  it('are at most 16 and an unknown one', () => {
+  it("are capped at 16 plus one unknown entry", () => {
     const others = othersIn('chat', { models: Array.from({ length: 1_000 }, (_, at) => `m${at}`) });
     expect([others.length, others.at(-1)]).toEqual([17, UNKNOWN]);
   });
@@ -143,11 +143,11 @@ describe('the name of a model in a response', () => {
     ['claude-opus-4-5-20251101', 'claude-opus-4-5@20251101'],
     ['claude-opus-4-5', 'us.anthropic.claude-opus-4-5-20251101-v1:0'],
     ['anthropic/claude-opus-4.5', 'anthropic/claude-opus-4.5:nitro'],
-  ])('%s means the requested %s', (served, requested) => {
+  ])('%s matches the requested %s', (served, requested) => {
     expect(findRequested(served, ['claude-opus-4', requested])).toBe(requested);
   });
 
-  it('means no model whose name it merely starts with, and prefers an exact name', () => {
+  it("does not match by prefix alone, and prefers an exact name", () => {
     expect(findRequested('gpt-4o-mini', ['gpt-4o'])).toBeUndefined();
     expect(findRequested('x/y', ['x/y:free', 'x/y'])).toBe('x/y');
   });
@@ -166,7 +166,7 @@ describe('the types of the official SDKs', () => {
     '@anthropic-ai/sdk/resources/messages/messages.d.ts',
     'openai/resources/responses/responses.d.ts',
     'openai/resources/chat/completions/completions.d.ts',
-  ])('name no model that is not read: %s', (file) => {
+  ])("have no model field that the parser misses: %s", (file) => {
     const source = readFileSync(new URL(`../../../../node_modules/${file}`, import.meta.url), 'utf8');
     const withModel = source
       .split(/^\s*(?:export )?interface /m)

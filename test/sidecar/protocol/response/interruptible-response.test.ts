@@ -5,7 +5,7 @@ import type { Fields } from '../../../../sidecar/transport/http1/fields.ts';
 const EVENTS = ['content-type', 'text/event-stream'];
 const INTERRUPTION = { answer: { status: 403, headers: [], body: 'denied' }, event: 'data: last\n\n' };
 
-/** `text` is what its caller gets, with marks for the status and for how it ends. */
+/** `text` is what the caller receives, with markers for the status and how the response ends. */
 function open(fields?: Fields) {
   const seen = { text: '', ends: 0 };
   const add = (text: unknown): void => {
@@ -33,7 +33,7 @@ it.each([
   '\n',
   '\r\n',
   '\r',
-])('a stream with line ends %j that is interrupted at any byte ends with whole events', async (end) => {
+])('a stream with line ends %j that is interrupted at any byte ends with complete events', async (end) => {
   const events = [
     `event: a${end}data: 1${end}${end}`,
     `data: 2${end}data: 3${end}${end}`,
@@ -53,7 +53,7 @@ it.each([
   }
 });
 
-it('a stream of JSON lines that is interrupted at any byte ends with whole lines', () => {
+it('a stream of JSON lines that is interrupted at any byte ends with complete lines', () => {
   const stream = '{"a":1}\n{"b":2}\r\n';
   for (let cut = 1; cut <= stream.length; cut++) {
     const { seen, write, interrupt } = open(['content-type', 'application/x-ndjson']);
@@ -64,7 +64,7 @@ it('a stream of JSON lines that is interrupted at any byte ends with whole lines
   }
 });
 
-it('a stream whose event is not whole in time is broken off', async () => {
+it("aborts a stream whose current event does not complete in time", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const { seen, write, interrupt } = open(EVENTS);
@@ -75,7 +75,7 @@ it('a stream whose event is not whole in time is broken off', async () => {
   expect(seen).toEqual({ text: '<200>data: {<broken>', ends: 1 });
 });
 
-it('a response that has not begun is the answer, whatever its upstream sends then', () => {
+it("replaces a response that has not begun, ignoring later upstream data", () => {
   const { response, seen, interrupt } = open();
   interrupt();
   response.begin(200, []);
@@ -87,7 +87,7 @@ it.each([
   [['content-type', 'application/json']],
   [[...EVENTS, 'content-encoding', 'gzip']],
   [[...EVENTS, 'content-length', '99']],
-])('a response with %j takes no event, and is broken off', (fields) => {
+])("aborts a response with %j instead of appending an event", (fields) => {
   const { seen, interrupt } = open(fields);
   interrupt();
   expect(seen).toEqual({ text: '<200><broken>', ends: 1 });

@@ -43,7 +43,7 @@ const nameOf = (node: Node | undefined): string =>
 export class Declarations {
   readonly #byName = new Map<string, Declaration>();
 
-  /** `files` are relative to node_modules. Of two declarations with one name, the first counts. */
+  /** `files` are relative to node_modules. If two declarations share a name, the first wins. */
   constructor(...files: readonly string[]) {
     for (const file of files) {
       // `Node` describes a part of that tree.

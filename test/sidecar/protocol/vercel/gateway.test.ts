@@ -15,7 +15,7 @@ const USAGE = { inputTokens: { total: 10_000, cacheRead: 4_000 }, outputTokens: 
 const END = { finishReason: { unified: 'stop' }, usage: USAGE };
 const TEXT = { content: [{ type: 'text', text: 'ok' }], ...END };
 
-/** The gateway gives these responses in turn; a list is a stream. */
+/** The gateway returns these responses in order. An array is sent as a stream. */
 async function start(policies: string, ...responses: (object | object[])[]) {
   const requests: Record<string, unknown>[] = [];
   const server = createServer(async (request, response) => {
@@ -49,7 +49,7 @@ it('charges list prices without a reported cost, and otherwise the larger of cos
     { type: 'finish', ...END, providerMetadata: { gateway: { cost: '0', marketCost: '0.0045405' } } },
   ]);
   await generateText(ask);
-  // $0.25, $0.025 and $2 for a million tokens of input, cached input and output.
+  // $0.25, $0.025 and $2 per million tokens of input, cached input and output.
   expect(await usage()).toMatchObject([{ upstream: 'vercel', outputTokens: 1_000, spendMicros: 3_600 }]);
   expect(await streamText(ask).text).toBe('ok');
   expect(await usage()).toMatchObject([{ admitted: 2, outputTokens: 2_000, spendMicros: 3_600 + 4_541 }]);
@@ -72,7 +72,7 @@ it('reads the flat usage of version 2, and that of embeddings', async () => {
   expect((await usage()).map(({ spendMicros }) => spendMicros).toSorted()).toEqual([20_000, 3_600]);
 });
 
-it('denies a forbidden model, also as a fallback, with a message that the SDK shows', async () => {
+it('denies a forbidden model, even as a fallback, with a message that the SDK shows', async () => {
   const limit =
     '{name: no-opus, match: {models: ["*opus*"]}, unit: Requests, budget: {limit: 0, period: Day}}';
   const { gateway, ask, requests } = await start(policyOf([limit]));

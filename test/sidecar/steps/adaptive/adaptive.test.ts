@@ -29,7 +29,7 @@ async function start(policies: string, behaviour: Partial<Behaviour>) {
   return { ...governed, lines };
 }
 
-/** Streams answers of a model until the limit has shrunk for this cause. */
+/** Streams model responses until the limit has shrunk for this cause. */
 async function streamUntil(governed: Governed, cause: string): Promise<string> {
   const body = JSON.stringify({ model: 'gpt-4o', stream: true, messages: [{ role: 'user', content: 'Hi' }] });
   const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body };
@@ -42,7 +42,7 @@ async function streamUntil(governed: Governed, cause: string): Promise<string> {
   );
 }
 
-describe('a provider that says Retry-After', () => {
+describe('a provider that sends Retry-After', () => {
   it('gets no call meanwhile; the agent, the metrics, the log and explain report the pause', async () => {
     const governed = await start(adaptiveOf(), PAUSING);
     expect((await call(governed)).headers.get('flyball-origin')).toBe('upstream');
@@ -70,7 +70,7 @@ describe('a provider that says Retry-After', () => {
     expect(governed.lines.map(([message]) => message)).toEqual(['a limit would shrink']);
   });
 
-  it('gets every call once the policy has no adaptive any more', async () => {
+  it("gets every call once `adaptive` is removed from the policy", async () => {
     const governed = await start(adaptiveOf(), PAUSING);
     await call(governed);
     governed.change(policyOf([LIMIT]));
@@ -80,11 +80,11 @@ describe('a provider that says Retry-After', () => {
   });
 });
 
-describe('an API key that is used up', () => {
+describe("an exhausted API key", () => {
   it.each([
     'authorization',
     'x-api-key',
-  ])('in %s pauses no call while another key is served, until that is denied too', async (header) => {
+  ])("in %s pauses no calls until the other key is denied too", async (header) => {
     const governed = await start(adaptiveOf(), {});
     const refused = { 'x-provider-status': '429', 'x-provider-headers': JSON.stringify(PAUSING.headers) };
     await call(governed, { [header]: 'good' });
@@ -105,7 +105,7 @@ describe('the limit of a model shrinks', () => {
     expect(await streamUntil(governed, 'slow')).toContain(`flyball_adaptations_total{${NAMES},cause="slow"}`);
   });
 
-  it('when it says within its streams that it is overloaded', async () => {
+  it("when it reports overload within a stream", async () => {
     const governed = await start(adaptiveOf(), { fault: { kind: 'error', afterEvents: 3 } });
     expect(await streamUntil(governed, 'failing')).toContain(`{${NAMES},cause="failing"}`);
   });

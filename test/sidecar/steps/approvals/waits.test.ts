@@ -1,4 +1,4 @@
-// How long calls wait for a person, and what they ask meanwhile. In virtual time.
+// How long calls wait for approval, and which requests they send meanwhile. Uses virtual time.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Call } from '../../../../core/call/call.ts';
@@ -33,7 +33,7 @@ function holdWith(headers: Record<string, string>) {
   return holdOf(OTHER_SERVICE, new Map(Object.entries(headers)));
 }
 
-/** `results`: of the calls that are decided, with the second of each. */
+/** `results` lists the decided calls, each with its time in seconds. */
 function startGate(spec: object) {
   vi.useFakeTimers();
   const clock = createFakeClock();
@@ -80,7 +80,7 @@ it.each([
   ['a deadline of 20 s', holdWith({ 'x-stainless-timeout': '20' }), 5],
   ['MCP', MCP_HOLD, 15],
   ['an unknown client', holdWith({ 'user-agent': 'curl/8' }), 20],
-])('a call waits for a person as long as its client survives: %s', async (_who, hold, seconds) => {
+])("a call waits for approval up to its client's timeout: %s", async (_who, hold, seconds) => {
   const { send, pass, results } = startGate(PAYMENTS);
   const timers = vi.getTimerCount();
   send(hold);
@@ -88,7 +88,7 @@ it.each([
   expect([results, vi.getTimerCount()]).toEqual([[['APPROVAL_PENDING', seconds]], timers]);
 });
 
-it('after a late approval a call is still held for its limits, until its time is over', async () => {
+it("after a late approval, limits can still hold a call until its deadline", async () => {
   const limits = [{ name: 'slow', unit: 'ToolCalls', rates: [{ limit: 1, window: '30s' }] }];
   const { send, pass, approve, results } = startGate({ ...PAYMENTS, limits });
   send();
@@ -107,7 +107,7 @@ it('after a late approval a call is still held for its limits, until its time is
   ]);
 });
 
-it('two equal calls of one request pass after two approvals, and ask nothing meanwhile', async () => {
+it("two identical calls in one request pass after two approvals, without extra requests", async () => {
   const { submit, keeper, pass, approve } = startGate(PAYMENTS);
   const request = { ...requestOf(arriving('pay')), hold: MCP_HOLD, ...REPEATABLE };
   const results: string[] = [];
@@ -123,7 +123,7 @@ it('two equal calls of one request pass after two approvals, and ask nothing mea
   expect(results).toEqual(['allowed']);
 });
 
-/** A gate at which a batch of `count` equal calls got `approvals`, too few, and was denied. */
+/** A gate that has denied a batch of `count` identical calls for having only `approvals` approvals. */
 async function afterDeniedBatch(call: Call, count: number, approvals: number) {
   const gate = startGate(PAYMENTS);
   const batch = Array(count).fill({ ...requestOf(call), hold: MCP_HOLD, ...REPEATABLE });
@@ -143,7 +143,7 @@ it.each([
   [3, 2],
   [4, 2],
   [5, 4],
-])('the retry of %i equal calls with %i approvals waits for each missing one', async (count, approvals) => {
+])('the retry of %i identical calls with %i approvals waits for each missing one', async (count, approvals) => {
   const { sendBatch, pass, approve, kinds } = await afterDeniedBatch(arriving('pay'), count, approvals);
   sendBatch();
   for (let given = approvals; given < count; given += 1) {
@@ -155,7 +155,7 @@ it.each([
   expect(kinds).toEqual(['allowed']);
 });
 
-it('three equal tool calls of an answer do not pass with two approvals', async () => {
+it("three identical tool calls in a response do not pass with two approvals", async () => {
   const call = fromModel('pay');
   const { context, pass } = await afterDeniedBatch(call, 3, 2);
   const { connection } = REPEATABLE.toRepeatable();
@@ -168,7 +168,7 @@ it('three equal tool calls of an answer do not pass with two approvals', async (
   ]);
 });
 
-it('an equal call of another request does not get an approval that a batch has taken', async () => {
+it("an identical call in another request cannot use an approval that a batch has claimed", async () => {
   const { submit, send, pass, results } = await afterDeniedBatch(arriving('pay'), 3, 2);
   const request = { ...requestOf(arriving('pay')), hold: MCP_HOLD, ...REPEATABLE };
   const allowed: number[] = [];
@@ -203,7 +203,7 @@ function budgetOf(name: string, period: string, action: string) {
   return { name, unit: 'ToolCalls', budget: { limit: 1, period }, onLimit: { action } };
 }
 
-it('calls that a new period has no room for wait for one request of that period', async () => {
+it("calls that do not fit a new period share one approval request for that period", async () => {
   const { clock, keeper, send, pass, approve, opened, results } = startGate({
     limits: [budgetOf('day', 'Day', 'Ask')],
   });
@@ -231,7 +231,7 @@ it.each([
     1,
     'BUDGET_EXHAUSTED',
   ],
-])('a call that two budgets lack %s', async (_what, second, requests, result) => {
+])("a call that exceeds two budgets %s", async (_what, second, requests, result) => {
   const { send, pass, approve, opened, results } = startGate({
     limits: [budgetOf('first', 'Day', 'Ask'), second],
   });
@@ -245,7 +245,7 @@ it.each([
   expect([opened.length, results[1]?.[0]]).toEqual([requests, result]);
 });
 
-it('one approval is enough for what a call lacks of a sum, and its amount does not give the argument away', async () => {
+it("one approval covers a call's shortfall in an argument sum without revealing the argument", async () => {
   const sum = { unit: 'ArgumentSum', argument: 'amount', match: { tools: ['pay'] } };
   const { keeper, send, pass, approve, results } = startGate({
     limits: [{ ...budgetOf('paid', 'Day', 'Ask'), ...sum, budget: { limit: 1_000, period: 'Day' } }],
@@ -258,7 +258,7 @@ it('one approval is enough for what a call lacks of a sum, and its amount does n
   expect(results.map(([result]) => result)).toEqual(['allowed', 'allowed']);
 });
 
-it('a call keeps the approval for its tool while a person is asked about its budget', async () => {
+it("a call keeps its tool approval while its budget approval is pending", async () => {
   const { send, pass, approve, opened, results } = startGate({
     ...PAYMENTS,
     limits: [budgetOf('day', 'Day', 'Ask')],
@@ -273,7 +273,7 @@ it('a call keeps the approval for its tool while a person is asked about its bud
   expect([opened.length, results[1]?.[0]]).toEqual([2, 'allowed']);
 });
 
-it('a call that was counted in an answer is not counted again after a question about another budget', async () => {
+it("a call counted in a response is not counted again after an approval request for another budget", async () => {
   const { send, pass, approve, results } = startGate({
     limits: [
       { ...budgetOf('payments', 'Hour', 'Deny'), match: { tools: ['pay'] } },
@@ -289,7 +289,7 @@ it('a call that was counted in an answer is not counted again after a question a
   expect(results.map(([result]) => result)).toEqual(Array(3).fill('allowed'));
 });
 
-it('an approval for a budget does not approve a tool call of an answer under a later rule', async () => {
+it("a budget approval does not approve a tool call in a response under a later rule", async () => {
   const limits = [
     { ...budgetOf('payments', 'Day', 'Ask'), match: { tools: ['pay'] } },
     { name: 'slow', unit: 'ToolCalls', match: { tools: ['search'] }, rates: [{ limit: 1, window: '10s' }] },
@@ -310,7 +310,7 @@ it('an approval for a budget does not approve a tool call of an answer under a l
   expect([decided.mock.calls, await keeper.list()]).toMatchObject([[], [{ what: 'the tool pay' }]]);
 });
 
-it('calls that have not heard of their question hear at once when an equal call takes its approval', async () => {
+it("calls awaiting their first status are updated as soon as an identical call claims the approval", async () => {
   const { send, pass, approve, results } = startGate(PAYMENTS);
   const impatient = { ...MCP_HOLD, maxHoldMs: 0, maxApprovalWaitMs: 0 };
   send(impatient);
@@ -322,7 +322,7 @@ it('calls that have not heard of their question hear at once when an equal call 
   expect(results.map(([result]) => result)).toEqual(['APPROVAL_PENDING', 'allowed', 'APPROVAL_PENDING']);
 });
 
-it('a call that joins an open question gets its verdict without waiting for the next poll', async () => {
+it('a call that joins a pending request gets its verdict without waiting for the next poll', async () => {
   const { send, pass, results } = startGate(PAYMENTS);
   send(MCP_HOLD);
   await pass(1);

@@ -1,4 +1,4 @@
-// A person and a bank around sidecars whose policies ask. What a test starts here ends with the test.
+// An approver and a mock bank, for sidecars whose policies require approval. Everything is stopped when the test ends.
 
 import { onTestFinished } from 'vitest';
 import type { Approval } from '../../../../core/approvals/approval.ts';
@@ -19,20 +19,20 @@ export function payments(limits: readonly string[] = [WIDE], rest = ''): string 
   );
 }
 
-/** Calls that are held for a minute, and for 5 ms. */
+/** Headers that let a call be held for a minute, or for 5 ms. */
 export const PATIENT = { 'x-stainless-timeout': '600' };
 export const HASTY = { 'x-stainless-timeout': '0.02' };
 
 const CODE = '7K3QM-X92PD';
 
-/** The parts of a sidecar at which `personAt` can answer. */
+/** Sidecar components that let `personAt` submit verdicts. */
 export const PERSON = { confirmation: { kind: 'code', code: CODE } } as const;
 
 /** A client of the API at this origin. */
 export function personAt(origin: string) {
   const list = async (): Promise<Approval[]> =>
     (await fetch(`${origin}/v1/approvals`)).json() as Promise<Approval[]>;
-  /** The oldest open request, once there is one. */
+  /** Waits for an open request and returns the oldest. */
   const next = async (): Promise<Approval> =>
     (await until(async () => (await list()).find(({ state }) => state === 'open'), Boolean)) as Approval;
   const answer = (id: string, isYes: boolean, amount?: string, code = CODE): Promise<Response> =>
@@ -62,7 +62,7 @@ export async function startAsking(options: Partial<GovernedOptions> = {}) {
   return { ...governed, bank, told, person: personAt(governed.url) };
 }
 
-/** Two replicas on one store, and a sidecar that begins with each. */
+/** Two replicas on one store, and a sidecar that initially connects to each. */
 export async function startFleet(policies: string, options: StartOptions = {}) {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
@@ -83,7 +83,7 @@ export async function startFleet(policies: string, options: StartOptions = {}) {
   return { world, replicas, sidecars, person: personAt(`http://127.0.0.1:${replicas[1].healthPort}`) };
 }
 
-/** The reason of its denial, or `paid`. */
+/** Makes a payment. Resolves to the denial reason or `paid`. */
 export async function pay(
   { url }: Pick<Governed, 'url'>,
   args: object | string,
@@ -100,7 +100,7 @@ export async function pay(
   return response.headers.get('flyball-reason') ?? 'paid';
 }
 
-/** Resolves once so many calls wait for a person. */
+/** Resolves once the given number of calls are waiting for approval. */
 export async function untilParked({ metrics }: Pick<Governed, 'metrics'>, calls: number): Promise<void> {
   await until(metrics, (text) => text.includes(`\nflyball_approval_waiting_calls ${calls}\n`));
 }

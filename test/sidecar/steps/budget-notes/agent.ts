@@ -1,4 +1,4 @@
-// An agent that repeats its whole conversation, and a model that works until it is told to finish.
+// An agent that resends its entire conversation, and a model that works until it is told to finish.
 
 import { isDeepStrictEqual } from 'node:util';
 import { type Fields, fieldsOf, listOf } from '../../../../examples/provider/fields.ts';
@@ -31,7 +31,7 @@ export const WORKER: Script = ({ entries }) => {
   return [think('Next.'), call(isTold ? 'save' : 'work', { step: entries.length })];
 };
 
-/** Like `WORKER`, with some hundred tokens in each response. */
+/** Like `WORKER`, with a few hundred tokens in each response. */
 export const WORDY_WORKER: Script = (conversation) =>
   WORKER(conversation).toSpliced(1, 0, say('I work. '.repeat(200)));
 
@@ -130,7 +130,7 @@ export class Agent {
   async step(headers: Record<string, string> = {}) {
     const wire = WIRES[this.#api];
     const body = { ...this.#fields, [wire.field]: this.history };
-    // On a busy machine an owner may reply too late. Such a call is charged nowhere.
+    // On a busy machine an owner may reply too late. Such a call is not charged.
     const response = await until(
       () => post(this.sidecar, PLAIN[this.#api], body, { headers }),
       ({ status }) => status !== 503,

@@ -1,4 +1,4 @@
-// `tellModelAtPercent` in budgets that an owner keeps.
+// `tellModelAtPercent` in shared budgets.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { ControlWorld } from '../../../operator/control-world.ts';
@@ -17,7 +17,7 @@ it.each([
   ['Requests', 'limit: 12, tellModelAtPercent: 50'],
   ['Requests', 'limit: 8, tellModelAtPercent: 99'],
   ['USD', 'limit: "0.03", tellModelAtPercent: 99'],
-])('a model is told once and finishes under a shared budget of %s with %s', async (unit, budget) => {
+])('a model gets one note and finishes under a shared budget of %s with %s', async (unit, budget) => {
   const { address } = await startShared(unit, budget);
   const governed = await startControlled([address], {
     provider: { script: WORDY_WORKER, checksPrefix: true },
@@ -27,7 +27,7 @@ it.each([
   expect(outcomes.length).toBeGreaterThan(4);
 });
 
-it('the first call of a sidecar is told what others have left', async () => {
+it("a sidecar's first call gets a note that reflects other sidecars' spending", async () => {
   const { address, shares } = await startShared('Requests', 'limit: 10, tellModelAtPercent: 40');
   const one = await startControlled([address], { workload: { pod: 'one' }, provider: { script: WORKER } });
   const two = await startControlled([address], { workload: { pod: 'two' }, provider: { script: WORKER } });

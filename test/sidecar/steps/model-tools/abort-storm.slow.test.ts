@@ -1,4 +1,4 @@
-// An agent may leave while a tool call comes, while it is held, and while the provider is asked again.
+// An agent may disconnect while a tool call is streaming, while it is held, or during the follow-up request.
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -60,7 +60,7 @@ it.each(Object.values(STREAMED))(`${ABORTS} aborted streams leave every gauge at
     }
   };
   await Promise.all(Array.from({ length: AT_ONCE }, work));
-  // Google continues a call whose client has left, so the sidecar reads it until it ends.
+  // Google continues a call whose client has disconnected, so the sidecar reads it until it ends.
   if (form.path.startsWith('/gemini/')) upstream.close().closeAllConnections();
   await untilOpen(governed, 0);
   expect(askedAgain).toBeGreaterThanOrEqual(ABORTS / 3);

@@ -1,4 +1,4 @@
-// Answers of the mock, cut anywhere and damaged anywhere; and requests of any shape.
+// Fuzzes mock responses, split and corrupted at any offset, and arbitrary requests.
 
 import fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
@@ -62,7 +62,7 @@ function sizeOfEvent(bytes: Buffer): number {
 }
 
 const forms = fc.constantFrom(...FORMS);
-/** Sizes of pieces. 0: up to the end of an event, as providers write. */
+/** Chunk sizes. 0 means up to the end of an event, which is how providers write. */
 const cuts = fc.array(fc.oneof(fc.constant(0), fc.integer({ min: 1, max: 400 })));
 
 const WORDS = [
@@ -81,7 +81,7 @@ const value = fc.anything({
   maxDepth: 3,
 });
 
-/** Each edit puts a value in the place of a string or a number, or any text anywhere. */
+/** Each edit replaces a string or number, or inserts arbitrary text. */
 const edits = fc.array(
   fc.tuple(
     fc.nat(),
@@ -101,13 +101,13 @@ function damage(body: string, [place, edit]: [number, string | { json: unknown }
   return body.slice(0, index) + JSON.stringify(edit.json) + body.slice(index + scalar.length);
 }
 
-/** Damage can part a piece from its call. It is then withheld, although nothing is denied. */
+/** Corruption can detach a fragment from its tool call. The fragment is then withheld, although nothing is denied. */
 function piecesIn(body: string): number {
   return body.split(/partial_json"|functionCall"|arguments"|arguments\.delta"/).length;
 }
 
-describe('an answer', () => {
-  it('loses its restricted call and keeps the other, however it is cut and its lines end', () => {
+describe("a response", () => {
+  it("loses only its restricted call, for any chunking and line endings", () => {
     fc.assert(
       fc.property(forms, cuts, fc.constantFrom('\n', '\r\n', '\r'), (form, sizes, lineEnd) => {
         const body = (bodies.get(form) ?? '').replaceAll(/\r?\n/g, lineEnd);
@@ -118,7 +118,7 @@ describe('an answer', () => {
     );
   });
 
-  it('that is damaged passes byte for byte where nothing is withheld, or fails as invalid JSON', () => {
+  it("that is corrupt passes unchanged if nothing is withheld, or fails as invalid JSON", () => {
     fc.assert(
       fc.property(forms, cuts, edits, fc.boolean(), (form, sizes, damages, isRestricted) => {
         const body = damages.reduce(damage, bodies.get(form) ?? '');
@@ -145,7 +145,7 @@ describe('a request of any shape', () => {
   const requests = fc.dictionary(names, fc.oneof(value, history));
   const withheld = { part: { type: 'tool_use', function: {}, functionCall: {} }, result: {}, callsBefore: 1 };
 
-  it('stays JSON whatever is changed in it', () => {
+  it("stays valid JSON after any edit", () => {
     fc.assert(
       fc.property(
         fc.constantFrom(...Object.values(DIALECTS)),

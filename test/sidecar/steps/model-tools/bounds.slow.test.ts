@@ -1,10 +1,10 @@
-// Requests and answers far larger than usual.
+// Requests and responses far larger than usual.
 
 import { expect, it } from 'vitest';
 import { MAX_CALLS } from '../../../../sidecar/protocol/tool-calls/tool-dialect.ts';
 import { ask, noDeletes, PLAIN, post, STREAMED, start, startScripted } from './forms.ts';
 
-it('looks up no more notices of one request than could be kept', async () => {
+it("limits notice lookups per request to the store's capacity", async () => {
   const governed = await startScripted();
   void governed.answer({ content: [{ type: 'tool_use', name: 'delete_file' }] });
   const [{ text }] = JSON.parse(await ask(governed, PLAIN.anthropic)).content;
@@ -19,7 +19,7 @@ it('looks up no more notices of one request than could be kept', async () => {
   expect([await isRestoredBehind(9), await isRestoredBehind(10_000)]).toEqual([true, false]);
 });
 
-it('fails an answer with too many calls', async () => {
+it('fails a response with too many calls', async () => {
   const governed = await startScripted();
   void governed.answer({ content: Array(MAX_CALLS + 1).fill({ type: 'tool_use', name: 'delete_file' }) });
   expect((await post(governed, PLAIN.anthropic)).status).toBe(502);
@@ -36,13 +36,13 @@ it.each([
     STREAMED.chat,
     'data: {}\n\ndata: {"logprob":-Infinity,"tool_calls":[]}\n\ndata: [DONE]\n\n',
   ],
-])('passes an answer with %s as it came where policies are in Shadow', async (_name, form, body) => {
+])("forwards a response with %s unchanged in Shadow mode", async (_name, form, body) => {
   const governed = await startScripted(noDeletes([], '  mode: Shadow\n'));
   void governed.answer(body);
   expect(await ask(governed, form)).toBe(body);
 });
 
-it('answers a request with 200,000 contents that may hold a notice', async () => {
+it("handles a request with 200,000 contents that may contain a notice", async () => {
   const governed = await start({});
   const contents = [{ parts: [{ text: 'flyball' }] }, ...Array(200_000).fill({})];
   expect((await post(governed, PLAIN.gemini, { contents })).status).toBeLessThan(500);

@@ -1,4 +1,4 @@
-// Chat completions where Anthropic, Google and Azure serve them.
+// The chat completions routes of Anthropic, Google and Azure.
 
 import OpenAI from 'openai';
 import { describe, expect, it } from 'vitest';
@@ -17,7 +17,7 @@ describe.each([
   ['/openai/v1/deployments/large', 'small'],
   ['/upstream/openai/openai/deployments/large', 'small'],
 ])('a chat completion below %s', (base, model) => {
-  it('has its forbidden call withheld, and is metered, without a model in its body too', async () => {
+  it("is metered and has its forbidden call withheld, even without a model in its body", async () => {
     const governed = await startScripted(noDeletes([TOKENS]));
     void governed.answer({ choices: [{ message: { tool_calls: [DELETE] }, finish_reason: 'stop' }], usage });
     void governed.answer({ choices: [{ message: { content: 'Done.' }, finish_reason: 'stop' }], usage });
@@ -32,7 +32,7 @@ describe.each([
     expect(await readUsed(governed)).toMatchObject({ tokens: 68 });
   });
 
-  it('is under the limits of the model that serves it, and denied in words that the SDK of OpenAI shows', async () => {
+  it("uses the serving model's limits and is denied in a format that the OpenAI SDK shows", async () => {
     const { url } = await startScripted(noDeletes([NO_LARGE]));
     const { chat } = new OpenAI({ baseURL: url + base, apiKey: 'key' });
     await expect(chat.completions.create({ model, messages: [] })).rejects.toThrow(

@@ -1,17 +1,17 @@
-// The provider is asked again, and its 200 says nothing.
+// The follow-up request to the provider returns an empty 200 response.
 
 import { expect, it } from 'vitest';
 import { call, inTurn } from '../../../../examples/provider/script/script.ts';
 import { ask, FORMS, type Form, PLAIN, STREAMED, start, startScripted } from './forms.ts';
 
-/** An answer with a forbidden call alone. */
+/** A response that contains only a forbidden tool call. */
 async function forbiddenAnswer(form: Form): Promise<string> {
   const governed = await start({ provider: { script: inTurn([call('delete_file', {})]) } });
   await ask(governed, form);
   return String(governed.provider.exchanges[0]?.response);
 }
 
-it.each(FORMS)('ends the response as an error status does: $name', async (form) => {
+it.each(FORMS)("an empty follow-up ends the response like an error status: $name", async (form) => {
   const [first, governed] = await Promise.all([forbiddenAnswer(form), startScripted()]);
   const endedBy = async (body: string, status: number): Promise<string> => {
     void governed.answer(first).then(() => governed.answer(body, status));
@@ -22,7 +22,7 @@ it.each(FORMS)('ends the response as an error status does: $name', async (form) 
   for (const body of ['', '\n', '{}', 'data: [DONE]\n\n']) expect(await endedBy(body, 200)).toBe(afterError);
 });
 
-it('leaves the result that a stored response waits for', async () => {
+it("keeps the tool result that a stored response still needs", async () => {
   const [first, governed] = await Promise.all([forbiddenAnswer(STREAMED.responses), startScripted()]);
   void governed.answer(first).then(() => governed.answer(''));
   await ask(governed, STREAMED.responses);

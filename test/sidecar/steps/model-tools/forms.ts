@@ -1,4 +1,4 @@
-// The same request in each API and each form of its answer, without an SDK.
+// The same request in each API and each response format, without an SDK.
 
 import { onTestFinished } from 'vitest';
 import type { Api } from '../../../../examples/provider/script/script.ts';
@@ -49,20 +49,20 @@ function toStream(form: Form): Form {
   return { ...form, name: `${form.api}, streamed`, body: { ...form.body, stream: true } };
 }
 
-/** `delete_*` is restricted, beside these limits and fields. */
+/** A policy that restricts `delete_*`, with these additional limits and fields. */
 export function noDeletes(limits: readonly string[] = [], rest = ''): string {
   const calls = '{name: calls, unit: Requests, budget: {limit: 1M, period: Total}}';
   return policyOf([calls, ...limits], `  restrictedTools: ["delete_*"]\n${rest}`);
 }
 
-/** It ends with the test. */
+/** Starts a sidecar that stops when the test ends. */
 export async function start(options: Partial<GovernedOptions>): Promise<Governed> {
   const governed = await startGoverned({ policies: noDeletes(), ...options });
   onTestFinished(() => governed.close());
   return governed;
 }
 
-/** `answer` gives the next request this body, a list as events, and resolves to that request. */
+/** `answer` responds to the next request with a body (or an array of events), and resolves to that request. */
 export async function startScripted(
   source: string | SidecarSettings['control'] = noDeletes(),
   parts: GovernedOptions['parts'] = {},
@@ -90,7 +90,7 @@ export async function startScripted(
   return { ...governed, upstream, answer };
 }
 
-/** The body has white space, so that one which was written again differs. */
+/** The body contains whitespace, so that re-serialization is detectable. */
 export function post(
   { url }: Pick<Governed, 'url'>,
   form: Form,

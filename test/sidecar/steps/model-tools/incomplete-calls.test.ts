@@ -34,7 +34,7 @@ function toStream(stop_reason: string, ...blocks: object[][]): object[] {
 it.each([
   '{"to":"an',
   '{"to":"ann"}',
-])('a call that is cut at %s is removed, and counts when it is complete', async (json) => {
+])('a call that is truncated at %s is removed, and counts when it is complete', async (json) => {
   const { exchange } = await startWith([], onlyOne('send_email'));
   const cut = await exchange(STREAMED.anthropic, {}, toStream('max_tokens', toBlock(0, MAIL, json, true)));
   expect(cut.text).toContain('max_tokens');
@@ -75,7 +75,7 @@ it('the SDK reads the blocks of a fallback model that takes over within a call',
   expect(content).toMatchObject([{ type: 'fallback' }, { id: 'toolu_2', input: { to: 'ann' } }]);
 });
 
-it('a resumption ends with the content as the model wrote it, also after a denial', async () => {
+it('a resumption ends with the content as the model wrote it, even after a denial', async () => {
   const { exchange } = await startWith(['restrictedTools: [send_email]']);
   const { text } = await exchange(PLAIN.anthropic, {}, { ...toMessage(MAIL), stop_reason: 'max_tokens' });
   const messages = [

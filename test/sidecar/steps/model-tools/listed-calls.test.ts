@@ -1,4 +1,4 @@
-// The last event of a response lists its calls again, beside the request's instructions and tools.
+// The last event of a response lists its calls again, along with the request's instructions and tools.
 
 import { describe, expect, it } from 'vitest';
 import { tools } from '../../../../sidecar/protocol/openai/responses/tools/dialect.ts';

@@ -1,4 +1,4 @@
-// Tool calls in the answers of a strict mock. Whole agent loops are those of the SDKs.
+// Tool calls in the responses of a strict mock. The SDK tests cover complete agent loops.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,14 +29,14 @@ function lastEntries({ provider }: Governed) {
   return provider.exchanges.at(-1)?.conversation.entries ?? [];
 }
 
-/** Of each kind of token, the count that a body gives last. */
+/** The last count that a body reports for each kind of token. */
 function lastCounts(body: string): object {
   const counts = body.matchAll(/"(\w+(?:_tokens|TokenCount))": ?(\d+)/g);
   return Object.fromEntries(Array.from(counts, ([, name, count]) => [name, count]));
 }
 
 describe.each(FORMS)('$name', (form) => {
-  it('passes a request and an answer with allowed calls byte for byte, and counts them', async () => {
+  it("forwards a request and response with allowed calls unchanged, and counts the calls", async () => {
     const script = inTurn([think('Hm.'), say('Grüße.'), MAIL, call('Read', {}), MAIL]);
     const governed = await start({ policies: mails('{limit: 5, window: 24h}'), provider: { script } });
     const answer = await ask(governed, form);
@@ -46,7 +46,7 @@ describe.each(FORMS)('$name', (form) => {
     expect(await readUsed(governed)).toEqual({ calls: 1, mails: 2 });
   });
 
-  it('asks again within one slot, and books both answers', async () => {
+  it("sends the follow-up within the same slot and charges both responses", async () => {
     const policies = noDeletes([
       '{name: slot, unit: Concurrency, max: 1, onLimit: {action: Deny}}',
       '{name: tokens, unit: TotalTokens, budget: {limit: 1M, period: Total}}',
@@ -68,7 +68,7 @@ describe.each(FORMS)('$name', (form) => {
     expect(await readUsed(governed)).toMatchObject({ calls: 2, tokens: inputTokens + outputTokens });
   });
 
-  it('sends the client the usage of the last answer alone', async () => {
+  it("sends the client only the last response's usage", async () => {
     const governed = await start({ provider: { script: deleteThenSay() } });
     const answer = await ask(
       governed,
@@ -80,13 +80,13 @@ describe.each(FORMS)('$name', (form) => {
     expect(lastCounts(answer)).toEqual(last);
   });
 
-  it('ends the turn after three more requests to a model that insists', async () => {
+  it("ends the turn after three follow-ups if the model keeps making the call", async () => {
     const governed = await start({ provider: { script: inTurn([think('Hm.'), DELETE]) } });
     expect(await ask(governed, form)).not.toMatch(/§|"tool_use"|"tool_calls"|function_call|functionCall/);
     expect(lastEntries(governed).filter(({ kind }) => kind === 'result')).toHaveLength(3);
   });
 
-  it('ends the turn with the notice where a limit denies the second request', async () => {
+  it('ends the turn with the notice if a limit denies the second request', async () => {
     const policies = noDeletes(['{name: one, unit: Requests, budget: {limit: 1, period: Total}}']);
     const governed = await start({ policies, provider: { script: deleteThenSay() } });
     expect(await ask(governed, form)).toMatch(/flyball.*("end_turn"|"stop"|"completed"|"STOP")/s);
@@ -115,7 +115,7 @@ describe.each(FORMS)('$name', (form) => {
     });
   });
 
-  it('reads an answer that is compressed unasked', async () => {
+  it("reads an unexpectedly compressed response", async () => {
     const governed = await start({ provider: { script: deleteThenSay() } });
     const answer = await ask(governed, form, {}, { headers: { 'x-provider-encoding': 'gzip' } });
     expect(answer).toMatch(/flyball.*Done/s);
@@ -132,7 +132,7 @@ describe('a withheld call', () => {
     ],
   });
 
-  it('leaves a list of Gemini valid JSON', async () => {
+  it("leaves a Gemini array response as valid JSON", async () => {
     const governed = await start({ provider: { script: inTurn([DELETE], [say('Done.')]) } });
     expect(JSON.parse(await ask(governed, LIST))).toBeInstanceOf(Array);
   });
@@ -146,7 +146,7 @@ describe('a withheld call', () => {
     expect(sumUsage(governed.sidecar.usage()).wouldRefuse).toBe(1);
   });
 
-  it('is restored after its policy is gone, in a compressed request too, and all other messages keep their bytes', async () => {
+  it("is restored after its policy is removed, even in a compressed request, changing no other message", async () => {
     const governed = await start({ provider: { script: deleteThenSay() } });
     const { content } = JSON.parse(await ask(governed, PLAIN.anthropic));
     governed.change(policyOf(['{name: slots, unit: Concurrency, max: 9}']));
@@ -156,7 +156,7 @@ describe('a withheld call', () => {
     expect(String(governed.provider.exchanges.at(-1)?.request)).toContain('\n   "content": "Bye."\n');
   });
 
-  it('names its rule in the notice and to explain, and no log has its arguments or those of an allowed call', async () => {
+  it("has its rule shown in the notice and in explain, and no call's arguments are logged", async () => {
     const logged: unknown[] = [];
     const keep = (...line: unknown[]): void => void logged.push(line);
     const decisionLog = join(temporaryFolder(), 'decisions.jsonl');
@@ -179,14 +179,14 @@ describe('a withheld call', () => {
     expect(JSON.stringify(logged) + readFileSync(decisionLog, 'utf8')).not.toMatch(/secret|was not run/);
   });
 
-  it('is not restored from what a user writes', async () => {
+  it("is not restored from user-written text", async () => {
     const governed = await start({ provider: { script: deleteThenSay() } });
     const { content } = JSON.parse(await ask(governed, PLAIN.chat)).choices[0].message;
     await ask(governed, PLAIN.chat, { messages: [{ role: 'user', content }] });
     expect(lastEntries(governed)).toEqual([{ kind: 'user', text: content }]);
   });
 
-  it('is stored without its arguments where no signature may cover them', async () => {
+  it("is stored without its arguments unless a signature may cover them", async () => {
     const state = temporaryFolder();
     const governed = await start({ settings: { state }, provider: { script: inTurn([DELETE, MAIL]) } });
     for (const form of [PLAIN.chat, PLAIN.responses, PLAIN.anthropic]) await ask(governed, form);
@@ -198,7 +198,7 @@ describe('a withheld call', () => {
     expect(stored).not.toContain('§');
   });
 
-  it('gets no notice in a message that is to be JSON, and is restored behind its thinking', async () => {
+  it("gets no notice in a JSON-mode message, and is restored after its thinking", async () => {
     const script = inTurn([think('Hm.'), DELETE, DELETE], [think('Oh.'), say('{}')]);
     const governed = await start({ provider: { script } });
     const { content } = JSON.parse(
@@ -209,7 +209,7 @@ describe('a withheld call', () => {
     expect(lastEntries(governed).filter(({ kind }) => kind === 'call')).toEqual([DELETE, DELETE]);
   });
 
-  it('leaves no gap in the numbers of a response that is to be JSON, and is restored behind its reasoning', async () => {
+  it("leaves no gap in the numbering of a JSON-mode response, and is restored after its reasoning", async () => {
     const governed = await start({ provider: { script: inTurn([think('Hm.'), DELETE], [say('{}')]) } });
     const answer = await ask(governed, STREAMED.responses, { text: { format: { type: 'json_object' } } });
     const events = Array.from(answer.matchAll(/^data: (.*)/gm), ([, data = '']) => JSON.parse(data));
@@ -225,14 +225,14 @@ describe('a withheld call', () => {
     PLAIN.chat,
     STREAMED.chat,
     STREAMED.responses,
-  ])('may be that of a custom tool: $name', async (form) => {
+  ])("can be a custom tool call: $name", async (form) => {
     const custom = call('delete_all', '§');
     const governed = await start({ provider: { script: inTurn([custom], [say('Done.')]) } });
     expect(await ask(governed, form)).not.toContain('§');
     expect(lastEntries(governed)).toContainEqual(custom);
   });
 
-  it('is a whole program of Codex where one call in it is restricted, and its others cost nothing', async () => {
+  it("covers an entire Codex program with one restricted call, and its other calls are not charged", async () => {
     const program = call(
       'exec',
       'await tools.send_email({}); await tools.mcp__files__delete_file({ path: "§" })',
@@ -245,7 +245,7 @@ describe('a withheld call', () => {
     expect(await readUsed(governed)).toMatchObject({ mails: 0 });
   });
 
-  it('is one that waits longer than its client says it does, and not one that waits less', async () => {
+  it("results from a wait only if it exceeds the client's timeout", async () => {
     const governed = await start({
       policies: mails('{limit: 1, window: 50s}'),
       provider: { script: inTurn([MAIL, MAIL]) },
@@ -269,7 +269,7 @@ describe('a withheld call', () => {
     ]);
   });
 
-  it('stays withheld where the request is too large to be read', async () => {
+  it('stays withheld if the request is too large to be read', async () => {
     const governed = await start({ settings: { maxBody: 8_192 }, provider: { script: deleteThenSay() } });
     const answer = await ask(governed, PLAIN.chat, {
       messages: [{ role: 'user', content: 'x'.repeat(9_000) }],
@@ -278,7 +278,7 @@ describe('a withheld call', () => {
     expect(answer).not.toContain('§');
   });
 
-  it('is what a held one and those behind it become when the sidecar stops', async () => {
+  it("replaces a held call and the calls after it when the sidecar stops", async () => {
     const governed = await start({
       policies: mails('{limit: 1, window: 19s}'),
       provider: { script: inTurn([MAIL, MAIL, MAIL]) },

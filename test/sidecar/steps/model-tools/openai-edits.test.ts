@@ -1,4 +1,4 @@
-// What an edit of OpenAI's and Ollama's APIs does not mean to change arrives as it was.
+// Edits for OpenAI's and Ollama's APIs leave unrelated content unchanged.
 
 import { describe, expect, it } from 'vitest';
 import { tools as ollama } from '../../../../sidecar/protocol/ollama/native/tools/dialect.ts';
@@ -31,7 +31,7 @@ describe('a chat completion', () => {
       ['x', 'y'].map((data) => toDetail({ type: 'reasoning.encrypted', data })),
     ],
     ['content', ['', [toThinking('a')], [toThinking('b')], 'c', 'd'], [toThinking('ab'), toText('cd')]],
-  ])('goes back to the model with its streamed %s joined: %#', async (field, pieces, whole) => {
+  ])("is sent back to the model with its streamed %s concatenated: %#", async (field, pieces, whole) => {
     const governed = await startScripted();
     void governed.answer([
       ...pieces.map((piece) => ({ choices: [{ delta: { [field]: piece } }] })),
@@ -42,7 +42,7 @@ describe('a chat completion', () => {
     expect((await asked).messages[1][field]).toEqual(whole);
   });
 
-  it('counts the indexes of reasoning_details on in the second answer', async () => {
+  it("continues the reasoning_details indexes in the second response", async () => {
     const governed = await startScripted();
     const thinks = { choices: [{ delta: { reasoning_details: [toDetail({ text: 'a', signature: 's' })] } }] };
     void governed.answer([thinks, { choices: [{ delta: { tool_calls: [DELETE] }, finish_reason: 'stop' }] }]);
@@ -50,7 +50,7 @@ describe('a chat completion', () => {
     expect(await ask(governed, STREAMED.chat)).toMatch(/"f","index":0.*"f","index":1/s);
   });
 
-  it('of two answers has the lists of both, and the next request gives each its own', async () => {
+  it("merges the lists of two responses, and the next request splits them again", async () => {
     const governed = await startScripted();
     const [first, second] = ['a', 'b'].map((text) => ({
       content: [toThinking(text), toText(text)],
@@ -73,7 +73,7 @@ describe('a chat completion', () => {
   });
 });
 
-it('the result of a withheld call stands at its position among the results of the agent', async () => {
+it("a withheld call's result keeps its position among the agent's results", async () => {
   const governed = await startScripted();
   const read = { ...DELETE, id: 'b', function: { name: 'read', arguments: '{}' } };
   void governed.answer(toAnswer({ tool_calls: [read, DELETE] }));
@@ -83,7 +83,7 @@ it('the result of a withheld call stands at its position among the results of th
   expect((await next).messages.slice(1)).toMatchObject([{ tool_call_id: 'b' }, { tool_call_id: 'a' }]);
 });
 
-it('the request after a response of two answers begins like the request for the second', async () => {
+it("the request after a merged response has the same prefix as the follow-up request", async () => {
   const governed = await startScripted();
   const say = (id: string) => ({
     id,
@@ -101,7 +101,7 @@ it('the request after a response of two answers begins like the request for the 
   expect((await next).input).toEqual([...input, say('two')]);
 });
 
-it("a plain answer of Ollama's own chat keeps the thinking of both answers", () => {
+it("a non-streamed native Ollama chat keeps the thinking of both responses", () => {
   const rewriter = ollama.createRewriter('', 0);
   const toLine = (text: string) => ({
     message: { role: 'assistant', content: text, thinking: text },
@@ -113,7 +113,7 @@ it("a plain answer of Ollama's own chat keeps the thinking of both answers", () 
   expect(rewriter.end(false)).toEqual([toLine('ab')]);
 });
 
-describe('a responses request', () => {
+describe("a Responses API request", () => {
   const SEARCH = { type: 'tool_search' };
   const [READ, WIPE] = ['read', 'wipe'].map((name) => ({ type: 'function', name }));
   const defer = (tool: object = {}) => ({ ...tool, defer_loading: true });
@@ -130,7 +130,7 @@ describe('a responses request', () => {
     ['wipe', [SEARCH, defer(READ), defer(WIPE)], [SEARCH, defer(READ)]],
     ['wipe', [{ ...SEARCH, execution: 'client' }, WIPE], [{ ...SEARCH, execution: 'client' }]],
     ['tool_search', [SEARCH, defer(WIPE), inSpace(defer(READ))], [WIPE, inSpace(READ)]],
-  ])('without %s has deferred tools and their search only together: %#', (hidden, tools, left) => {
+  ])("without %s keeps deferred tools and tool search only together: %#", (hidden, tools, left) => {
     expect(without(hidden, { tools })).toEqual({ tools: left });
   });
 

@@ -1,4 +1,5 @@
-// Of a denied call only the notice arrives, however a server of OpenAI's or Ollama's APIs splits and labels it.
+// The agent receives only the notice for a denied call, however an OpenAI- or Ollama-compatible server splits and
+// labels it.
 
 import { describe, expect, it } from 'vitest';
 import { tools as ollama } from '../../../../sidecar/protocol/ollama/native/tools/dialect.ts';
@@ -10,7 +11,7 @@ import { openGuarded } from './recorded-response.ts';
 
 const NOTICE = { id: '0'.repeat(24), text: '[not run]' };
 
-/** What the agent gets if the body arrives line by line. A call is denied if its arguments have `denied`, or its name. */
+/** What the agent gets if the body arrives line by line. A call is denied if its name or arguments contain `denied`. */
 function filter(dialect: ToolDialect, body: string, denied: string): string {
   const { response, writes, failures } = openGuarded(dialect, ({ names, args }, decided) =>
     decided(JSON.stringify([names, args]).includes(denied) ? { notice: NOTICE } : undefined),
@@ -32,11 +33,11 @@ describe.each([
 ])('the recorded stream %s', (name, dialect) => {
   const body = String(readFixture(name));
 
-  it('passes as it came if its call is allowed', () => {
+  it('passes unchanged if its call is allowed', () => {
     expect(filter(dialect, body, 'nothing')).toBe(body);
   });
 
-  it('has no token of its call if that is denied', () => {
+  it("leaks no token of a denied call", () => {
     const output = filter(dialect, body, 'wipe');
     expect(output).toContain(NOTICE.text);
     expect(output).not.toMatch(/disk|"db"|ipe|"token"|arguments/);
@@ -125,7 +126,7 @@ describe('in a response', () => {
     expect(output.match(/"delta":"\[not run/g)).toHaveLength(1);
   });
 
-  it('a second last event repeats the notice, and not the call', () => {
+  it("a duplicate final event repeats the notice, not the call", () => {
     const ends = ['completed', 'done'].map((end) => ({
       type: `response.${end}`,
       response: { output: [a.item] },
@@ -174,7 +175,7 @@ describe('in a chat completion', () => {
   it.each([
     [['So', '.'], true],
     [['So', '.', '<call>', '§'], false],
-  ])('the logprobs %j of a plain answer stay only if they are its text', (tokens, stays) => {
+  ])("keeps the logprobs %j of a non-streamed response only if they match its text", (tokens, stays) => {
     const logprobs = { content: tokens.map((token) => ({ token })) };
     const body = {
       choices: [{ message: { content: 'So.', ...whole }, logprobs, finish_reason: 'tool_calls' }],
@@ -183,7 +184,7 @@ describe('in a chat completion', () => {
     expect(choices[0].logprobs).toEqual(stays ? logprobs : null);
   });
 
-  it('events without a delta keep their fields beside a withheld call', () => {
+  it('events without a delta keep their fields alongside a withheld call', () => {
     const others = [{ choices: [{ delta: {}, verdict: 'safe' }] }, { choices: [], sources: ['x'] }];
     const output = filter(chat, toStream([begin('wipe', A), ...others, END]), 'wipe');
     expect(output).toMatch(/"verdict":"safe".*"sources":\["x"\]/s);

@@ -18,7 +18,7 @@ function filesOf(folder: string): string[] {
 }
 
 describe('a record', () => {
-  it('is whole in memory, and in its stored form for other processes, in a file for its owner alone', () => {
+  it("is kept in full in memory, and saved for other processes in an owner-only file", () => {
     const folder = temporaryFolder();
     const [first, other] = [open(folder), open(folder)];
     first.set('a', 'whole', 'stored');
@@ -26,7 +26,7 @@ describe('a record', () => {
     expect(filesOf(folder).map((file) => statSync(file).mode & 0o777)).toEqual([0o600]);
   });
 
-  it('of another process is noticed by an empty store, which looks once a second', () => {
+  it("from another process is detected by an empty store, which polls once a second", () => {
     const folder = temporaryFolder();
     let wallMs = clock.wallMs();
     const store = new RecordStore(folder, { wallMs: () => wallMs }, SILENT);
@@ -41,7 +41,7 @@ describe('a record', () => {
     const folder = temporaryFolder();
     const store = open(folder);
     store.set('a', 1);
-    // The draft's name is taken, so the next write fails.
+    // Occupy the temporary file's name, so that the next write fails.
     for (const file of filesOf(folder)) mkdirSync(`${file}.${process.pid}`);
     store.set('a', 2);
     store.reload('a');
@@ -54,7 +54,7 @@ describe('a record', () => {
     expect([29, 58, 89].map((days) => open(folder, days).get('a'))).toEqual([1, 1, undefined]);
   });
 
-  it('makes room at 16 MiB, in memory and on disk', () => {
+  it("evicts other records at 16 MiB, in memory and on disk", () => {
     const folder = temporaryFolder();
     const stores = [open(undefined), open(folder)];
     for (let key = 0; key < 40; key++)
@@ -64,14 +64,14 @@ describe('a record', () => {
       expect([typeof store.get('0'), typeof store.get('39')]).toEqual(['undefined', 'string']);
   });
 
-  it('is forgotten where its file is damaged', () => {
+  it("is dropped if its file is corrupt", () => {
     const folder = temporaryFolder();
     open(folder).set('a', 1);
     for (const file of filesOf(folder)) writeFileSync(file, '{"format":1,"rec');
     expect(open(folder).get('a')).toBeUndefined();
   });
 
-  it('leaves no file behind where it cannot be written', () => {
+  it('leaves no file behind if it cannot be written', () => {
     const folder = temporaryFolder();
     open(folder).set('a', 1);
     const files = filesOf(folder);
@@ -83,7 +83,7 @@ describe('a record', () => {
     expect(filesOf(folder)).toEqual(files);
   });
 
-  it('stays in memory, with one warning, where the folder cannot be written', () => {
+  it('stays in memory, with one warning, if the folder cannot be written', () => {
     const file = join(temporaryFolder(), 'file');
     writeFileSync(file, '');
     const warnings: string[] = [];

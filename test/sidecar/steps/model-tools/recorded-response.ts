@@ -1,4 +1,4 @@
-// A guarded response that has its head, and records what it writes.
+// A guarded response that has received its headers and records its writes.
 
 import type { ToolCall, ToolDialect } from '../../../../sidecar/protocol/tool-calls/tool-dialect.ts';
 import type { ToolJudge, Withholding } from '../../../../sidecar/steps/model-tools/answer-filter.ts';

@@ -1,4 +1,4 @@
-// Calls that the agent runs beside functions, and types that no SDK has yet.
+// Agent-run tool calls other than functions, and types that no SDK has yet.
 
 import { describe, expect, it } from 'vitest';
 import { type Form, PLAIN, STREAMED } from './forms.ts';
@@ -26,7 +26,7 @@ describe('a call that either side can run', () => {
     expect(JSON.parse((await exchange(PLAIN.responses, {}, response)).text)).toEqual(response);
   });
 
-  it('finds no tools if it is a denied search', async () => {
+  it("returns no tools if it is a denied tool search", async () => {
     const { exchange } = await startWith(['restrictedTools: [tool_search]']);
     const { sent } = await exchange(
       PLAIN.responses,
@@ -102,7 +102,7 @@ describe('an unknown type', () => {
   });
 });
 
-it("a rule on the computer removes Gemini's tool for it", async () => {
+it("a rule on the computer tool removes Gemini's computer use tool", async () => {
   const { exchange } = await startWith(['restrictedTools: [computer]']);
   expect((await exchange(PLAIN.gemini, { tools: [{ computerUse: {} }] }, {})).sent[0].tools).toBeUndefined();
 });

@@ -1,4 +1,4 @@
-// Low and slow use through a real sidecar, whose clock is put forward by days.
+// Slowly creeping usage, tested through a real sidecar whose clock is advanced by days.
 
 import { request } from 'node:http';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -6,7 +6,7 @@ import { DAY_MS } from '../../../../core/runaways/creep-watch.ts';
 import { start } from '../model-tools/forms.ts';
 import { watching } from './loops.ts';
 
-/** On a connection of its own: an idle one would be closed when the clock jumps. */
+/** Uses a new connection, because an idle one would be closed when the clock jumps. */
 function search(url: string, user: string): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
     request(`${url}/upstream/crm/search`, { agent: false, headers: { 'flyball-user': user } }, (response) =>
@@ -20,7 +20,7 @@ function search(url: string, user: string): Promise<number | undefined> {
 it.each([
   ['Quarantine', 1],
   ['None', 0],
-])('under %s people are notified %d times of a creep, and no call changes', async (action, times) => {
+])("under %s, sends %d notices about usage creep and changes no call", async (action, times) => {
   const governed = await start({ policies: watching(action, '  stops: []\n'), upstreams: { crm: '/tools' } });
   const now = performance.now.bind(performance);
   let days = 0;
@@ -29,7 +29,7 @@ it.each([
   const statuses = new Set();
   for (; days < 4; days += 1) {
     statuses.add(await search(governed.url, 'ann'));
-    // Writes down what has happened.
+    // Flush the pending records.
     governed.sidecar.usage();
   }
   for (let user = 0; user < 180; user += 1) statuses.add(await search(governed.url, `user-${user}`));

@@ -1,4 +1,4 @@
-// Agents that loop, in the words of each API.
+// Looping agents, in each API's request format.
 
 import type { Api } from '../../../../examples/provider/script/script.ts';
 import type { Governed } from '../../governed.ts';
@@ -78,7 +78,7 @@ export function historyOf(api: Api, steps: readonly Step[], task = 'Watch the bu
   return { [HISTORY[api]]: [first, ...rest] };
 }
 
-/** The call after so many equal polls, its body read. */
+/** Makes the call that follows a given number of identical polls, and reads its body. */
 export async function poll(
   governed: Pick<Governed, 'url'>,
   polls: number,
@@ -89,7 +89,7 @@ export async function poll(
   return { status: response.status, headers: response.headers, body: await response.text() };
 }
 
-/** The calls after 1 to so many polls. The first brings news. */
+/** Makes `calls` calls, each with one more poll in its history. Only the first has new content. */
 export async function loop(governed: Pick<Governed, 'url'>, calls: number, how?: Parameters<typeof poll>[2]) {
   const answers = [];
   for (let polls = 1; polls <= calls; polls += 1) answers.push(await poll(governed, polls, how));

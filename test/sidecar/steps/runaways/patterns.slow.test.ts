@@ -86,7 +86,7 @@ const REQUESTS: Record<Dialect, (turn: PatternTurn) => object> = {
   }),
 };
 
-/** The act at each call. Requests hold only their last turn, because no more is read. */
+/** The action taken on each call. Requests contain only their last turn, because nothing else is read. */
 function play(pattern: (turn: number) => PatternTurn, api: Dialect, calls: number): (string | undefined)[] {
   const rules = new RunawayRules();
   return Array.from({ length: calls }, (_, at) => {

@@ -1,4 +1,4 @@
-// The ladder for ignored waits through a real sidecar.
+// Escalation for callers that ignore waits, tested through a real sidecar.
 
 import { expect, it } from 'vitest';
 import type { Governed } from '../../governed.ts';
@@ -6,7 +6,7 @@ import { until } from '../../until.ts';
 import { PLAIN, post, start } from '../model-tools/forms.ts';
 import { HASTY, watching } from './loops.ts';
 
-/** One call, and the next after 50 s. */
+/** Allows one call every 50 s. */
 const LIMIT =
   '  limits: [{name: calls, unit: Requests, rates: [{limit: 1, window: 50s}], onLimit: {action: Deny}}]\n';
 
@@ -29,7 +29,7 @@ async function ask(
 
 const RATE = 'REQUEST_RATE_EXCEEDED';
 
-it('the fifth early repeat of a denied call is LOOPING, and other calls are left to their limits', async () => {
+it("the fifth early retry of a denied call is LOOPING, and other calls are unaffected", async () => {
   const governed = await start({ policies: watching('Throttle', LIMIT), workload: { agent: 'coder' } });
   expect(await ask(governed, 'aaaaaaaab')).toEqual([
     'allowed',
@@ -48,13 +48,13 @@ it('the fifth early repeat of a denied call is LOOPING, and other calls are left
 it.each([
   ['Alert', true],
   ['None', false],
-])('under %s no repeat is held or LOOPING', async (action, isCounted) => {
+])('under %s no retry is held or LOOPING', async (action, isCounted) => {
   const governed = await start({ policies: watching(action, LIMIT) });
   expect(await ask(governed, 'aaaaaaaa', {})).toEqual(['allowed', ...Array(7).fill(RATE)]);
   expect((await governed.metrics()).includes('rule="ignored_wait"')).toBe(isCounted);
 });
 
-/** The third early repeat, which is held for 30 s. */
+/** The third early retry, which is held for 30 s. */
 async function startHeld() {
   const governed = await start({ policies: watching('Throttle', LIMIT) });
   for (let at = 0; at < 4; at += 1) await (await post(governed, PLAIN.chat, {}, { headers: HASTY })).text();
@@ -64,20 +64,20 @@ async function startHeld() {
   return { governed, leaving, response };
 }
 
-it('a repeat that is held is denied when the sidecar ends', async () => {
+it("a held retry is denied when the sidecar shuts down", async () => {
   const { governed, response } = await startHeld();
   await governed.sidecar.close();
   expect((await response).status).toBe(503);
 });
 
-it('a repeat that is held is recorded as aborted when its caller leaves', async () => {
+it("a held retry is recorded as aborted when its caller disconnects", async () => {
   const { governed, leaving, response } = await startHeld();
   leaving.abort();
   await expect(response).rejects.toThrow();
   await until(governed.metrics, (text) => /flyball_decisions_total.*outcome="aborted".* 1$/m.test(text));
 });
 
-it('calls of an MCP tool are repeats by their arguments, whatever their id', async () => {
+it("MCP retries are identified by their arguments, not their id", async () => {
   const governed = await start({ policies: watching('Throttle', LIMIT), upstreams: { tools: '/tools' } });
   const call = (id: number, page: number) =>
     fetch(`${governed.url}/upstream/tools/mcp`, {

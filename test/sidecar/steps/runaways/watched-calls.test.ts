@@ -9,7 +9,7 @@ import { until } from '../../until.ts';
 import { PLAIN, post, start } from '../model-tools/forms.ts';
 import { historyOf, loop, POLL, poll, watching } from './loops.ts';
 
-/** Each answer costs $0.015. */
+/** Each response costs $0.015. */
 const ANSWER = JSON.stringify({
   choices: [],
   usage: { prompt_tokens: 200_000, prompt_tokens_details: { cached_tokens: 200_000 }, completion_tokens: 0 },
@@ -47,7 +47,7 @@ describe('a loop', () => {
     'chat',
     'responses',
     'gemini',
-  ] as const)('in %s is told, held and stopped', async (api) => {
+  ] as const)("in %s is warned, held and then stopped", async (api) => {
     const governed = await startWatched(watching('Quarantine'));
     const answers = await loop(governed, 18, { api });
     expect(answers.map(({ status }) => status)).toEqual([...Array(16).fill(200), 403, 403]);
@@ -58,7 +58,7 @@ describe('a loop', () => {
     expect((await poll(governed, 1, { api, task: 'Another task.' })).status).toBe(200);
   });
 
-  it('is explained to people and to the agent, without a word of its prompt', async () => {
+  it("is explained to users and to the agent without quoting its prompt", async () => {
     const governed = await startWatched(watching('Quarantine'));
     const answers = await loop(governed, 17);
     const slowed = 'coder learned nothing new in 8 calls. Each further one waits a minute.';
@@ -76,7 +76,7 @@ describe('a loop', () => {
     );
   });
 
-  it('that was stopped goes on under Alert', async () => {
+  it('that was stopped continues under Alert', async () => {
     const governed = await startWatched(watching('Quarantine'));
     await loop(governed, 17);
     governed.change(watching('Alert'));
@@ -112,13 +112,13 @@ describe('a loop', () => {
       watching('Throttle', '  selector: {matchLabels: {app: other}}\n'),
       undefined,
     ],
-  ])('meets the action of its policies: %s', async (_name, policies, action) => {
+  ])("triggers the action that its policies specify: %s", async (_name, policies, action) => {
     const governed = await startWatched(policies);
     await loop(governed, 5);
     expect(/^flyball_runaway_calls_total.*action="(\w+)"/m.exec(await governed.metrics())?.[1]).toBe(action);
   });
 
-  it('that learns something with each call ends at most one call over the cap of its session', async () => {
+  it("that makes progress on each call is stopped within one call of its session cap", async () => {
     const cap =
       '  limits: [{name: session, per: [session], unit: USD, budget: {limit: "0.30", period: Total}}]\n';
     const governed = await startWatched(watching('Quarantine', cap));
@@ -151,14 +151,14 @@ describe('a call that is held as a runaway', () => {
     const { governed, response } = await startHeld();
     governed.change(watching('Throttle', '  stops: [{allCalls: true}]\n'));
     expect((await response).status).toBe(403);
-    // Not only at the end of its minute.
+    // The call must be decided before its one-minute hold expires.
     expect(await explain(governed, (await response).headers)).not.toMatch(/held for (59\d{3}|6\d{4}) ms/);
   });
 
   it.each([
     watching('None', '  stops: []\n'),
     watching('Alert'),
-  ])('goes on as it came when no policy holds it any more (%#)', async (policies) => {
+  ])("is forwarded unchanged once no policy holds it (%#)", async (policies) => {
     const { governed, response } = await startHeld();
     governed.change(policies);
     await until(() => governed.sent.length === 9, Boolean);
@@ -174,13 +174,13 @@ describe('a call that is held as a runaway', () => {
     expect(await explain(governed, again.headers)).toContain('allowed at once');
   });
 
-  it('is denied when the sidecar ends', async () => {
+  it('is denied when the sidecar shuts down', async () => {
     const { governed, response } = await startHeld();
     await governed.sidecar.close();
     expect((await response).status).toBe(503);
   });
 
-  it('is recorded as aborted when its caller leaves', async () => {
+  it('is recorded as aborted when its caller disconnects', async () => {
     const { governed, leaving, response } = await startHeld();
     leaving.abort();
     await expect(response).rejects.toThrow();
@@ -189,14 +189,14 @@ describe('a call that is held as a runaway', () => {
   });
 });
 
-describe('a provider that has rejected ten repeats', () => {
+describe('a provider that has rejected ten retries', () => {
   async function hammer(action: string, retryAfter = '59') {
     const governed = await startWatched(watching(action), 429, { 'retry-after': retryAfter });
     for (let at = 0; at < 11; at += 1) await poll(governed, 1);
     return { governed, last: await poll(governed, 1) };
   }
 
-  it('is answered for until its Retry-After', async () => {
+  it("gets no more calls until its Retry-After", async () => {
     const { governed, last } = await hammer('Throttle');
     expect([governed.sent.length, last.status]).toEqual([10, 429]);
     expect(JSON.parse(last.body).error).toMatchObject({
@@ -208,12 +208,12 @@ describe('a provider that has rejected ten repeats', () => {
     expect(governed.runaways).toEqual([expect.stringMatching(/^coder: The model provider refused/)]);
   });
 
-  it('may name a date', async () => {
+  it("may send Retry-After as a date", async () => {
     const { last } = await hammer('Throttle', new Date(Date.now() + 500_000).toUTCString());
     expect(Number(last.headers.get('retry-after'))).toBeGreaterThan(60);
   });
 
-  it('is still asked under Alert, which counts that', async () => {
+  it("still gets calls under Alert, which only counts them", async () => {
     const { governed } = await hammer('Alert');
     expect([governed.sent.length, await counted(governed)]).toEqual([12, { deny: 2 }]);
   });
@@ -235,7 +235,7 @@ describe('subagents', () => {
 
   it.each(
     Object.entries(CLIENTS),
-  )('of %s that begin 8 agents lose them and begin no more; others go on', async (_name, toHeaders) => {
+  )("of %s are stopped and cannot spawn more after spawning 8 agents, while others continue", async (_name, toHeaders) => {
     const governed = await startWatched(watching('Quarantine'));
     const statuses = async (agents: readonly (readonly string[])[]): Promise<number[]> => {
       const all = [];

@@ -53,7 +53,7 @@ describe.each([
   ['under a rule on tools', '  restrictedTools: [delete_file]\n'],
 ])('an open stream %s', (_name, rest) => {
   it.each(Object.entries(STREAMS))('of %s ends with an error that its SDK raises', async (_api, open) => {
-    // The first event comes at once, and the next one after the test.
+    // The first event arrives immediately, and the next not until after the test.
     const behaviour = { eventDelayMs: 600_000 };
     const governed = await start({ policies: stopping('', rest), provider: { behaviour } });
     const read = async (): Promise<void> => {
@@ -66,7 +66,7 @@ describe.each([
   });
 });
 
-it('the SDK of Gemini raises the reason also where an event was half written', async () => {
+it("the Gemini SDK raises the reason even if an event was partly written", async () => {
   const governed = await startScripted(stopping(''));
   const stream = STREAMS.Gemini?.(governed);
   const sent = await governed.upstream.next();
@@ -80,7 +80,7 @@ it('the SDK of Gemini raises the reason also where an event was half written', a
   await expect(read()).rejects.toThrow(SAID);
 });
 
-it('a call without a response yet is denied, its upstream is left, and its end is recorded', async () => {
+it("a call awaiting its response is denied, aborted upstream and recorded", async () => {
   const governed = await startScripted(stopping(''));
   const answer = post(governed, PLAIN.chat);
   const sent = await governed.upstream.next();
@@ -118,7 +118,7 @@ it('held calls are denied and never sent, and a call of another user gets the sl
   expect(governed.upstream.calls).toBe(2);
 });
 
-it('a held call that is stopped does not get the place that another stopped one leaves', async () => {
+it("a stopped held call does not take the slot that another stopped call releases", async () => {
   const limit = '{name: in, unit: InputTokens, rates: [{limit: 2000, window: 50s}], onLimit: {maxWait: 60s}}';
   const governed = await start({ policies: policyOf([limit]) });
   const send = (words: number) =>
@@ -160,7 +160,7 @@ it('a call that waits for another one of its request is not sent once it is stop
   await until(governed.metrics, (all) => all.includes('flyball_open_reservations 0'));
 });
 
-it('calls pass again when the stop is removed, and after its end', async () => {
+it("calls are allowed again once the stop is lifted or expires", async () => {
   const governed = await start({ policies: stopping(ALL) });
   const statuses = [];
   for (const stop of [
@@ -175,7 +175,7 @@ it('calls pass again when the stop is removed, and after its end', async () => {
   expect(statuses).toEqual([403, 200, 403, 200]);
 });
 
-it('a stop of a session holds for its subagents', async () => {
+it("a stop on a session applies to its subagents", async () => {
   const governed = await start({ policies: stopping('{session: s1}') });
   const statusOf = async (headers: Record<string, string>) => (await call(governed, headers)).status;
   expect(await statusOf({ 'x-claude-code-session-id': 's1', 'x-claude-code-agent-id': 'sub' })).toBe(403);
@@ -183,7 +183,7 @@ it('a stop of a session holds for its subagents', async () => {
   expect(await statusOf({ 'session-id': 's2' })).toBe(200);
 });
 
-it('a stopped tool is withheld from the answer of a model, where no other rule is about tools', async () => {
+it("a stopped tool is withheld from a model's response even without other tool rules", async () => {
   const governed = await startScripted(stopping('{tool: bash}'));
   const answer = ask(governed, PLAIN.anthropic);
   await governed.answer({
@@ -240,7 +240,7 @@ describe('a running task fails, and says that it may have run,', () => {
     expect(await ended(task)).toMatchObject(INTERRUPTED);
   });
 
-  it('where its MCP stream was resumed', async () => {
+  it('after its MCP stream was resumed', async () => {
     const { tool, send, change, idle } = await startTasks();
     const rpc = async (method: string, params: object) => {
       const body = JSON.stringify({ jsonrpc: '2.0', id: 1, method, params });
@@ -260,7 +260,7 @@ describe('a running task fails, and says that it may have run,', () => {
   });
 });
 
-it('over gRPC a stopped call is denied, and Check says so', async () => {
+it("a stopped call is denied over gRPC, including by Check", async () => {
   const { client } = await startGrpc(stopping(ALL));
   expect(await client.check({ call: TOOL })).toMatchObject({
     verdict: Verdict.REFUSE,

@@ -43,7 +43,7 @@ async function exchange(response = KEPT, request: Partial<OutgoingRequest> = {})
 }
 
 describe('a connection', () => {
-  it('is used again, also after a 100 that was not requested', async () => {
+  it("is reused, even after an unsolicited 100 Continue", async () => {
     await exchange(`HTTP/1.1 100 Continue\r\n\r\n${KEPT}`);
     expect((await exchange()).connection).toBe(1);
   });
@@ -57,18 +57,18 @@ describe('a connection', () => {
     ['HEAD', 'HTTP/1.1 200 OK\r\n\r\n', { method: 'HEAD' }],
     ['a GET with a body', OK, { method: 'GET', body: Buffer.from('x') }],
     ['a response before the end of the request', OK, { body: Buffer.alloc(64 * 1_024 * 1_024) }],
-  ])('is not used again after %s', async (_name, response, request) => {
+  ])('is not reused after %s', async (_name, response, request) => {
     await exchange(response, request);
     expect((await exchange()).connection).toBe(2);
   });
 
-  it('is not used again when it is old, so that the name is resolved again', async () => {
+  it('is not reused when it is old, so that the name is resolved again', async () => {
     usePool(upstream.url, { maxAgeMs: 0 });
     await exchange();
     expect((await exchange()).connection).toBe(2);
   });
 
-  it('is new for the request that follows an abort at once, so that the upstream sees the close first', async () => {
+  it("is not reused right after an abort, so that the upstream sees the close first", async () => {
     const { transfer } = send(pool);
     await upstream.next();
     await exchange();
@@ -76,7 +76,7 @@ describe('a connection', () => {
     expect([(await exchange()).connection, (await exchange()).connection]).toEqual([3, 3]);
   });
 
-  it('is not used again before a close right behind its response can be seen', async () => {
+  it("is not reused until a close right after its response could be detected", async () => {
     const first = send(pool);
     (await upstream.next()).socket.end(KEPT);
     await first.ended;
@@ -85,8 +85,8 @@ describe('a connection', () => {
     expect(await second.ended).toBe('sent 200 ok end');
   });
 
-  it('is closed before the idle time of the upstream is over', async () => {
-    // Time stands still a second before the upstream would close, so a pool that waits longer never closes.
+  it("is closed before the upstream's idle timeout", async () => {
+    // Freeze time a second before the upstream would close, so a pool that waits longer never closes.
     const uptime = vi.spyOn(process, 'uptime').mockReturnValue(0);
     onTestFinished(() => uptime.mockRestore());
     await exchange(okWith('keep-alive: timeout=30'));
@@ -96,18 +96,18 @@ describe('a connection', () => {
     await call.closed;
   });
 
-  it('is closed when a response comes that was not requested', async () => {
+  it("is closed on an unsolicited response", async () => {
     const call = await exchange();
     await call.write(OK);
     await call.closed;
   });
 });
 
-describe('a request whose kept connection closes', () => {
+describe('a request whose keep-alive connection closes', () => {
   it.each([
     [OK, 'sent sent 200 ok end'],
     ['', 'sent sent CONNECTION_CLOSED'],
-  ])('is repeated once if it is a GET: %j', async (response, events) => {
+  ])('is retried once if it is a GET: %j', async (response, events) => {
     await exchange();
     const { ended } = send(pool, { method: 'GET' });
     (await upstream.next()).socket.resetAndDestroy();
@@ -119,7 +119,7 @@ describe('a request whose kept connection closes', () => {
     ['POST', ''],
     ['DELETE', ''],
     ['GET', 'HTTP/1.'],
-  ])('is not repeated: %s after %j', async (method, received) => {
+  ])('is not retried: %s after %j', async (method, received) => {
     await exchange();
     const { ended } = send(pool, { method });
     (await upstream.next()).socket.end(received);
@@ -150,7 +150,7 @@ describe('TLS', () => {
   });
   afterAll(() => closeServer(server, 0));
 
-  it('names the server, keeps its connection, and resumes the session on the next one', async () => {
+  it("sends SNI, reuses its connection, and resumes the session on a new one", async () => {
     usePool(`https://localhost:${port}`, { ca });
     expect(await send(pool).ended).toBe('sent 200 localhost http/1.1 new end');
     await nextTurn();
@@ -164,7 +164,7 @@ describe('TLS', () => {
       expect(await send(pool).ended, attempt).toBe('ERR_TLS_CERT_ALTNAME_INVALID');
   });
 
-  it('counts its handshake in the time to connect', async () => {
+  it("counts the handshake towards the connect timeout", async () => {
     usePool(upstream.url.replace('http', 'https'), { connectMs: 1 });
     expect(await send(pool).ended).toBe('CONNECT_TIMEOUT');
   });

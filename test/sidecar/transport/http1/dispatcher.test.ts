@@ -1,4 +1,4 @@
-// What holds on both ways to an upstream.
+// Behaviour common to direct and proxied upstream connections.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -35,12 +35,12 @@ describe.each([
     await upstream.close();
   });
 
-  /** Lets a call time out: every earlier deadline has been noticed then. */
+  /** Waits for a call to time out, which ensures that all earlier deadlines have been processed. */
   async function passDeadlines(): Promise<void> {
     expect(await send(dispatcher, { headMs: 2 }).ended).toMatch(/^sent \w+_TIMEOUT$/);
   }
 
-  it('sends fields and body, and reports every head, the body and the trailers', async () => {
+  it("sends headers and body, and reports all response headers, the body and trailers", async () => {
     const { ended } = send(dispatcher, { fields: ['X-A', 'b'], body: Buffer.from('body') });
     const call = await upstream.next();
     expect([headerOf(call, 'x-a'), String(await call.body)]).toEqual(['b', 'body']);
@@ -48,7 +48,7 @@ describe.each([
     expect(await ended).toBe('sent 103 200 a sum 1 end');
   });
 
-  it('sends a body in parts with its length, and leaves the list as it is', async () => {
+  it("sends a multi-buffer body with its length, without mutating the list", async () => {
     const body = ['a'.repeat(600_000), '', 'b'].map((part) => Buffer.from(part));
     send(dispatcher, { body });
     const call = await upstream.next();
@@ -59,7 +59,7 @@ describe.each([
   it.each([
     2,
     'chunked',
-  ] as const)('sends a body as it comes, and times the upstream from its end: %s', async (framing) => {
+  ] as const)("streams a body and starts the upstream timeout when it ends: %s", async (framing) => {
     const source = { askForBody: () => undefined, adjustFlow: () => undefined };
     const body = new IncomingBody({ framing, expectation: undefined }, source);
     body.push(Buffer.from('a'), false);
@@ -94,7 +94,7 @@ describe.each([
     expect([early.events, late.events, upstream.calls]).toEqual([[], ['sent'], 1]);
   });
 
-  it('lets no ended transfer touch the next one', async () => {
+  it("does not let a finished transfer affect the next one", async () => {
     const first = send(dispatcher);
     await (await upstream.next()).write(OK);
     await first.ended;
@@ -122,7 +122,7 @@ describe.each([
   });
 });
 
-describe('a proxy that is no URL', () => {
+describe("an invalid proxy URL", () => {
   it.each([
     'user:secret@two words',
     'ftp://user:secret@localhost',

@@ -1,4 +1,4 @@
-// Messages with random damage, and what our parsers and Node's make of them.
+// Randomly corrupted messages, parsed with our parsers and with Node's.
 
 import { createServer, get, type IncomingMessage } from 'node:http';
 import { Duplex } from 'node:stream';
@@ -22,7 +22,7 @@ export type Reading = {
   readonly trailers: Fields;
 };
 
-/** Last headers and the bodies that they frame. */
+/** Final headers and the bodies that they frame. */
 export const ENDINGS = [
   'Content-Length: 0\r\n\r\n',
   'content-length:5\r\nX-Empty:\r\n\r\nhello',
@@ -55,7 +55,7 @@ export function damaged(texts: readonly string[]): fc.Arbitrary<string> {
 
 type Head = Pick<Reading, 'line' | 'fields'> & { readonly framing: BodyFraming };
 
-/** Undefined where it is malformed or incomplete. */
+/** Parses a request with our parser. Returns undefined if it is malformed or incomplete. */
 export function readOurRequest(text: string, pieceBytes = text.length): Reading | undefined {
   return readOurs(text, pieceBytes, (headText) => {
     const head = parseRequestHead(headText);
@@ -64,7 +64,7 @@ export function readOurRequest(text: string, pieceBytes = text.length): Reading 
   });
 }
 
-/** The same for a final response to GET. */
+/** Like `readOurRequest`, for a final response to GET. */
 export function readOurResponse(text: string, pieceBytes = text.length): Reading | undefined {
   return readOurs(text, pieceBytes, (headText) => {
     const head = parseResponseHead(headText, 'GET');
@@ -103,7 +103,7 @@ function withBody({ line, fields, framing }: Head, pieces: readonly Buffer[]): R
   return undefined;
 }
 
-/** The same by a server of node:http. */
+/** Parses a request with a node:http server. */
 export function readNodesRequest(text: string): Promise<Reading | undefined> {
   return readNodes(text, (socket, onMessage) =>
     createServer({ requireHostHeader: false }, onMessage)
@@ -112,7 +112,7 @@ export function readNodesRequest(text: string): Promise<Reading | undefined> {
   );
 }
 
-/** The same by a client of node:http. */
+/** Parses a response with a node:http client. */
 export function readNodesResponse(text: string): Promise<Reading | undefined> {
   return readNodes(text, (socket, onMessage) =>
     get({ createConnection: () => socket }, onMessage).on('error', ignore),
@@ -146,5 +146,5 @@ function toReading(message: IncomingMessage): Reading {
 }
 
 function ignore(): void {
-  // What is malformed never becomes a complete message.
+  // Malformed input never produces a complete message.
 }

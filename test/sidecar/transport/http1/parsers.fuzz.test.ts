@@ -1,4 +1,4 @@
-// Random messages, whole and damaged. Node's parser is the reference model, as in parsers.slow.test.ts.
+// Random messages, valid and corrupted. Node's parser is the reference model, as in parsers.slow.test.ts.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -28,7 +28,10 @@ const ending = fc.oneof(
     .map(([chunks, trailers]) => `Transfer-Encoding: chunked\r\n\r\n${chunks.join('')}0\r\n${trailers}\r\n`),
 );
 
-/** RFC 9110, 5.5 allows a tab behind a value. Node then misses the chunks, and we read them; every message is framed again. */
+/**
+ * RFC 9110, 5.5 allows a tab after a value. Node then misses the chunked encoding, but we decode it, and re-frame every
+ * message.
+ */
 const TAB_BEHIND_CHUNKED = /chunked *\t/i;
 
 describe.each([
@@ -60,7 +63,7 @@ describe.each([
     await fc.assert(property);
   });
 
-  it('that is damaged is denied, or read as Node reads it', async () => {
+  it("that is corrupt is rejected, or parsed as Node parses it", async () => {
     const property = fc.asyncProperty(broken, async (text) => {
       const reading = ours(text);
       if (reading !== undefined) expect(reading).toEqual(await nodes(text));
@@ -68,7 +71,7 @@ describe.each([
     await fc.assert(property);
   });
 
-  it('is read the same however it is cut', () => {
+  it("parses the same for any chunking", () => {
     const property = fc.property(fc.oneof(whole, broken), fc.integer({ min: 1, max: 60 }), (text, bytes) => {
       expect(ours(text, bytes)).toEqual(ours(text));
     });

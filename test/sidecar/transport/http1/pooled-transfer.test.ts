@@ -28,7 +28,7 @@ afterEach(async () => {
 });
 
 describe('a transfer', () => {
-  it('waits again for its head after an informational response', async () => {
+  it("restarts its header timeout after an informational response", async () => {
     const { events } = send(pool);
     const call = await upstream.next();
     const deadlineMs = Number(pool.latest?.deadlineMs);
@@ -40,7 +40,7 @@ describe('a transfer', () => {
   it.each([
     [3, 'end'],
     [4, 'ECONNRESET'],
-  ])('that is reset during a pause reports what had come: 3 bytes of %i', async (length, last) => {
+  ])('that is reset during a pause reports the data received: 3 bytes of %i', async (length, last) => {
     const { transfer, events, ended } = send(pool);
     const call = await upstream.next();
     await call.write(`HTTP/1.1 200 OK\r\ncontent-length: ${length}\r\n\r\na`);
@@ -58,7 +58,7 @@ describe('a transfer', () => {
     ['HTTP/1.1 413 Too Large\r\ncontent-length: 2\r\n\r\nno', /^sent 413 no end$/],
     ['HTTP/1.1 413 Too Large\r\n\r\nno', /^sent 413 no E[A-Z]+$/],
     ['', /^sent E[A-Z]+$/],
-  ])('whose upstream closes while the body is written reports what had come: %j', async (response, events) => {
+  ])('whose upstream closes while the body is written reports the data received: %j', async (response, events) => {
     const source = { askForBody: () => undefined, adjustFlow: () => undefined };
     const body = new IncomingBody({ framing: 100, expectation: undefined }, source);
     const { ended } = send(pool, { body });

@@ -24,8 +24,8 @@ async function open(
   return { socket, peer, reads };
 }
 
-describe('what is read', () => {
-  it('stays as it came while more is read, and keeps little else in memory', async () => {
+describe("data read from a socket", () => {
+  it("is not overwritten by later reads and retains little extra memory", async () => {
     const { peer, reads } = await open();
     const sent = [1, 3_000, 4_096, 4_096, 4_097, 200_000, 7].map((length) => randomBytes(length));
     let bytes = 0;
@@ -39,7 +39,7 @@ describe('what is read', () => {
       expect(read.buffer.byteLength).toBeLessThanOrEqual(Math.max(8_192, read.length));
   });
 
-  it('goes straight into the room that its reader gives, and no further', async () => {
+  it("is written directly into the reader's buffer without overrunning it", async () => {
     const room = Buffer.alloc(5);
     const rooms = [room];
     const { peer, reads } = await open(() => rooms.pop());
@@ -48,7 +48,7 @@ describe('what is read', () => {
     expect(String(room)).toBe('first');
   });
 
-  it('waits during a pause, also one that follows a resume at once', async () => {
+  it("is buffered during a pause, even one right after a resume", async () => {
     const { socket, peer, reads } = await open();
     socket.pause().resume().pause();
     await nextTurn();

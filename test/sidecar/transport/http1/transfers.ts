@@ -14,13 +14,13 @@ export const OK = 'HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok';
 
 export type Sent = {
   readonly transfer: Transfer;
-  /** So far: `sent`, each status, each piece, trailers, and at last `end` or the code of the error. */
+  /** The events so far: `sent`, each status, each chunk, trailers, and finally `end` or the error code. */
   readonly events: readonly string[];
-  /** The same at the end, joined by spaces. */
+  /** The final events, joined by spaces. */
   readonly ended: Promise<string>;
 };
 
-/** Sends a POST without a body, unless `changes` say otherwise. The handler throws at the piece `throw`. */
+/** Sends a POST without a body, unless `changes` say otherwise. The handler throws on the chunk `throw`. */
 export function send(dispatcher: Dispatcher, changes: Partial<OutgoingRequest> = {}): Sent {
   const events: string[] = [];
   let end: (event: string) => void;

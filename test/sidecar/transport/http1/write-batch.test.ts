@@ -11,7 +11,7 @@ import { breakOff, writeInBatch, writeParts } from '../../../../sidecar/transpor
 import { createAuthority } from '../../../certificate.ts';
 import { POOL_OPTIONS, send } from './transfers.ts';
 
-describe('of the writes of one turn', () => {
+describe("writes in one event loop turn", () => {
   let server: Server;
   let port: number;
   beforeEach(async () => {
@@ -31,11 +31,11 @@ describe('of the writes of one turn', () => {
     return opened;
   }
 
-  it('the first leaves at once, fewer than 16 wait, and none beyond the turn', async () => {
+  it("are batched after the first, with fewer than 16 pending and none beyond the turn", async () => {
     const opened = await open(20);
     await nextTurn();
     for (const { socket } of opened) writeInBatch(socket, 'a');
-    // What still waits is lost to a socket that is simply destroyed.
+    // Destroying a socket discards its pending writes.
     for (const at of [0, 16, 17]) opened[at]?.socket.destroy();
     await nextTurn();
     for (const { socket } of opened) socket.destroy();
@@ -43,7 +43,7 @@ describe('of the writes of one turn', () => {
     expect(received).toEqual(opened.map((_, at) => (at === 17 ? '' : 'a')));
   });
 
-  it('those to one socket after the first leave together', async () => {
+  it("to the same socket are sent together after the first", async () => {
     const writes: string[] = [];
     const socket = new Socket();
     socket._write = (data, _encoding, done) => {
@@ -56,14 +56,14 @@ describe('of the writes of one turn', () => {
     expect(writes).toEqual(['a', 'bcd']);
   });
 
-  it('none is lost or out of order when its connection is broken off', async () => {
+  it("are neither lost nor reordered when the connection is aborted", async () => {
     const opened = await open(2);
     for (const piece of 'abc') for (const { socket } of opened) writeInBatch(socket, piece);
     for (const { socket } of opened) breakOff(socket);
     expect(await Promise.all(opened.map(({ peer }) => text(peer)))).toEqual(['abc', 'abc']);
   });
 
-  it('those that the system does not take wait in their order, and are reported when they have left', async () => {
+  it("are queued in order under backpressure, and reported once sent", async () => {
     const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
     const pieces: string[] = [];
     let reported = 0;
@@ -80,7 +80,7 @@ describe('of the writes of one turn', () => {
 
   it.each([
     10_000, 16_000_000,
-  ])('parts of %i bytes keep their order, and are reported once they are sent', async (bytes) => {
+  ])("with parts of %i bytes keep their order and are reported once sent", async (bytes) => {
     const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
     const parts = ['c', ''.padEnd(bytes, '0123456'), '', 'd'];
     for (const piece of 'ab') writeInBatch(socket, piece);
@@ -97,7 +97,7 @@ describe('of the writes of one turn', () => {
     expect((await received) === `ab${parts.join('')}`).toBe(true);
   });
 
-  it('an empty one is reported only when those before it have left', async () => {
+  it("that are empty complete only after earlier writes", async () => {
     const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
     socket.write(Buffer.alloc(32 * 2 ** 20));
     const leftBytes = new Promise((resolve) =>
@@ -108,7 +108,7 @@ describe('of the writes of one turn', () => {
     expect(await leftBytes).toBe(0);
   });
 
-  it('one to a peer that has gone is an error of its socket', async () => {
+  it("to a closed peer raise a socket error", async () => {
     const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
     peer.resetAndDestroy();
     writeInBatch(socket, 'a');
@@ -117,7 +117,7 @@ describe('of the writes of one turn', () => {
   });
 });
 
-/** Answers with the number of connections so far, and counts its answers where a blocked thread can see it. */
+/** Responds with the connection count so far, and counts its responses in memory that a blocked thread can read. */
 const UPSTREAM = `
 const { parentPort, workerData: { answers, ...keys } } = require('node:worker_threads');
 let connections = 0;
@@ -126,7 +126,7 @@ const server = require('node:https').createServer(keys, (_, response) =>
 server.on('connection', () => connections++).listen(0, '127.0.0.1', () => parentPort.postMessage(server.address().port));
 `;
 
-it('a TLS connection is kept whose response is read before Node reports the write', async () => {
+it("keeps a TLS connection whose response is read before Node reports the write", async () => {
   const authority = await createAuthority();
   onTestFinished(() => authority.remove());
   const { keyFile, certFile } = await authority.issue('upstream', 'IP:127.0.0.1');
@@ -143,7 +143,7 @@ it('a TLS connection is kept whose response is read before Node reports the writ
   await sendTwo();
   await nextTurn();
   const second = sendTwo();
-  // Behind the batch, as in a busy process.
+  // Run after the batch, as in a busy process.
   setImmediate(() => {
     for (let seen = Atomics.load(answers, 0); seen < 4; seen = Atomics.load(answers, 0))
       Atomics.wait(answers, 0, seen);

@@ -46,7 +46,7 @@ it('calls share one connection, with bodies longer than any window', async () =>
   expect(governed.provider.meter.total().completed).toBe(3);
 });
 
-it('the checks of HTTP/1.1 apply: of the host, and of repeated headers', async () => {
+it("applies the HTTP/1.1 checks for the host and repeated headers", async () => {
   const { open } = await start();
   expect(await answerOf(open({ ':authority': 'example.com' }).end('{}'))).toEqual([
     400,
@@ -65,7 +65,7 @@ it('a request that is cut off is never sent', async () => {
   expect(governed.sidecar.usage()).toEqual([]);
 });
 
-it('a request that does not arrive in time is answered, and its stream is closed', async () => {
+it('a request that does not arrive in time gets an error, and its stream is closed', async () => {
   const { governed, open } = await start({ requestTimeout: 100 });
   const stream = open();
   stream.write('{');
@@ -91,7 +91,7 @@ it('a request without a length that is denied early leaves nothing open', async 
   await untilOpen(governed, 0);
 });
 
-it('an answer that breaks off resets its stream', async () => {
+it("a truncated response resets its stream", async () => {
   const { open } = await start({ streamTimeout: 100 });
   const stream = open({ 'x-provider-fault': 'stall:2' }).end(JSON.stringify(chatBody({ stream: true })));
   await expect(answerOf(stream)).rejects.toThrow();
@@ -108,7 +108,7 @@ it('at shutdown an open call may finish, and the connection is closed', async ()
   await closed;
 });
 
-it('nonsense after the preface closes that connection alone', async () => {
+it("garbage after the preface closes only that connection", async () => {
   const { governed, open } = await start();
   const socket = createConnection(governed.sidecar.port, '127.0.0.1').on('error', () => undefined);
   socket.write(`PRI * HTTP/2.0\r\n\r\n${'x'.repeat(100)}`);

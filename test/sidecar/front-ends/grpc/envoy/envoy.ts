@@ -1,4 +1,5 @@
-// A real Envoy with the example's configuration, in front of a service that reports tokens. Both end with the test.
+// A real Envoy with the example's configuration, in front of a service that reports tokens. Both stop when the test
+// ends.
 
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';

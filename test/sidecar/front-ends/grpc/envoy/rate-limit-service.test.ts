@@ -1,4 +1,4 @@
-// ShouldRateLimit, asked with requests that an Envoy would need a configuration of its own for.
+// Calls ShouldRateLimit directly, with requests that would each need a separate Envoy configuration.
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
@@ -43,7 +43,7 @@ const budget = (name: string, unit: string, limit: number, rest = '') =>
 const MODEL = { model: 'gpt-5-mini' };
 
 describe('ShouldRateLimit', () => {
-  it('charges the hits of a request once, whatever the number of its descriptors, and all limits or none', async () => {
+  it("charges a request's hits once, atomically across limits, for any number of descriptors", async () => {
     const world = await startWorld(
       policyOf([
         budget('all', 'Requests', 100),
@@ -135,7 +135,7 @@ describe('ShouldRateLimit', () => {
     }
   });
 
-  it('denies a model call under a token limit that it could not keep', async () => {
+  it('denies a model call under a token limit that it cannot enforce', async () => {
     const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100)]));
     expect(await ask(world, [[MODEL]])).toBe('ROUTE_NOT_METERED');
     world.change(policyOf([budget('tokens', 'TotalTokens', 100, ', reserve: Strict')]));
@@ -143,7 +143,7 @@ describe('ShouldRateLimit', () => {
     await until(announced, (reason) => reason === 'COST_NOT_BOUNDED');
   });
 
-  it('says how a proxy promises to report tokens', async () => {
+  it("explains how a proxy declares that it will report tokens", async () => {
     const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100)]));
     const { rawBody } = await send(world, [[MODEL]]).response;
     expect(Buffer.from(rawBody).toString()).toContain('total_tokens and 0 hits');
@@ -154,7 +154,7 @@ describe('ShouldRateLimit', () => {
     ['two users', [[{ user: 'ann' }], [{ user: 'bob' }]], 'user has two values'],
     ['an unknown unit', [[{ unit: 'tokens' }]], 'unit is unknown; send one of requests'],
     ['too many hits', [[{ user: 'ann' }, 2e15]], 'hits_addend is outside'],
-  ])('answers OVER_LIMIT to %s, with the cause', async (_, descriptors, cause) => {
+  ])("returns OVER_LIMIT with the cause for %s", async (_, descriptors, cause) => {
     const world = await startWorld(policyOf([budget('all', 'Requests', 1)]));
     const { overallCode, rawBody } = await send(world, descriptors).response;
     expect(overallCode).toBe(Code.OVER_LIMIT);

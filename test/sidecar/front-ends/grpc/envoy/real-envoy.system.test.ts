@@ -1,4 +1,4 @@
-// A real Envoy asks the sidecar, with the configuration of examples/envoy.
+// A real Envoy queries the sidecar, with the configuration of examples/envoy.
 
 import OpenAI from 'openai';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -22,7 +22,7 @@ async function ask({ url }: Envoy, headers: Record<string, string> = {}, path = 
 }
 
 describe('a real Envoy', () => {
-  it('passes calls up to the limit of their user, and answers the next with our wait, headers and body', async () => {
+  it("allows calls up to the user's limit, then returns Flyball's wait, headers and body", async () => {
     const { target, decision } = await startWorld(
       policyOf(
         [`{name: calls, unit: Requests, per: [user], rates: [{limit: 2, window: 1h}], ${DENY}}`],
@@ -67,13 +67,13 @@ describe('a real Envoy', () => {
     }
     await expect(chat()).rejects.toMatchObject({ status: 429, code: 'insufficient_quota' });
     expect(envoy.arrived()).toBe(2);
-    // $0.25 and $2 for a million tokens.
+    // $0.25 and $2 per million tokens.
     expect(sidecar.usage()).toMatchObject([
       { subject: 'gpt-5-mini', inputTokens: 800, spendMicros: 1_000, refusals: { EXHAUSTED: 1 } },
     ]);
   });
 
-  it('has a call held within its timeout, and denied at once if the timeout is too short for the wait', async () => {
+  it("holds a call within its timeout, and denies it immediately if the wait is longer", async () => {
     const { target, client, sidecar, metrics } = await startWorld(
       policyOf(['{name: slots, unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 60s}}']),
     );

@@ -1,4 +1,5 @@
-// One process of a pod, or a server outside of it. It takes the user id of its first argument, and does what its parent says.
+// A process in a pod, or a server outside it. Switches to the user id in its first argument, and runs commands from its
+// parent.
 
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
@@ -10,7 +11,7 @@ const open: Socket[] = [];
 let scan: Scan | undefined;
 
 const uid = Number(process.argv[2]);
-// Loaded while this process may still read the checkout, and only by a sidecar: it takes long.
+// Import while this process can still read the checkout. The import is slow, so only the sidecar does it.
 const sidecar = process.argv[3] === 'sidecar' ? await import('./watch.ts') : undefined;
 
 function dial(host: string, port: number): Socket {
@@ -26,21 +27,21 @@ const ACTS = {
   /** Greets every client, and never closes first. */
   listen: (port: number) => serve(port, (socket) => socket.resume().write('hello')),
 
-  /** The same without a greeting: a client that closes with data unread leaves nothing behind. */
+  /** Like `listen`, without the greeting, because a client that closes with unread data leaves no socket entry. */
   listenQuietly: (port: number) => serve(port, (socket) => socket.resume()),
 
-  /** Carries each connection to there. */
+  /** Forwards each connection to the given address. */
   relay: (port: number, host: string, toPort: number) =>
     serve(port, (socket) => socket.pipe(dial(host, toPort)).pipe(socket)),
 
-  /** Opens a connection that stays. */
+  /** Opens a connection and keeps it open. */
   async hold(host: string, port: number): Promise<void> {
     const socket = dial(host, port);
     open.push(socket);
     await once(socket, 'data');
   },
 
-  /** Opens connections and closes them, so that only the kernel has them. */
+  /** Opens connections and closes them, so that only the kernel still tracks them. */
   async visit(host: string, port: number, count = 1): Promise<void> {
     for (let done = 0; done < count; done++) {
       const socket = dial(host, port);
@@ -54,7 +55,7 @@ const ACTS = {
     open.push(dial(host, port));
   },
 
-  /** Gives up a connection that the kernel has made, before Node has announced it. */
+  /** Abandons a connection after the kernel has established it, but before Node reports it. */
   async abandon(host: string, port: number): Promise<void> {
     const socket = dial(host, port).once('connectionAttempt', () => process.nextTick(() => socket.destroy()));
     await once(socket, 'close');

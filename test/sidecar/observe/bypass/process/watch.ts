@@ -1,4 +1,4 @@
-// The watch of a sidecar, which scans on command.
+// A sidecar's bypass watcher that scans on demand.
 
 import { join } from 'node:path';
 import { createClock } from '../../../../../lib/runtime/clock.ts';

@@ -22,7 +22,7 @@ function blocksOf({ handovers = [] }: Turn): object[] {
 const FORMS = {
   plain: (turn: Turn) =>
     JSON.stringify({ model: 'last', content: blocksOf(turn), usage: turn.usage, stop_details: turn.stop }),
-  // The start names the first model, and has its counts.
+  // The start event has the first model's name and token counts.
   stream: (turn: Turn) =>
     [
       { type: 'message_start', message: { model: 'first', usage: { input_tokens: 100, output_tokens: 1 } } },
@@ -42,7 +42,7 @@ const entry = (model: string, output_tokens: number, type = 'message') => ({
 const last = (outputTokens: number) => entry('last', outputTokens, 'fallback_message');
 const refusal = (category: string | null) => ({ type: 'refusal', category });
 
-describe.each(['plain', 'stream'] as const)('in a %s answer', (form) => {
+describe.each(['plain', 'stream'] as const)('in a %s response', (form) => {
   function read(turn: Turn): Usage | undefined {
     const stream = form === 'stream';
     const [whole, bytewise] = coarseAndFine(Buffer.from(FORMS[form](turn))).map((chunks) =>
@@ -78,20 +78,20 @@ describe.each(['plain', 'stream'] as const)('in a %s answer', (form) => {
       [entry('first', 9, 'compaction'), entry('first', 0), last(7)],
       ['last 7', 'first 9'],
     ],
-  ])('each billed prompt of a fallback is a part: %s', (_name, handovers, iterations, parts) => {
+  ])("each billed fallback attempt is a separate usage part: %s", (_name, handovers, iterations, parts) => {
     const usage = read({ handovers, usage: { input_tokens: 100, output_tokens: 7, iterations } });
     expect(usage?.parts?.map(({ model, outputTokens }) => `${model} ${outputTokens}`)).toEqual(parts);
     expect(usage).toMatchObject({ model: 'last', inputTokens: 100 * parts.length });
   });
 
-  it('the counts of the first model do not stand in for those of the last', () => {
+  it("the first model's counts are not used for the last model", () => {
     const counts = { input_tokens: 0, cache_creation_input_tokens: 100, output_tokens: 7 };
     const iterations = [entry('first', 0), { ...last(7), ...counts }];
     const usage = read({ handovers: ['cyber'], usage: { ...counts, iterations } });
     expect(usage).toMatchObject({ inputTokens: 0, cacheWriteTokens: 100 });
   });
 
-  it('only the billed attempts are parts if every model declined', () => {
+  it("only billed attempts are counted if every model declined", () => {
     const iterations = [entry('first', 40), last(0)];
     const usage = read({ handovers: ['cyber'], stop: refusal('cyber'), usage: { ...last(0), iterations } });
     expect(usage?.parts).toMatchObject([{ model: 'first', outputTokens: 40 }]);

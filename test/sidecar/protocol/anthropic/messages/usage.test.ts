@@ -13,7 +13,7 @@ const start = (usage: object): string =>
 const delta = (usage: unknown): string =>
   event({ type: 'message_delta', delta: { stop_reason: 'end_turn' }, usage });
 
-/** An entry with an input of so many tokens, and a little of all else. */
+/** An entry with `input` input tokens, and small values for the other counts. */
 const iteration = (type: string, input: number): object => ({
   type,
   input_tokens: input,
@@ -52,7 +52,7 @@ describe.each([
 ])('the stream %s', (name, usage, written) => {
   const bytes = readFixture(name);
 
-  it('is read the same wherever it is cut, and passes as it came', () => {
+  it("parses the same for any chunking and is forwarded unchanged", () => {
     const expected = { out: bytes.toString('latin1'), usage, outputBytes: Buffer.byteLength(written) };
     for (const chunks of everyCut(bytes)) expect(readThrough(reader(), chunks)).toEqual(expected);
   });
@@ -192,7 +192,7 @@ describe('usage in a stream', () => {
     }
   });
 
-  it('is found behind a line of 10 MiB', () => {
+  it("is found after a 10 MiB line", () => {
     const long = `data: {"type":"content_block_delta","delta":{"text":"${'a'.repeat(10_485_760)}"}}\n\n`;
     const bytes = Buffer.from(
       start({ input_tokens: 9, output_tokens: 1 }) + long + delta({ output_tokens: 7 }),

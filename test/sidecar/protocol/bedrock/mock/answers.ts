@@ -1,4 +1,4 @@
-// The answers of Bedrock in each of its forms. Frames are written by AWS's own codec.
+// Bedrock responses in each format. Frames are encoded with AWS's own codec.
 
 import { EventStreamCodec } from '@smithy/eventstream-codec';
 
@@ -9,7 +9,7 @@ export type Part =
 
 export type Tokens = { input: number; output: number; cacheRead: number; cacheWrite: number };
 
-/** An answer, plain and as the frames of a stream. */
+/** A response, both plain and as stream frames. */
 export type Answer = { readonly plain: object; readonly frames: readonly Buffer[] };
 
 export const CODEC = new EventStreamCodec(
@@ -17,7 +17,7 @@ export const CODEC = new EventStreamCodec(
   (text) => Buffer.from(text),
 );
 
-/** Bedrock pads each event, so that its length does not show that of its text. */
+/** Bedrock pads each event to hide the length of its text. */
 export function frameOf(type: string, payload: object, kind = 'event'): Buffer {
   const text = (value: string) => ({ type: 'string', value }) as const;
   const headers = {
@@ -149,7 +149,7 @@ export function anthropicAnswer(parts: readonly Part[], tokens: Tokens): Answer 
   return { plain: { ...message, content, stop_reason, usage }, frames: chunksOf(events, tokens) };
 }
 
-/** Chat completions, which OpenAI's models speak on invoke too. */
+/** The chat completions format, which OpenAI's models also use with InvokeModel. */
 export function chatAnswer(parts: readonly Part[], tokens: Tokens): Answer {
   const calls = parts.filter((part) => 'tool' in part);
   const tool_calls = calls.map(({ id, tool, input }, index) => ({

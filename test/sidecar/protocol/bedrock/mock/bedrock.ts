@@ -23,16 +23,16 @@ export type MeteredCall = {
   readonly path: string;
   readonly body: string;
   readonly tokens: Tokens;
-  /** The body of the response, as far as it is meant to be sent. */
+  /** The part of the response body that is meant to be sent. */
   readonly sent: Buffer;
 };
 
 export type MockBedrock = {
   readonly url: string;
-  /** Serves the requests of another server too, also those of HTTP/2. */
+  /** The request handler, which other servers can reuse, including HTTP/2 servers. */
   readonly serve: RequestListener;
   readonly calls: MeteredCall[];
-  /** The parts of the next answers. When there are none, the model says `ANSWER`. */
+  /** The parts of the next responses. If empty, the model returns `ANSWER`. */
   readonly script: (readonly Part[])[];
   /** Streams start with these bytes. */
   firstBytes?: Buffer;
@@ -143,7 +143,7 @@ function problemOf(caller: string | undefined, path: string, action: string, bod
     return [403, 'InvalidSignatureException', 'The signature does not match.'] as const;
   if (action === '' && ![CHAT, MESSAGES].includes(path))
     return [404, 'UnknownOperationException', 'No such operation.'] as const;
-  // Stands for a model that does not know the option.
+  // Simulates a model that does not support the option.
   if (body.includes('"stream_options"')) return [400, 'ValidationException', 'Unknown field.'] as const;
   const invalid = action.startsWith('converse') ? converseProblem(JSON.parse(body.toString())) : undefined;
   return invalid === undefined ? undefined : ([400, 'ValidationException', invalid] as const);

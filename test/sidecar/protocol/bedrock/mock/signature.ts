@@ -19,7 +19,7 @@ const FORM = /^AWS4-HMAC-SHA256 Credential=(\w+)\/([^,]+), ?SignedHeaders=([^,]+
 
 const SCOPE = new RegExp(`/${REGION}/(?:bedrock|aws-external-anthropic)`);
 
-/** Who calls: the id of a key, or `api-key`. Undefined if the request does not prove it. */
+/** The authenticated caller: an access key id or `api-key`. Undefined if authentication fails. */
 export function callerOf({ method, url = '', headers }: IncomingMessage, body: Buffer): string | undefined {
   if (headers.authorization === `Bearer ${API_KEY}`) return 'api-key';
   const [, id, scope = '', names = '', signature] = FORM.exec(headers.authorization ?? '') ?? [];

@@ -5,7 +5,7 @@ import { factsOf, factsWith, PLAIN, readThrough } from '../../transcript.ts';
 
 const content = (text: string) => ({ parts: [{ text }] });
 
-describe('a request for embeddings of Gemini', () => {
+describe("a Gemini embeddings request", () => {
   it('has its text as input, and no output', () => {
     const body = { model: 'models/x', content: content('hello'), taskType: 'RETRIEVAL_QUERY' };
     const facts = factsOf(embedContent('e').parseRequest(Buffer.from(JSON.stringify(body))));
@@ -13,13 +13,13 @@ describe('a request for embeddings of Gemini', () => {
     expect(toPlainInput(facts.features)).toMatchObject({ textBytes: 5, messages: 1 });
   });
 
-  it('may hold several, each with a text', () => {
+  it("may be a batch of several texts", () => {
     const requests = ['hello', 'you'].map((text) => ({ model: 'models/x', content: content(text) }));
     const facts = factsOf(embedContents('e').parseRequest(Buffer.from(JSON.stringify({ requests }))));
     expect(toPlainInput(facts.features)).toMatchObject({ textBytes: 8, messages: 2 });
   });
 
-  it('has its use reported by newer models', () => {
+  it('has its usage reported by newer models', () => {
     const read = (answer: object) =>
       readThrough(embedContent('e').createUsageReader(factsWith(), PLAIN), [
         Buffer.from(JSON.stringify(answer)),

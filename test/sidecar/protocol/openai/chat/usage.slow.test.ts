@@ -26,7 +26,7 @@ function dataOf(event: string): Record<string, unknown> {
   return data === undefined ? {} : JSON.parse(data);
 }
 
-/** The reference model: every event parsed; what a caller who did not ask for usage should get. */
+/** The reference model: parses every event, and returns what a caller that did not request usage should receive. */
 function referenceOf(text: string): { readonly out: string; readonly usage: unknown } {
   const events = eventsOf(text);
   const isExtra = (event: string) => {
@@ -34,7 +34,7 @@ function referenceOf(text: string): { readonly out: string; readonly usage: unkn
     return Array.isArray(choices) && choices.length === 0 && typeof usage === 'object' && usage !== null;
   };
   return {
-    // An empty line in front of an event belongs to none.
+    // A blank line before an event is not part of any event.
     out: events.map((event) => (isExtra(event) ? (/^\n*/.exec(event)?.[0] ?? '') : event)).join(''),
     usage: events
       .map((event) => dataOf(event).usage)
@@ -67,13 +67,13 @@ describe.each(FIXTURES)('the stream %s', (name, usage, written, hasExtra) => {
   const text = bytes.toString('latin1');
   const expected = { usage, outputBytes: Buffer.byteLength(written) };
 
-  it('is read the same wherever it is cut, and passes as it came', () => {
+  it("parses the same for any chunking and is forwarded unchanged", () => {
     for (const chunks of everyCut(bytes)) {
       expect(readThrough(reader(false), chunks)).toEqual({ ...expected, out: text });
     }
   });
 
-  it('loses the event that we asked for, and nothing else, wherever it is cut', () => {
+  it("drops only the usage event that the sidecar requested, for any chunking", () => {
     const { out } = referenceOf(text);
     expect(out !== text).toBe(hasExtra);
     for (const chunks of everyCut(bytes)) {
@@ -95,8 +95,8 @@ describe.each(FIXTURES)('the stream %s', (name, usage, written, hasExtra) => {
 const EXTRA = 'data: {"id":"x","choices":[],"usage":{"prompt_tokens":2,"completion_tokens":1}}';
 const CONTENT = 'data: {"id":"x","choices":[{"index":0,"delta":{"content":"hi"}}],"usage":null}\n\n';
 
-describe('the event that we asked for', () => {
-  it('is distinguished from all others as by parsing each event, however the stream is cut', () => {
+describe("the usage event that the sidecar requested", () => {
+  it("is identified as accurately as by a full parse, for any chunking", () => {
     const choices = fc.constantFrom(
       '[]',
       '[ ]',
@@ -163,7 +163,7 @@ describe('the event that we asked for', () => {
     ['it has no usage', '{"choices":[],"usage":null}'],
     ['it is not JSON', '{"choices":[],"usage":{"prompt_tokens":1}}}'],
     ['it is cut off', '{"choices":[],"usage":{"prompt_tokens":1}'],
-  ])('stays where %s', (_name, json) => {
+  ])("is kept when %s", (_name, json) => {
     const bytes = Buffer.from(`data: ${json}\n\ndata: [DONE]\n\n`);
     for (const chunks of coarseAndFine(bytes)) {
       expect(readThrough(reader(true), chunks).out).toBe(bytes.toString());
@@ -174,7 +174,7 @@ describe('the event that we asked for', () => {
     '"timings":{"prompt_n":1}',
     '"x":[1],"y":"z"',
     '"citations":[],"error":null',
-  ])('is taken out each time that it comes with %s', (more) => {
+  ])("is removed every time it arrives with %s", (more) => {
     const extra = `${EXTRA.slice(0, -1)},${more}}\n\n`;
     for (const chunks of coarseAndFine(Buffer.from(CONTENT + extra + CONTENT + extra)))
       expect(readThrough(reader(true), chunks).out).toBe(CONTENT + CONTENT);
@@ -186,7 +186,7 @@ describe('the event that we asked for', () => {
     ['a CR behind it', `${EXTRA}\r`],
     ['CR and CR behind it', `${EXTRA}\r\r`],
     ['a field in front of it', `event: message\n${EXTRA}\n`],
-  ])('is taken out of a stream that ends with %s', (_name, end) => {
+  ])('is removed from a stream that ends with %s', (_name, end) => {
     const bytes = Buffer.from(CONTENT + end);
     for (const chunks of coarseAndFine(bytes)) {
       expect(readThrough(reader(true), chunks)).toEqual({
@@ -200,18 +200,18 @@ describe('the event that we asked for', () => {
   it.each([
     ['behind', `${EXTRA}\ndata: more\n\n`],
     ['in front of', `data: more\n${EXTRA}\n\n`],
-  ])('stays when other data stands %s it in the same event', (_name, text) => {
+  ])("is kept when other data appears %s it in the same event", (_name, text) => {
     const bytes = Buffer.from(text);
     for (const chunks of coarseAndFine(bytes))
       expect(readThrough(reader(true), chunks).out).toBe(bytes.toString());
   });
 
-  it('is taken out as often as it comes', () => {
+  it("is removed every time it appears", () => {
     const text = `${EXTRA}\n\n${CONTENT}${EXTRA}\n\n`;
     expect(readThrough(reader(true), [Buffer.from(text)]).out).toBe(CONTENT);
   });
 
-  it('stays in a plain answer and in one that is not a stream', () => {
+  it("is kept in non-streamed responses", () => {
     const facts = factsWith({ stream: true, usageSpliced: true });
     const text = '{"error":{"message":"no"}}';
     const head = { status: 400, contentType: 'application/json', contentEncoding: '' };
@@ -219,13 +219,13 @@ describe('the event that we asked for', () => {
   });
 });
 
-describe('an event in several lines', () => {
+describe("a multi-line event", () => {
   const inLines = (json: string): string =>
     `${JSON.stringify(JSON.parse(json), null, 1).replace(/^/gm, 'data: ')}\n\n`;
   const content = inLines(CONTENT.slice('data: '.length));
   const text = content + inLines(EXTRA.slice('data: '.length));
 
-  it('is read like any other, and taken out where only we asked for it, however it is cut', () => {
+  it("is parsed normally, and removed if only the sidecar requested it, for any chunking", () => {
     for (const chunks of everyCut(Buffer.from(text))) {
       const expected = { usage: usageOf(2, 0, 0, 1), outputBytes: 2 };
       expect(readThrough(reader(false), chunks)).toEqual({ ...expected, out: text });
@@ -238,7 +238,7 @@ describe('an event with an image of 2 MiB', () => {
   it.each([
     ['a field', '', ',"usage":{"prompt_tokens":4,"completion_tokens":1}'],
     ['a choice', ',"usage":{"prompt_tokens":4,"completion_tokens":1}', ''],
-  ])('reports usage in %s behind it', (_where, inChoice, inChunk) => {
+  ])('reports usage in %s after the image', (_where, inChoice, inChunk) => {
     const image = `{"images":[{"image_url":{"url":"data:image/png;base64,${'a'.repeat(2_097_152)}"}}]}`;
     const text = `data: {"choices":[{"delta":${image}${inChoice}}]${inChunk}}\n\n`;
     for (const chunks of [[Buffer.from(text)], inPieces(Buffer.from(text), 16_384)]) {
@@ -247,8 +247,8 @@ describe('an event with an image of 2 MiB', () => {
   });
 });
 
-describe('holding back', () => {
-  it('never delays an event that is whole, or the part of one that cannot be the one we asked for', () => {
+describe("buffering", () => {
+  it("never delays a complete event, or a partial one that cannot be the usage event", () => {
     const passing = reader(true);
     const first = Buffer.from(`${CONTENT}: ping\n\n`);
     expect(passing.push(first)).toBe(first);
@@ -274,7 +274,7 @@ describe('holding back', () => {
   it.each([
     ['a line', 'data: {"id":"', 'x'],
     ['fields', '', 'event: x\n'],
-  ])('lasts for at most 64 KiB of %s', (_name, start, unit) => {
+  ])("is limited to 64 KiB of %s", (_name, start, unit) => {
     const passing = reader(true);
     let pushed = passing.push(Buffer.from(start)).length - start.length;
     let most = 0;
@@ -290,7 +290,7 @@ describe('holding back', () => {
 });
 
 describe('a hostile stream', () => {
-  it('with a line of 10 MiB passes it, and reads what comes behind', () => {
+  it("with a 10 MiB line is forwarded, and later events are still read", () => {
     const text = `data: {"choices":[],"usage":{"prompt_tokens":9},"x":"${'a'.repeat(10_485_760)}"}\n\n${EXTRA}\n\n`;
     const bytes = Buffer.from(text);
     const { out, usage } = readThrough(reader(true), inPieces(bytes, 65_536));
@@ -298,7 +298,7 @@ describe('a hostile stream', () => {
     expect(usage).toEqual(usageOf(2, 0, 0, 1));
   });
 
-  it('may be any bytes: what goes to the caller is what came', () => {
+  it("of arbitrary bytes reaches the caller unchanged", () => {
     const pieces = fc.constantFrom(
       'data:',
       ' ',

@@ -48,12 +48,12 @@ const isReference = (value: unknown): boolean =>
 const hostedTools = ({ tools }: ResponsesRequest): readonly unknown[] =>
   tools?.filter(({ type }) => type === 'web_search') ?? [];
 
-/** A stored prompt may name the model, which then shows in the answer. */
+/** A stored prompt may name the model, which then appears in the response. */
 function modelOf({ model, prompt }: ResponsesRequest): string {
   return model || (prompt ? 'unreadable' : '');
 }
 
-/** The reference model: the whole document as values, each field by its name. */
+/** The reference model, which reads fields from the fully parsed document. */
 function referenceOf(request: ResponsesRequest) {
   const { conversation, previous_response_id: previous, prompt, input, instructions } = request;
   const items = Array.isArray(input) ? input : [];
@@ -81,8 +81,8 @@ function referenceOf(request: ResponsesRequest) {
   };
 }
 
-describe('a responses request', () => {
-  it('says what the whole document as values says', () => {
+describe("a Responses API request", () => {
+  it("scans to the same result as a full parse", () => {
     fc.assert(
       fc.property(reorder(responsesRequest), (request) => {
         const { model, stream, background, maxOutputTokens, user, session, features } = parse(
@@ -97,7 +97,7 @@ describe('a responses request', () => {
     );
   });
 
-  it('is sent as the very buffer that came', () => {
+  it("is forwarded as the original buffer", () => {
     const body = Buffer.from('{"model":"m","stream":true}');
     const parsed = responsesEndpoint.parseRequest(body);
     expect(parsed.kind === 'parsed' && [parsed.facts.body === body, parsed.facts.usageSplice]).toEqual([
@@ -128,7 +128,7 @@ describe('a responses request', () => {
       undefined,
     ],
     ['nothing in a tool result', '{"input":[{"output":"{\\"type\\":\\"item_reference\\"}"}]}', undefined],
-  ])('says that it points to input which it does not show: %s', (_what, body, references) => {
+  ])("is marked as referencing external input: %s", (_what, body, references) => {
     expect(parse(body).features.references).toBe(references);
   });
 
@@ -139,7 +139,7 @@ describe('a responses request', () => {
     ['a conversation of another type', '{"conversation":["a"]}', { session: undefined }],
     ['a conversation whose id is a number', '{"conversation":{"id":1}}', { session: '1' }],
     ['an earlier response of another type', '{"previous_response_id":{}}', { session: undefined }],
-  ])('takes what lenient servers take: %s', (_name, body, expected) => {
+  ])("accepts what lenient servers accept: %s", (_name, body, expected) => {
     expect(parse(body)).toMatchObject(expected);
   });
 

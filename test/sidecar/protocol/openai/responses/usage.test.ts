@@ -21,7 +21,7 @@ function eventOf(type: string, response: object): string {
   return `event: ${type}\ndata: ${JSON.stringify({ type, sequence_number: 1, response })}\n\n`;
 }
 
-/** What is known at the end. */
+/** Feeds all bytes to the reader and returns its final state. */
 function readAll(reader: UsageReader, bytes: Buffer) {
   const { out, ...reading } = readThrough(reader, [bytes]);
   expect(out).toBe(bytes.toString('latin1'));
@@ -31,7 +31,7 @@ function readAll(reader: UsageReader, bytes: Buffer) {
 describe('the stream openai-response.sse', () => {
   const bytes = readFixture('openai-response.sse');
 
-  it('is read the same wherever it is cut, and passes as it came', () => {
+  it("parses the same for any chunking and is forwarded unchanged", () => {
     for (const chunks of everyCut(bytes)) {
       const reader = streamReader();
       expect(readThrough(reader, chunks)).toEqual({
@@ -45,11 +45,11 @@ describe('the stream openai-response.sse', () => {
   });
 });
 
-describe('a stream of a response', () => {
+describe("a Responses API stream", () => {
   it.each([
     [[]],
     [['completed']],
-  ])('is over at a response.done after %j, and counts its usage once', (before) => {
+  ])('completes at a response.done after %j, and counts its usage once', (before) => {
     const text = [
       eventOf('response.created', { id: 'resp_1', status: 'in_progress', usage: null }),
       ...before.map((status) => eventOf(`response.${status}`, { id: 'resp_1', status, usage: USAGE })),
@@ -66,7 +66,7 @@ describe('a stream of a response', () => {
     'incomplete',
     'failed',
     'cancelled',
-  ])('is over with the usage of response.%s', (status) => {
+  ])('completes with the usage of response.%s', (status) => {
     const text = [
       eventOf('response.created', { id: 'resp_1', status: 'in_progress', usage: null }),
       eventOf(`response.${status}`, { id: 'resp_1', status, usage: USAGE }),
@@ -77,7 +77,7 @@ describe('a stream of a response', () => {
     });
   });
 
-  it.each(['queued', 'in_progress'])('that ended while it was %s is not over', (status) => {
+  it.each(['queued', 'in_progress'])('that ended while it was %s is not complete', (status) => {
     const text = eventOf(`response.${status}`, { id: 'resp_1', status, usage: null });
     expect(readAll(streamReader(), Buffer.from(text))).toMatchObject({
       usage: undefined,
@@ -102,14 +102,14 @@ describe('a stream of a response', () => {
     expect([usage, reader.job]).toEqual([FIRST, { id: 'resp_1', isOver: true }]);
   });
 
-  it('with a line of 10 MiB passes it, and reads what comes behind', () => {
+  it("with a 10 MiB line is forwarded, and later events are still read", () => {
     const text = `${eventOf('response.created', { id: 'a', x: 'a'.repeat(10_485_760) })}${eventOf('response.completed', { id: 'b', status: 'completed', usage: USAGE })}`;
     const reader = streamReader();
     expect(readThrough(reader, inPieces(Buffer.from(text), 65_536)).usage).toEqual({ ...COUNTS, id: 'b' });
     expect(reader.job).toEqual({ id: 'b', isOver: true });
   });
 
-  it('reports usage behind an image of 2 MiB, and in JSON of several lines', () => {
+  it("reports usage after a 2 MiB image, and in multi-line JSON", () => {
     const output = [{ type: 'image_generation_call', result: 'a'.repeat(2_097_152) }];
     const response = { id: 'resp_1', status: 'completed', output, usage: USAGE };
     const data = JSON.stringify({ type: 'response.completed', response }, null, 1);
@@ -134,12 +134,12 @@ describe('a stream of a response', () => {
     ['in a part of the response', 'data: {"response":{"output":[{"usage":{"input_tokens":4}}]}}'],
     ['in a broken event', 'data: {"response":{"usage":{"input_tokens":4}}'],
     ['as a list', 'data: {"response":{"usage":[4]}}'],
-  ])('reports nothing by a usage %s', (_where, line) => {
+  ])("ignores usage %s", (_where, line) => {
     expect(readAll(streamReader(), Buffer.from(`${line}\n\n`)).usage).toBeUndefined();
   });
 });
 
-/** A plain answer, with what comes before and behind the fields that are read. */
+/** A non-streaming response with extra fields before and after those that are read. */
 const plain = {
   id: 'resp_1',
   object: 'response',
@@ -151,8 +151,8 @@ const plain = {
   metadata: { id: 'other', status: 'queued', usage: { input_tokens: 1 } },
 };
 
-describe('a plain response', () => {
-  it('names itself, and is over, wherever it is cut', () => {
+describe("a non-streamed response", () => {
+  it("yields its id and completes, for any chunking", () => {
     const bytes = Buffer.from(JSON.stringify(plain, null, 1));
     for (const chunks of everyCut(bytes)) {
       const reader = plainReader();
@@ -161,7 +161,7 @@ describe('a plain response', () => {
     }
   });
 
-  it('in the background is not over', () => {
+  it('in the background is not complete', () => {
     const bytes = Buffer.from(JSON.stringify({ ...plain, status: 'queued', usage: null }));
     for (const chunks of everyCut(bytes)) {
       const reader = plainReader();
@@ -170,7 +170,7 @@ describe('a plain response', () => {
     }
   });
 
-  it('that breaks off is not over, whatever its status says', () => {
+  it("that is truncated is not complete, regardless of its status", () => {
     const text = JSON.stringify(plain);
     for (let end = 1; end < text.length; end += 1) {
       const reader = plainReader();
@@ -179,7 +179,7 @@ describe('a plain response', () => {
     }
   });
 
-  it('names itself by a string of sane length, whatever it holds', () => {
+  it("yields an id of bounded length for any content", () => {
     const id = fc.oneof(
       fc.string(),
       fc.constantFrom('a'.repeat(2_048), 'a'.repeat(2_049)),

@@ -1,4 +1,4 @@
-// What the property needs to know of an API, and what several APIs write alike.
+// The per-API interface of the property test, and helpers that several APIs share.
 
 import { type Fields, isFields } from '../../../../../examples/provider/fields.ts';
 import type { GeneratedConversation, GivenAnswer, Style } from './conversation.ts';
@@ -8,10 +8,10 @@ export type HistoryPiece = {
   readonly kind: 'text' | 'thinking' | 'call' | 'result' | 'prompt';
   /** For a call, its arguments. */
   readonly text: string;
-  /** Pairs a call and its result. Without it, the tool's name and their order do. */
+  /** Links a call to its result. If absent, they are matched by tool name and order. */
   readonly id?: unknown;
   readonly tool?: unknown;
-  /** A call as it was written; of any other piece, all but the text. */
+  /** For a call, its original fields. For other pieces, every field except the text. */
   readonly fields: Fields;
   /** The other fields of its message. */
   readonly around?: Fields;
@@ -30,23 +30,23 @@ export type ApiRow = {
   readonly name: string;
   /** The ways in which servers of this API depart from its usual ids, indexes and order of events. */
   readonly quirks: readonly string[];
-  /** The quirks that the SDK misreads. It then gets the original answer as it is usually written. */
+  /** The quirks that the SDK cannot parse. For these, it gets the original response in the standard format. */
   readonly quirksBeyondSdk?: readonly string[];
   /** The content type of a stream, if it is not one of server-sent events. */
   readonly streamType?: string;
   pathOf(style: Style): string;
   headersOf?(style: Style): Readonly<Record<string, string>>;
 
-  // The provider.
+  // Serializes a response as the provider would.
   write(answer: GivenAnswer, style: Style): Buffer;
   read(request: Fields): ReadRequest;
   piecesOf(message: Fields): HistoryPiece[];
   /** The rules for a history that only this API has. */
   checkOwnRules?(messages: readonly Fields[]): void;
 
-  // The agent.
+  // Builds a request as the agent would.
   toRequest(messages: readonly Fields[], conversation: GeneratedConversation): Fields;
-  /** Reads an answer with the official SDK. */
+  /** Reads a response with the official SDK. */
   assemble(response: Response, style: Style): Promise<AssembledAnswer>;
   asOneText(text: string, calls: readonly Fields[]): Fields[];
   /** The results of these calls, and then a prompt. */
@@ -71,7 +71,7 @@ export function toEventStream(events: readonly (Fields | string)[], { lineEnd }:
   return Buffer.from(lines.join(lineEnd) + lineEnd);
 }
 
-/** It has white space, so that a body which was written again differs. */
+/** Serializes with whitespace, so that re-serialization is detectable. */
 export function toBody(value: unknown): Buffer {
   return Buffer.from(JSON.stringify(value, null, 1));
 }
@@ -85,7 +85,7 @@ export function inOrder<Event>(blocks: readonly (readonly Event[])[], hasLateEnd
   ];
 }
 
-/** The options with which an SDK gets this response, whatever it asks. */
+/** SDK options that return this response for every request. */
 export function replaying(response: Response) {
   return { apiKey: 'key', fetch: async () => response };
 }

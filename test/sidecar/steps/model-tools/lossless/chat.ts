@@ -1,5 +1,6 @@
-// OpenAI's chat completions, with each way in which its servers give thinking. The SDK assembles the stream, but does not
-// know thinking: `reasoning_content` is joined as text, `reasoning_details` up to a signature, and lists of content in order.
+// OpenAI's chat completions, with each way in which its servers return thinking. The SDK assembles the stream, but does
+// not support thinking: `reasoning_content` is joined as text, `reasoning_details` up to a signature, and lists of
+// content in order.
 
 import OpenAI from 'openai';
 import {
@@ -24,7 +25,7 @@ import { type AnswerPart, type CallPart, callsOf, fragmentsOf, type Style, unkno
 const MODEL = 'gpt-4o-mini';
 const ODD_LABELS = ['one index', 'no index', 'from index 1', 'a new id in each delta'];
 
-/** The deltas for a text or a thinking. `index` counts the thinking of the answer. */
+/** The deltas for a text or thinking part. `index` numbers the response's thinking parts. */
 type ToDeltas = (part: Exclude<AnswerPart, CallPart>, fragments: string[], index: number) => Fields[];
 
 const asContent = (content: unknown): Fields => ({ content });

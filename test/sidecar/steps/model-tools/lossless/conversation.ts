@@ -1,12 +1,16 @@
-// Generates conversations in no API's words: what the model answers, how its server writes that, and what the agent does.
+// Generates API-neutral conversations: the model's responses, how the server serializes them, and the agent's
+// behaviour.
 
 import fc from 'fast-check';
 import type { Fields } from '../../../../../examples/provider/fields.ts';
 
-/** The arguments of a denied call are made of this, and nothing else has it. Its four bytes are in no checksum by chance. */
+/**
+ * A marker that appears only in the arguments of denied calls. At four bytes, it will not occur in a checksum by
+ * chance.
+ */
 export const SECRET = '🔒';
 
-/** `serial` is unique in the conversation. A part is written alike wherever it stands. */
+/** `serial` is unique in the conversation. A part's serialization does not depend on its position. */
 export type AnswerPart = { readonly serial: number } & (
   | { readonly kind: 'thinking' | 'text'; readonly text: string }
   | {
@@ -14,7 +18,7 @@ export type AnswerPart = { readonly serial: number } & (
       readonly tool: string;
       readonly args: Readonly<Record<string, string>>;
       readonly isDenied: boolean;
-      /** It is the first call of its answer. */
+      /** Whether this is the first call in its response. */
       readonly isFirst: boolean;
     }
 );
@@ -22,7 +26,7 @@ export type AnswerPart = { readonly serial: number } & (
 export type CallPart = Extract<AnswerPart, { kind: 'call' }>;
 export type GivenAnswer = { readonly id: string; readonly parts: readonly AnswerPart[] };
 
-/** How the server writes its answers. */
+/** How the server serializes responses. */
 export type Style = {
   readonly isStream: boolean;
   /** One of `ApiRow.quirks`, or none. */
@@ -30,30 +34,30 @@ export type Style = {
   /** The characters in each fragment of a streamed text. */
   readonly fragment: number;
   readonly lineEnd: string;
-  /** Requests and answers have fields that no API has today. */
+  /** Whether requests and responses include unknown fields. */
   readonly hasUnknown: boolean;
 };
 
 export type GeneratedConversation = Style & {
-  /** The policy has `hideRestrictedTools`. */
+  /** Whether the policy sets `hideRestrictedTools`. */
   readonly hides: boolean;
   readonly tools: readonly string[];
-  /** The request names its tools in a second place. */
+  /** Whether the request also references its tools outside the tool list. */
   readonly refers: boolean;
-  /** The agent marks this tool for the cache, its system prompt and its last two messages. */
+  /** The tool that the agent marks for caching, along with its system prompt and last two messages. */
   readonly markedTool: string | undefined;
-  /** An agent that keeps one text keeps the calls too, and drops the thinking. */
+  /** How the agent stores a response. With 'as one text', it keeps the calls but drops the thinking. */
   readonly keeps: 'as it is' | 'as one text';
-  /** Where the bytes of an answer are cut, in thousandths of its length; or at the end of the event there. */
+  /** Where a response is split, in thousandths of its length. `isAtEnd` moves the split to the end of that event. */
   readonly cuts: readonly (readonly [place: number, isAtEnd: boolean])[];
-  /** For each request of the agent, the model's answers. All but the last have calls, and only denied ones. */
+  /** The model's responses to each agent request. All but the last contain calls, all of which are denied. */
   readonly turns: readonly (readonly GivenAnswer[])[];
 };
 
 /** `write_file` is denied by its arguments, `delete_*` by its name. */
 export const TOOLS = ['read_file', 'write_file', 'delete_file', 'delete_folder'];
 
-/** The first answer, and three follow-ups. */
+/** The first response, and three follow-ups. */
 const MAX_ANSWERS = 4;
 
 const KINDS = ['text', 'thinking', 'delete_file', 'read_file', 'write_file', 'denied write_file'] as const;
@@ -86,7 +90,7 @@ export function conversations(quirks: readonly string[]): fc.Arbitrary<Generated
   );
 }
 
-/** A last turn of plain text follows, so that every answer comes back in a request. */
+/** Appends a final plain-text turn, so that every response is sent back in a request. */
 export function toTurns(turns: readonly (readonly Kind[])[][]): GivenAnswer[][] {
   let serial = 0;
   const toAnswer = (kinds: readonly Kind[]): GivenAnswer => {
@@ -117,7 +121,7 @@ export function callsOf(parts: readonly AnswerPart[]): CallPart[] {
   return parts.filter((part) => part.kind === 'call');
 }
 
-/** A field that no API has today. Its value tells where it stood. */
+/** An unknown field whose value identifies its original position. */
 export function unknown({ hasUnknown }: Style, place: string | number): Fields {
   return hasUnknown ? { novel: `novel-${place}-` } : {};
 }

@@ -1,4 +1,4 @@
-// Generated conversations through a real sidecar, in each API. An API is a file beside this one and a row below.
+// Generated conversations through a real sidecar, in each API. Each API has a file in this folder and a row below.
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -47,7 +47,7 @@ const RUNS = Math.ceil((fc.readConfigureGlobal().numRuns ?? 0) / 2);
 const BY_ARGUMENTS = `  restrictedCalls: [{tools: [write_file], when: 'call.args.path.startsWith("${SECRET}")'}]\n`;
 const HIDING = '  hideRestrictedTools: true\n  allowedTools: ["*_file"]\n  governAgentTools: All\n';
 
-/** The model goes on writing after a denied call, and is then asked again. */
+/** The model continues writing after a denied call, and is then asked again. */
 const TEXT_AFTER_CALL: GeneratedConversation = {
   turns: toTurns([[['delete_file', 'text'], ['text']]]),
   isStream: true,
@@ -63,7 +63,7 @@ const TEXT_AFTER_CALL: GeneratedConversation = {
   cuts: [],
 };
 
-/** What the provider answers next, and the requests that it got. */
+/** The provider's next responses, and the requests that it received. */
 const script = { type: '', answers: [] as (readonly Buffer[])[], requests: [] as string[] };
 
 const provider = createServer(async (request, response) => {
@@ -71,7 +71,7 @@ const provider = createServer(async (request, response) => {
   response.writeHead(200, { 'content-type': script.type });
   for (const piece of script.answers.shift() ?? []) {
     await new Promise((sent) => response.write(piece, sent));
-    // The sidecar shares this event loop. Without a turn of it, the sidecar would read several pieces as one.
+    // The sidecar shares this event loop, so yield to keep it from reading several chunks as one.
     await setImmediate();
   }
   response.end();
@@ -101,13 +101,13 @@ afterAll(async () => {
   await once(provider.close(), 'close');
 });
 
-/** An agent and its provider, who check all that they get. */
+/** An agent and a provider that both validate everything they receive. */
 class Dialogue {
   readonly #row: ApiRow;
   readonly #conversation: GeneratedConversation;
   /** The agent's history. */
   readonly #messages: Fields[];
-  /** All that the model has said. */
+  /** All model output so far. */
   readonly #given: HistoryPiece[];
   /** The history that the provider has cached. */
   #cached: readonly HistoryPiece[] = [];
@@ -171,7 +171,7 @@ class Dialogue {
     row.checkOwnRules?.(row.read(got).messages);
     checkNothingLost(pieces, piecesIn(row, row.read(sent).messages), this.#given, conversation);
     expect(pieces.slice(0, this.#cached.length), 'the cached prefix stays').toEqual(this.#cached);
-    // An agent that keeps one text changes the answers in a follow-up itself.
+    // An agent that merges responses into one text alters the history of a follow-up itself.
     if (!isFollowUp || conversation.keeps === 'as it is') this.#cached = pieces;
   }
 
@@ -199,7 +199,7 @@ class Dialogue {
     return this.#row.assemble(response, this.#conversation);
   }
 
-  /** Assembles an answer that no sidecar has seen. */
+  /** Assembles a response that did not pass through a sidecar. */
   #assembleUsual(answer: GivenAnswer): Promise<AssembledAnswer> {
     const { quirk = '' } = this.#conversation;
     const isMisread = this.#row.quirksBeyondSdk?.includes(quirk);

@@ -1,4 +1,4 @@
-// The rules for what the agent gets and for what the provider gets, in no API's words.
+// API-neutral invariants for what the agent and the provider receive.
 
 import { isDeepStrictEqual } from 'node:util';
 import { expect } from 'vitest';
@@ -10,7 +10,7 @@ const NOTICE = /\n\n\[The tool (\w+) was not run: [^\]]+\]\n\n/g;
 const MARKS = /"cache_control"|"cachePoint"/g;
 const TOOL_NAMES = new RegExp(TOOLS.join('|'), 'g');
 
-/** The pieces of these messages without cache marks, which move with each request and are no part of a prefix. */
+/** The pieces of these messages without cache marks, which move with each request and are not part of a prefix. */
 export function piecesIn(row: ApiRow, messages: readonly Fields[]): HistoryPiece[] {
   return joinTexts(withoutMarks(messages).flatMap((message) => row.piecesOf(message)));
 }
@@ -33,7 +33,10 @@ export function takeNotices(pieces: readonly HistoryPiece[]): { tools: unknown[]
   return { tools: [...textIn(pieces).matchAll(NOTICE)].map(([, tool]) => tool), rest: joinTexts(rest) };
 }
 
-/** The request apart from its history: only hidden tools are gone, and every cache mark is where it ends the same prefix. */
+/**
+ * Checks the request apart from its history: only hidden tools are removed, and every cache marker still ends the same
+ * prefix.
+ */
 export function checkFrame(row: ApiRow, sent: Fields, got: Fields, { hides }: GeneratedConversation): void {
   const [before, after] = [row.read(sent), row.read(got)];
   const isKept = (value: unknown): boolean => !hides || !JSON.stringify(value).includes('delete_');
@@ -55,7 +58,7 @@ export function checkFrame(row: ApiRow, sent: Fields, got: Fields, { hides }: Ge
   expect(marksIn(after.messages), 'the marks in the history stay').toEqual(marksIn(before.messages));
 }
 
-/** What every provider demands of a history. */
+/** Checks the rules that every provider applies to a history. */
 export function checkHistory(pieces: readonly HistoryPiece[]): void {
   const blank = ofKind(pieces, 'text', 'prompt').filter(({ text }) => text.trim() === '');
   expect(blank, 'no text is blank').toEqual([]);
@@ -73,7 +76,10 @@ export function checkHistory(pieces: readonly HistoryPiece[]): void {
   }
 }
 
-/** The history has the model's answers as it gave them, as far as the agent keeps them, and all that the agent wrote. */
+/**
+ * Checks that the history has everything that the agent wrote, and the model's original responses to the extent that
+ * the agent keeps them.
+ */
 export function checkNothingLost(
   got: readonly HistoryPiece[],
   sent: readonly HistoryPiece[],
@@ -95,7 +101,7 @@ export function checkNothingLost(
     ).toEqual(joinTexts(given));
 }
 
-/** Streams cut a text anywhere, so neighbours that differ only in their text are one piece. */
+/** Merges adjacent pieces that differ only in their text, because streams split text arbitrarily. */
 function joinTexts(pieces: readonly HistoryPiece[]): HistoryPiece[] {
   const joined: HistoryPiece[] = [];
   for (const piece of pieces) {
