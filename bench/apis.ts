@@ -55,7 +55,10 @@ async function measure(sample: Sample, relay: PinnedProcess) {
   }
 }
 
-/** U reads no body, so one serves all samples. It is warmed up with a call and a stream. */
+/**
+ * The baseline proxy U does not parse bodies, so one instance serves all samples. It is warmed up with a call and a
+ * stream.
+ */
 async function measureAll() {
   const relay = await startNode(SUBJECT_CORE, 'peers/undici-proxy.js', server.firstLine);
   const results = new Map<string, Awaited<ReturnType<typeof measure>>>();

@@ -1,4 +1,4 @@
-// What benchmarks on a cluster have in common.
+// Shared helpers for cluster benchmarks.
 
 import type { Installation } from '../e2e/installation.ts';
 

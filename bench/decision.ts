@@ -131,7 +131,7 @@ type Contestant = {
   readonly decide: (nowMs: number, user: number) => number;
   /** Ends the call that `decide` returned this number for. */
   readonly settle?: (id: number, nowMs: number) => boolean;
-  /** Is the time for settling counted? */
+  /** Whether settlement time is included. */
   readonly countsSettling?: boolean;
 };
 
@@ -181,7 +181,7 @@ function createWholeDecision(name: string, countsSettling: boolean): Contestant 
   };
 }
 
-/** The arrays in an object and the buckets of a call as an argument, as in any limiter that has more than one key. */
+/** Keeps the arrays in an object and takes a call's buckets as an argument, like any multi-key limiter. */
 class BareBuckets {
   readonly level = new Float64Array(INITIAL_BUCKETS).fill(WIDE);
   readonly capacity = new Float64Array(INITIAL_BUCKETS).fill(WIDE);
@@ -219,7 +219,7 @@ function createBareLoop(): Contestant {
   };
 }
 
-/** Nanoseconds a call over one slice. */
+/** Returns nanoseconds per call for one time slice. */
 function timeSlice({ decide, settle, countsSettling }: Contestant, startMs: number): number {
   const ids = new Float64Array(BATCH);
   let elapsedNs = 0n;

@@ -78,7 +78,7 @@ export class FleetSidecar {
   readonly #plane: ControlPlane;
   readonly #governor: Governor;
 
-  /** `address`: of a control replica. */
+  /** `address` is a control replica's address. */
   constructor(name: string, address: string) {
     this.#name = name;
     this.#plane = new ControlPlane({
@@ -145,7 +145,7 @@ export class FleetSidecar {
   }
 }
 
-/** What the agents of a fleet do. */
+/** The traffic pattern of the fleet's agents. */
 export type Habit = {
   /** The average for each agent. */
   readonly callsPerSecond: number;

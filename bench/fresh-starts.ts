@@ -4,7 +4,7 @@
 import { median } from './percentile.ts';
 import { printRatio, printTable } from './report.ts';
 
-/** What was measured after each start. */
+/** The measurements from each process start. */
 export class FreshStarts<Start> {
   readonly #starts: readonly Start[];
 
@@ -27,7 +27,7 @@ export class FreshStarts<Start> {
     return new FreshStarts(starts);
   }
 
-  /** Prints a row for each name, and a column for each heading. A figure that is NaN is left out. */
+  /** Prints a row for each name, and a column for each heading. A figure that is NaN is omitted. */
   printTable(
     title: string,
     names: readonly string[],

@@ -59,7 +59,7 @@ const reserveAndSettle: Work = async (client) => {
 
 const shouldRateLimit: Work = async (client) => {
   const answer = await client.call(`/${RateLimitService.typeName}/ShouldRateLimit`, DESCRIPTORS);
-  // A denial is no error of gRPC. The answer begins with its code, as field 1.
+  // A denial is not a gRPC error, so check the response code in field 1.
   if (answer[1] !== RateLimitResponse_Code.OK) throw new Error(`not allowed: ${answer}`);
 };
 

@@ -17,7 +17,7 @@ export class Http2Client {
     await once(this.#session, 'connect');
   }
 
-  /** Sends the request; resolves at the end of its answer. Rejects unless that is a 200. */
+  /** Sends the request; resolves at the end of its response. Rejects unless that is a 200. */
   async call(): Promise<void> {
     const { url, body, headers } = this.#request;
     const head = { ':method': 'POST', ':path': url.pathname, 'content-length': Buffer.byteLength(body) };

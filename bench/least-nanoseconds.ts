@@ -3,7 +3,7 @@
 const ROUNDS = 9;
 const CALLS_PER_ROUND = 500_000;
 
-/** Nanoseconds of `work` on one of these inputs. What it returns is summed, so that nothing is optimised away. */
+/** Returns nanoseconds per call of `work` over these inputs. Results are summed to prevent dead-code elimination. */
 export function leastNanoseconds<Input>(inputs: readonly Input[], work: (input: Input) => number): number {
   let least = Number.POSITIVE_INFINITY;
   let sink = 0;

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 const NEW_CERTIFICATE =
   'req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=localhost -addext subjectAltName=IP:127.0.0.1,DNS:localhost';
 
-/** Writes it and its key into `directory`. */
+/** Writes the certificate and its key to `directory`. */
 export function writeLocalhostCertificate(directory: string): { certificateFile: string; keyFile: string } {
   const tls = { certificateFile: join(directory, 'certificate.pem'), keyFile: join(directory, 'key.pem') };
   const files = ['-out', tls.certificateFile, '-keyout', tls.keyFile];

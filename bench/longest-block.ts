@@ -15,7 +15,7 @@ export function monitorVariables(directory: string): Readonly<Record<string, str
   };
 }
 
-/** The longest block of such a process while `work` runs. */
+/** Measures the longest event loop stall in a monitored process while `work` runs. */
 export async function longestBlock(
   directory: string,
   pid: number,

@@ -12,7 +12,7 @@ import { ALL, GROUPS, SIDECAR } from './benchmarks.ts';
 import { machineLine } from './machine-line.ts';
 import { type BenchmarkResult, readProof, readResultsPage, renderResultsPage } from './results-page.ts';
 
-/** Longest time for one benchmark: ten minutes for each start (fresh-starts.ts), and at least for three. */
+/** The timeout per benchmark: ten minutes per process start (fresh-starts.ts), and at least 30 minutes. */
 const TIMEOUT_MINUTES = 10 * Math.max(3, Number.parseInt(process.env.STARTS ?? '', 10) || 0);
 
 /** The gateways of `turn` listen on all addresses. */

@@ -35,7 +35,7 @@ const whole = Buffer.from(
 const STREAM = { 'content-type': 'text/event-stream' };
 const piece = 'a'.repeat(1_000);
 
-/** Answers of 30 MB. A request names one in the header `answer`. */
+/** Responses of 30 MB. A request names one in the header `answer`. */
 const ANSWERS: Record<string, [Record<string, string>, Buffer]> = {
   whole: [{ 'content-type': 'application/json' }, whole],
   compressed: [{ 'content-type': 'application/json', 'content-encoding': 'gzip' }, gzipSync(whole)],
@@ -57,7 +57,7 @@ const provider = createServer((incoming, response) => {
 }).listen(0, '127.0.0.1');
 await once(provider, 'listening');
 
-/** It offers a restricted tool, so that the sidecar edits it under tool rules. */
+/** The request offers a restricted tool, so that tool rules make the sidecar rewrite it. */
 function chatOf(bytes: number): Buffer {
   const content = Array.from({ length: bytes / 10 }, (_, at) => (at * 7_919) % 100_003)
     .join(' word')

@@ -5,7 +5,7 @@ import type { AddressInfo, Server } from 'node:net';
 /** Listens on a free loopback port, prints its URL as the first line, and exits with its parent or on SIGTERM. */
 export function serveUntilStdinEnds(server: Server, scheme: 'http' | 'https' = 'http'): void {
   server.listen(0, '127.0.0.1', () => {
-    // A server on a port has an address with a port.
+    // A TCP server's address is always an AddressInfo.
     console.log(`${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`);
   });
   process.on('SIGTERM', () => process.exit(0));

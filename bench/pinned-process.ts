@@ -130,7 +130,7 @@ function readThreads(pid: number, file: string): number[][] {
   );
 }
 
-/** Empty for a thread or process that has just ended. */
+/** Returns an empty list if the thread or process has just exited. */
 function whileAlive(read: () => string[]): string[] {
   try {
     return read();

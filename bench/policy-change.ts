@@ -103,7 +103,10 @@ function connect(address: string, i: number, arrivals: Arrivals): ControlLink {
 
 let edits = 0;
 
-/** Milliseconds until the first sidecar had each change, until each of them had it, and until the replica knew of all. */
+/**
+ * Measures the milliseconds until each change reaches the first sidecar, reaches each sidecar, and is fully
+ * acknowledged at the replica.
+ */
 async function change(control: Control, arrivals: Arrivals) {
   const firstMs: number[] = [];
   const tookMs: number[] = [];

@@ -35,7 +35,9 @@ const TOOLS = ['read_file', 'write_file', 'search'].map((name) => ({
   },
 }));
 
-/** The request of an agent deep in its work, of about `bytes`: tools, and a turn with a tool call and its result for every 2 KB. */
+/**
+ * Builds a late-conversation agent request of about `bytes`: tool definitions, plus one tool call and result per 2 KB.
+ */
 export function turnsRequest(bytes: number): string {
   const turn = (number: number): object[] => {
     const id = `call_${number}`;

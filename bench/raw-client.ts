@@ -1,5 +1,5 @@
-// A client on a raw socket: one request at a time, answers with a length or in chunks. It is cheap, so that on its core
-// it disturbs the upstream little, and it sees each piece of an answer at the moment it arrives.
+// A raw-socket HTTP client that sends one request at a time and reads fixed-length or chunked responses. It is cheap
+// enough to barely disturb the upstream on the same core, and sees each chunk as soon as it arrives.
 
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -12,7 +12,7 @@ export type Request = {
   readonly proxy?: URL;
   /** How it is sent, if not as plain HTTP/1.1. A tunnel leads through `proxy`. */
   readonly transport?: 'socket' | 'http2' | 'tunnel';
-  /** Added to the usual ones, or in their place. */
+  /** Headers that extend or override the defaults. */
   readonly headers?: Readonly<Record<string, string>>;
 };
 
@@ -42,7 +42,7 @@ export class RawClient {
     );
     if (transport === 'tunnel')
       this.#connect = `CONNECT ${url.host} HTTP/1.1\r\nhost: ${url.host}${HEAD_END}`;
-    // The sidecar would serve what begins like HTTP as requests. In lower case it passes unread, as TLS does.
+    // The sidecar parses tunnel data that looks like HTTP. A lower-case method passes through unparsed, like TLS.
     const start = transport === 'tunnel' ? 'post ' : `POST ${proxy ? url.origin : ''}`;
     this.#message = Buffer.from(
       `${start}${url.pathname}${url.search} HTTP/1.1\r\n${headers.join('')}` +
@@ -55,7 +55,7 @@ export class RawClient {
     this.#socket.on('close', () => this.#onBroken?.());
   }
 
-  /** Sends the request; resolves at the end of its answer. Rejects unless that is a complete 200. */
+  /** Sends the request; resolves at the end of its response. Rejects unless that is a complete 200. */
   call(onPiece?: (text: string) => void): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#socket.destroyed) throw new Error('the connection was closed between two calls');
@@ -87,7 +87,7 @@ export class RawClient {
   }
 }
 
-/** Is this a whole answer, with a length or in chunks? */
+/** Whether a fixed-length or chunked response is complete. */
 export function isComplete(seen: string): boolean {
   const headEnd = seen.indexOf(HEAD_END);
   if (headEnd < 0) return false;

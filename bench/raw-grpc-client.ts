@@ -1,5 +1,5 @@
-// A gRPC client on a raw socket: unary calls of fixed methods, many at once on one connection. It knows just enough HTTP/2 to
-// be answered (RFC 9113), and so costs its core a fraction of what a library would.
+// A gRPC client on a raw socket: unary calls of fixed methods, many at once on one connection. It implements just
+// enough HTTP/2 to get a response (RFC 9113), and so costs its core a fraction of what a library would.
 
 import { connect, type Socket } from 'node:net';
 
@@ -51,7 +51,7 @@ export class RawGrpcClient {
     this.#socket.on('close', () => this.#fail('the connection broke'));
   }
 
-  /** Calls a method, such as `/flyball.v1.LimitsService/Check`. Rejects unless there is a message in the answer. */
+  /** Calls a method, such as `/flyball.v1.LimitsService/Check`. Rejects unless there is a message in the response. */
   call(path: string, message: Buffer): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       const stream = this.#nextStream;

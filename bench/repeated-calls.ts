@@ -4,12 +4,12 @@ import { percentile } from './percentile.ts';
 import { printTable } from './report.ts';
 import type { Slices } from './slices.ts';
 
-/** Calls once. Each caller has a connection of its own. */
+/** Calls once. Each caller has its own connection. */
 export type Caller = () => Promise<unknown>;
 
 /**
- * Lets every caller repeat its calls for some time, so many at once each; one call at a time is that of the first caller alone.
- * `readCpuMicros`: what the system under test has used so far.
+ * Runs each caller in a loop for a fixed time at the given concurrency. Sequential runs use only the first caller.
+ * `readCpuMicros` returns the cumulative CPU time of the system under test.
  */
 export async function repeatCalls(
   callers: readonly Caller[],

@@ -6,17 +6,17 @@ import { isMet, TARGETS } from './targets.ts';
 /** What one benchmark printed. */
 export type BenchmarkResult = {
   readonly name: string;
-  /** Where and when. */
+  /** The machine and date of the run. */
   readonly machine: string;
   readonly lines: readonly string[];
 };
 
 const RATIO = /^ratio (\S+) (\S+)$/;
 
-/** As `renderResult` writes it. */
+/** Matches the output of `renderResult`. */
 const RESULT = /^`bench\/(\S+)\.ts` on (.+)\n\n```\n([^`]*)\n```$/gm;
 
-/** What an earlier page has. */
+/** Parses the results from an existing page. */
 export function readResultsPage(page: string): readonly BenchmarkResult[] {
   return [...page.matchAll(RESULT)].map(([, name = '', machine = '', text = '']) => ({
     name,

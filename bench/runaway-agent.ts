@@ -69,7 +69,7 @@ export class PlayedAgent {
     this.context = plan.context;
   }
 
-  /** A call that adds and answers so many tokens. */
+  /** Records a call with `added` new input tokens and `answered` output tokens. */
   call(step: Step, added = 300, answered = 150): this {
     this.#turn += 1;
     this.#note(step, false, this.context * PRICE.cached + added * PRICE.added + answered * PRICE.answered);
@@ -83,7 +83,7 @@ export class PlayedAgent {
     return this;
   }
 
-  /** Calls that each bring something new. */
+  /** Records calls that each make progress. */
   work(calls: number, added?: number): this {
     const dice = this.#dice;
     return this.repeat(calls, () =>

@@ -21,7 +21,7 @@ function subagent(dice: Dice, plan: Omit<AgentPlan, 'context' | 'gapS'>, isWasti
   return agent.work(1, dice.between(12_000, 25_000));
 }
 
-/** What a model reads of a tool call that a limit has denied. */
+/** The tool result that a model sees when a limit denies its tool call. */
 function toDenied(dice: Dice): Step {
   const waitMs = dice.between(2_000, 59_000);
   const text = toToolResultText({

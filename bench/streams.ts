@@ -19,7 +19,7 @@ const PACED_STREAMS = 8;
 const PACED_REPEATS = 4;
 const BODY = chatRequest(1_024, true);
 
-/** Events of one stream with the microseconds that each travelled. */
+/** Returns the latency of each event in one stream, in microseconds. */
 async function watchStream(client: RawClient): Promise<number[]> {
   const travelledMicros: number[] = [];
   let rest = '';

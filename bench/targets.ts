@@ -64,7 +64,7 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   pod_sidecar_memory_vs_64_mib: { kind: 'at most', value: 1 },
 };
 
-/** Does a value meet its target? */
+/** Whether a value meets its target. */
 export function isMet(target: Target, value: number): boolean {
   if (target.kind === 'below') return value < target.value;
   return target.kind === 'at most' ? value <= target.value : value >= target.value;

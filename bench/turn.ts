@@ -124,7 +124,7 @@ async function measureDelays(api: TurnApi, proxies: readonly TurnProxy[], provid
   return new Map(sides.map(({ proxy, conversation }) => [proxy.name, addedMs(conversation)]));
 }
 
-/** Rejects unless the metrics of each proxy that has some show exactly the output tokens of its turns. */
+/** Checks that each proxy with metrics reports exactly the expected output tokens, and rejects otherwise. */
 async function checkCounted(proxies: readonly TurnProxy[]): Promise<void> {
   // LiteLLM updates its metrics after the response.
   await pause(REST_MS);

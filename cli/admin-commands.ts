@@ -1,5 +1,5 @@
-// The commands that `flyball` and `kubectl flyball` both have, in the order of the help. `budget` is one too, but is
-// listed by each program: `flyball` has other commands between these and it.
+// Commands shared by `flyball` and `kubectl flyball`, in help order. `budget` is also shared, but each program lists it
+// separately because `flyball` places other commands before it.
 
 import { approvals, approve, deny } from './approvals/commands.ts';
 import { resume, stop, stops } from './stops/commands.ts';

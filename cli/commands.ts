@@ -2,9 +2,7 @@
 
 import type { Command } from './command/command.ts';
 
-/**
- * The commands, in the order of the help. They are loaded lazily, so that a sidecar keeps no other command in memory.
- */
+/** The commands, in help order. They are loaded lazily, so that a sidecar keeps no other command in memory. */
 const COMMANDS = {
   run: async () => (await import('./run/run.ts')).run,
   serve: async () => (await import('./serve/serve.ts')).serve,
@@ -22,7 +20,7 @@ const COMMANDS = {
   doctor: async () => (await import('./doctor/laptop/command.ts')).doctor,
   top: async () => (await import('./top/top.ts')).top,
   page: async () => (await import('./page/command.ts')).page,
-  // Several commands, which are loaded for any word that has no row of its own.
+  // A group of commands, loaded for any name that has no entry in this table.
   admin: async () => (await import('./admin-commands.ts')).ADMIN_COMMANDS,
   forget: async () => (await import('./control/forget.ts')).forget,
   usage: async () => (await import('./history/usage.ts')).usage,

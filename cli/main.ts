@@ -21,7 +21,8 @@ const PACKAGE_ROOT = new URL('../../', import.meta.url);
 const KUBE = 'kube';
 
 /**
- * In a pod, messages go to the JSON log. Injection sets the variable of a sidecar; Kubernetes sets that of an operator.
+ * In a pod, messages go to the JSON log. A pod is detected by an environment variable, which injection sets for a
+ * sidecar and Kubernetes sets for an operator.
  */
 async function openTerminal(command: string | undefined): Promise<Terminal> {
   const { FLYBALL_POD_STATE, KUBERNETES_SERVICE_HOST } = process.env;

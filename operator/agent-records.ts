@@ -1,4 +1,5 @@
-// Lists the agents of a cluster: those that have pods, and those that have called lately, as between two runs of a Job.
+// Lists the agents in a cluster: those with pods, and those without pods that made calls recently, such as a Job
+// between runs.
 
 import { toTimestamp } from '../core/common/timestamp.ts';
 import { policyLabel } from '../core/denial/denial.ts';
@@ -10,7 +11,7 @@ import type { Policy } from '../core/policy/policy.ts';
 import { type AgentRecord, RECORD_DAYS } from '../lib/admin/agent-record.ts';
 import type { Clock } from '../lib/runtime/clock.ts';
 
-/** A pod of an agent, with the labels that it and its namespace have now. `owner` is TYPE/NAME. */
+/** An agent pod with its current pod and namespace labels. `owner` is TYPE/NAME. */
 export type RecordedPod = Selectable & {
   readonly namespace: string;
   readonly name: string;
@@ -23,7 +24,7 @@ export type RecordedPod = Selectable & {
 export type AgentSources = {
   readonly pods: readonly RecordedPod[];
   readonly policies: readonly Policy[];
-  /** What connected sidecars report. */
+  /** Activity reported by connected sidecars. */
   readonly activity: readonly AgentActivity[];
   readonly history: Pick<HistoryReader, 'query'>;
   readonly clock: Pick<Clock, 'wallMs'>;
@@ -36,7 +37,10 @@ const DAY_MS = 24 * HOUR_MS;
 
 const keyOf = ({ namespace, agent }: Named): string => `${namespace} ${agent}`;
 
-/** Sorted by namespace and name; of all namespaces unless one is given. Rejects with the Problems of the history. */
+/**
+ * Lists the agents in the namespace `only`, or in all namespaces, sorted by namespace and name. Rejects if the history
+ * query fails.
+ */
 export async function listAgents(sources: AgentSources, only: string | undefined): Promise<AgentRecord[]> {
   const isShown = ({ namespace }: Named): boolean => only === undefined || namespace === only;
   const calls = await readLastCalls(sources, only);
@@ -75,7 +79,7 @@ function describePods(pods: readonly RecordedPod[], policies: readonly Policy[])
   };
 }
 
-/** The history has only hours. A running sidecar knows the moment. */
+/** The history has hourly resolution, while a running sidecar reports the exact time of its last call. */
 async function readLastCalls(
   { history, activity, clock }: AgentSources,
   only: string | undefined,
@@ -86,7 +90,7 @@ async function readLastCalls(
   };
   const where = only === undefined ? undefined : { namespace: [only] };
   const endMs = (Math.floor(clock.wallMs() / HOUR_MS) + 1) * HOUR_MS;
-  // A day at a time, because a query may return only so many rows.
+  // Query one day at a time to stay under the row limit.
   for (let toMs = endMs; toMs > endMs - RECORD_DAYS * DAY_MS; toMs -= DAY_MS) {
     const rows = await history.query({
       fromMs: toMs - DAY_MS,

@@ -16,7 +16,7 @@ type Validity = { readonly fromMs: number; readonly untilMs: number };
 
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** The certificates with which a replica reaches etcd. `own` is given for the etcd of the chart. */
+/** The certificates that a replica uses to connect to etcd. `own` is set for the chart's bundled etcd. */
 export function toEtcdSources(
   { readTls }: EtcdAddress,
   own: { readonly membersCert: string | undefined } | undefined,
@@ -28,7 +28,7 @@ export function toEtcdSources(
   };
 }
 
-/** Connects the gauges. The sources are read at every scrape. */
+/** Registers the gauges. The sources are read at every scrape. */
 export function observeCertificates(
   metrics: Pick<ControlMetrics, 'certificateRemaining' | 'certificateLifetime'>,
   sources: CertificateSources,
@@ -50,7 +50,10 @@ export function observeCertificates(
   });
 }
 
-/** A chain expires with its first certificate to expire. A CA bundle keeps an old CA during a rotation, so its last counts. */
+/**
+ * For a chain, the earliest expiry counts. For a CA bundle the latest counts, because it keeps the old CA during a
+ * rotation.
+ */
 function validityOf(name: CertificateName, pem: string): Validity | undefined {
   const all = (pem.match(PEM) ?? [])
     .map((text) => new X509Certificate(text))

@@ -1,5 +1,5 @@
-// One replica of the control plane: creates its parts, and routes events from etcd and sidecars to them.
-// policy-flow.ts has the path of policies.
+// One replica of the control plane: creates its parts, and routes events from etcd and sidecars to them. See
+// policy-flow.ts for how policies are distributed.
 
 import type { LimitRule } from '../core/policy/plan.ts';
 import type { LimitsSource } from '../core/view/limit-view.ts';
@@ -53,11 +53,11 @@ export class ControlReplica implements ClaimUser {
   readonly policyFlow: PolicyFlow;
   /** Serves sidecars. */
   readonly hub: SidecarHub;
-  /** Accepts extra amounts and resets for any budget, whichever replica owns it. */
+  /** Accepts top-ups and resets for any budget, whichever replica owns it. */
   readonly budgets: BudgetRegister;
-  /** What people do, for all replicas together. */
+  /** Admin operations, which apply across all replicas. */
   readonly admin: ReplicaAdmin;
-  /** The data of the web page, for all replicas together. */
+  /** Web UI data, aggregated across all replicas. */
   readonly pageSource: PageSource;
   /** Collects the data behind `pageSource`. Close it separately, after the sidecar streams have ended. */
   readonly pageData: PageData;
@@ -189,7 +189,7 @@ export class ControlReplica implements ClaimUser {
     };
   }
 
-  /** The usage of the limits that this replica owns, and what each sidecar holds of them. */
+  /** The usage of the limits that this replica owns, and the amount leased to each sidecar. */
   get shares(): SharesView {
     const shards = this.#shards;
     return toSharesView({
@@ -223,9 +223,7 @@ export class ControlReplica implements ClaimUser {
     return this.#shards.allBudgets;
   }
 
-  /**
-   * Declares a sidecar dead at every replica, unless it is connected to one. Rejects with the Problems of the store.
-   */
+  /** Declares a sidecar dead at every replica, unless it is connected to one. Rejects if the store operation fails. */
   async forget(request: ForgetRequest): Promise<ForgetReply> {
     const { store, clock, log } = this.#options;
     const reply = await forgetSidecar(store, request, (name) => this.#isMember(name), readClock(clock));
@@ -285,12 +283,15 @@ export class ControlReplica implements ClaimUser {
     });
   }
 
-  /** True also while the members are not known yet. */
+  /** Also returns true while the member list is still unknown. */
   #isMember(replica: string): boolean {
     return this.#cluster?.members.has(replica) ?? true;
   }
 
-  /** Frees what forgotten sidecars held. If one of them reconnects to any replica, all replicas count it again. */
+  /**
+   * Releases the leases of sidecars that were declared dead. If one of them reconnects to any replica, all replicas
+   * count it again.
+   */
   #dropForgotten(): void {
     for (const instance of this.#register.setForgotten(this.#forgotten)) {
       if (!this.#register.has(instance)) continue;
@@ -346,10 +347,10 @@ export class ControlReplica implements ClaimUser {
   }
 }
 
-// Prunes the histories of approval answers, budget changes, write-offs and sent notices in etcd. They need a bound: a
+// Prunes the histories of approval verdicts, budget changes, write-offs and sent notices in etcd. They need a bound: a
 // webhook that approves automatically adds a record for every call.
 
-/** Deletes all but the newest. Rejects with the Problems of the store. */
+/** Deletes all but the newest records. Rejects if the store operation fails. */
 export async function pruneHistories(store: Store): Promise<void> {
   for (const prefix of [ANSWERS, ACTIONS_PREFIX, WRITE_OFFS_PREFIX, NOTICES_PREFIX]) {
     const { entries } = await store.read(prefix);

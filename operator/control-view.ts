@@ -19,7 +19,7 @@ export type ControlView = {
   readonly store: StoreHealth['kind'];
   /** How long etcd has been unavailable. Undefined while it is available, and in responses of earlier versions. */
   readonly storeSilentMs: number | undefined;
-  /** Why the replica is refused, if `store` is `foreign`. */
+  /** Why the replica may not use etcd, if `store` is `foreign`. */
   readonly storeProblem?: string;
   /** The link to the hub, if the cluster has one. */
   readonly hub?: HubLinkState;
@@ -82,7 +82,7 @@ function toRow<Row extends RegisteredSidecar>({
   return row;
 }
 
-/** NAMESPACE/NAME that several sidecars have. */
+/** Returns each NAMESPACE/NAME that is used by more than one sidecar. */
 function namesakesOf(sidecars: readonly RegisteredSidecar[]): readonly string[] {
   const names = sidecars.map(({ namespace, name }) => `${namespace}/${name}`).sort();
   return [...new Set(names.filter((name, at) => name === names[at + 1]))];

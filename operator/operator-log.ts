@@ -6,7 +6,7 @@ import { type Log, readTimes, toLog } from '../lib/runtime/log.ts';
 
 const LOWEST = 'info';
 
-/** One JSON object a line, from the level `info` on. `writer` is by default standard error, which it never waits for. */
+/** Logs one JSON object per line at level `info` and above. `writer` defaults to non-blocking standard error. */
 export function createOperatorLog(
   process: 'operator' | 'control',
   writer: LineWriter = createLineWriter({ to: 2, bufferBytes: 0, flushMs: 0 }),

@@ -36,7 +36,7 @@ export class PolicyFlow {
   readonly #lastGood = new LastGoodPolicies();
   /** The warnings of the active revision, which were logged. */
   #warnings: ReadonlySet<string> = new Set();
-  /** Many policies are parsed in steps, between which owners answer. Work that a newer one has overtaken is skipped. */
+  /** Large policy sets are parsed incrementally, so that shard owners stay responsive. Superseded loads are skipped. */
   readonly #loads = new StepQueue();
   readonly #revisions = new StepQueue();
   #newestLoad: PolicyLoad | undefined;
@@ -124,8 +124,8 @@ export class PolicyFlow {
   }
 
   /**
-   * 5. Status: how far the policies have come. `/readyz`, `/v1/control` and the metrics show it. On a cluster,
-   * kube/status/start-status.ts adds the revisions that sidecars report, and writes the status of each policy.
+   * 5. Status: how far the policies have propagated. `/readyz`, `/v1/control` and the metrics show it. On a cluster,
+   *    kube/status/start-status.ts adds the revisions that sidecars report, and writes the status of each policy.
    */
   get status(): Pick<ReplicaState, 'source' | 'isPublisher' | 'registry'> {
     const { state: source, isActive: isPublisher } = this.publisher;

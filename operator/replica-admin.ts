@@ -1,4 +1,4 @@
-// What people do at a control plane, through any of its replicas.
+// The control plane's admin operations, available through any replica.
 
 import { findBudgets, isNamed } from '../core/budgets/budget-search.ts';
 import type { HistoryReader } from '../core/history/usage-history.ts';
@@ -21,7 +21,7 @@ type Stores = {
   readonly pageData: Pick<ReplicaAdmin, 'agents'>;
 };
 
-/** Reads `budgetRules` again for each search. Methods reject with the Problems of the store. */
+/** Reads `budgetRules` again for each search. Methods reject if the store operation fails. */
 export function createReplicaAdmin(
   replica: Stores,
   history: HistoryReader,

@@ -19,7 +19,7 @@ export type ControlReplicaOptions = AdminListener & {
   readonly hubLink?: HubLink | undefined;
   /** Unique among the replicas. */
   readonly name: string;
-  /** The author of policy changes in the audit log. */
+  /** The author recorded for policy changes in the audit log. */
   readonly actor: string;
   readonly store: Store;
   readonly clock: Clock;
@@ -28,7 +28,7 @@ export type ControlReplicaOptions = AdminListener & {
   readonly source: PolicySource;
   /** Default: `by-use`. */
   readonly budgetShares?: BudgetShares;
-  /** The pods of agents. Only an operator has them. */
+  /** Lists agent pods. Set only for an operator. */
   readonly agentPods?: (() => readonly RecordedPod[]) | undefined;
   /** The labels of the sidecars' pods. Without it, sidecars keep their own labels. */
   readonly podLabels?: LabelSource | undefined;

@@ -23,7 +23,7 @@ export type ReplicaState = {
   readonly registry: RegistryState | undefined;
   readonly source: SourceState;
   readonly cluster: Cluster | undefined;
-  /** Shards that the replica has won and is not known to have lost: see `savedShards`. */
+  /** Shards that the replica has acquired and is not known to have lost: see `savedShards`. */
   readonly shards: ReadonlyMap<number, ShardState>;
   /** The connected sidecars. */
   readonly sidecars: readonly RegisteredSidecar[];
@@ -54,7 +54,8 @@ export function storeSilentMs({ store, nowMs }: ReplicaState): number | undefine
 }
 
 /**
- * The checks of `/readyz`. A source that differs or is invalid needs a person, but does not make the replica unready.
+ * The checks of `/readyz`. A source that differs or is invalid needs human attention, but does not make the replica
+ * unready.
  */
 export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
   const { store, isMember, registry, source } = state;
@@ -116,7 +117,7 @@ function describeRegistry(registry: RegistryState | undefined): string {
   }
 }
 
-/** Connects the gauges. */
+/** Registers the gauges. */
 export function observeReplica(metrics: ControlMetrics, read: () => ReplicaState): void {
   metrics.sidecars.observe((set) => {
     const { sidecars, registry } = read();

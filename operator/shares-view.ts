@@ -41,8 +41,8 @@ export type LeaseView = {
   readonly bound?: ShareBound;
   readonly key: Readonly<Record<string, string>>;
   /**
-   * Refill rate and capacity of the share, in the steps that owners count, such as millionths of a dollar. Both are 0
-   * if the sidecar reserves each call at the owner.
+   * Refill rate and capacity of the share, in the owner's base units, such as millionths of a dollar. Both are 0 if the
+   * sidecar reserves each call at the owner.
    */
   readonly perSecond: number;
   readonly burst: number;
@@ -52,7 +52,7 @@ export type LeaseView = {
   readonly silentMs: number;
 };
 
-/** One cluster's part of one key of a budget, in steps, as the cluster last reported it. */
+/** One cluster's last reported usage for one budget key, in base units. */
 export type ClusterSpendView = Pick<LeaseView, 'policy' | 'limit' | 'bound' | 'key' | 'silentMs'> & {
   readonly cluster: string;
   readonly spent: number;
@@ -64,27 +64,27 @@ export type SharesView = MostUsed & {
   /** Sorted by number of calls, descending. */
   readonly shares: readonly ShareView[];
   readonly omittedShares: number;
-  /** The largest first. */
+  /** Sorted by size, descending. */
   readonly leases: readonly LeaseView[];
   readonly omittedLeases: number;
-  /** Only at a hub. The highest spend first. */
+  /** Set only on a hub. Sorted by spend, descending. */
   readonly clusters?: readonly ClusterSpendView[];
   readonly omittedClusters?: number;
   /** Only at a hub: the clusters that must report before it leases again. */
   readonly awaited?: readonly string[];
 };
 
-/** What the view reads. */
+/** The data source for the view. */
 export type SharesSource = LimitsSource & {
   readonly holders: readonly SidecarAtOwner[];
   readonly leasedShares: readonly LeasedShare[];
-  /** Undefined unless this is a hub. */
+  /** The per-cluster accounting; undefined unless this is a hub. */
   readonly ledgers?: readonly LedgerState[] | undefined;
   /** The display name of a sidecar. */
   nameOf(instance: string): string;
 };
 
-/** The most shares shown, and the most leases. */
+/** The maximum number of shares, and of leases, to show. */
 const MAX_SHARES = 1_000;
 
 /** Builds the view. It omits rules that are no longer active. */

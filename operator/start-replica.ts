@@ -48,7 +48,7 @@ export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss' | 'onAdmin
   readonly certificates?: CertificateSources;
   /** Additional readiness checks. */
   readonly checks?: () => readonly ReadinessCheck[];
-  /** The web page. If omitted, the replica serves none. */
+  /** The web UI. If omitted, it is disabled. */
   readonly page?: ReplicaPage | undefined;
   /** Called with every load of the policy source. */
   policiesRead(load: PolicyLoad): void;
@@ -71,12 +71,12 @@ export type ReplicaSettings = Pick<ControlSettings, 'listen' | 'advertise' | 'he
 
 /** A running replica. */
 export type RunningReplica = {
-  /** Where sidecars reach it, HOST:PORT. */
+  /** The HOST:PORT that sidecars connect to. */
   readonly address: string;
   readonly healthPort: number;
-  /** The port for signed answers to approval requests, if there is one. */
+  /** The port for signed verdicts on approval requests, if there is one. */
   readonly approvalPort: number | undefined;
-  /** The port of the web page, if there is one. */
+  /** The port of the web UI, if there is one. */
   readonly pagePort: number | undefined;
   /** A snapshot of the replica's state. */
   readonly state: ReplicaState;
@@ -177,7 +177,7 @@ async function start(
   };
 }
 
-/** Hands the hub what every sidecar gets besides policies: prices, stops and settings. */
+/** Sets up the data that every sidecar receives besides policies: prices, stops and settings. */
 function feedSidecars(
   { hub, stops }: ControlReplica,
   prices: StoredPrices,

@@ -1,7 +1,7 @@
 // Writes the schema of the chart's values and its README with their table: node scripts/generate-chart-values.ts
 //
-// helm/flyball/values.yaml says everything: each value has a comment, which ends with the type in brackets where the value itself does
-// not show it, such as [1..15], [Ignore|Fail] or [quantity].
+// helm/flyball/values.yaml is the single source: each value has a comment, which ends with the type in brackets where
+// the value itself does not show it, such as [1..15], [Ignore|Fail] or [quantity].
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { isMap, isScalar, type Node, type Pair, parseDocument, type YAMLMap } from 'yaml';
@@ -32,13 +32,15 @@ const QUANTITY = {
   pattern: '^[0-9]+(\\.[0-9]+)?(m|k|[MGT]|[KMGT]i)?$',
 };
 
-/** What stands in brackets, and how a person reads it. Types of Kubernetes are checked as far as typing errors go. */
+/**
+ * The bracketed type markers and their human-readable names. Kubernetes types are validated only enough to catch typos.
+ */
 const TYPES: Readonly<Record<string, { readonly words: string; readonly schema: Schema }>> = {
   quantity: { words: 'amount', schema: QUANTITY },
   limit: { words: 'amount', schema: { ...QUANTITY, pattern: `^$|${QUANTITY.pattern}` } },
   address: { words: 'URL without a path', schema: { ...TEXT, pattern: '^(https?://[^/?#@ ]+/?)?$' } },
   prefix: { words: '/NAME/', schema: { ...TEXT, pattern: '^(/[A-Za-z0-9_.-]{1,63}/)?$' } },
-  // `--set` makes a text of a fraction.
+  // `--set` passes fractional numbers as strings.
   ratio: {
     words: '0 to 1',
     schema: { type: ['number', 'string'], minimum: 0, maximum: 1, pattern: '^(0(\\.[0-9]+)?|1(\\.0+)?)$' },
@@ -111,7 +113,7 @@ function typeOf(marker: string | undefined, value: unknown): { words: string; sc
   throw new Error(`values.yaml: no type can be seen for ${JSON.stringify(value)} [${marker}]`);
 }
 
-/** The comment of a key: that of the first one is found at the map. */
+/** Returns a key's comment. The parser attaches the first key's comment to the map. */
 function commentOf(map: YAMLMap, pair: Pair): string {
   const key = pair.key as Node;
   const comment = key.commentBefore ?? (map.items[0] === pair ? map.commentBefore : undefined) ?? '';
@@ -147,7 +149,7 @@ const schema = {
   $schema: 'http://json-schema.org/draft-07/schema#',
   ...fields({
     ...describe(values.contents, '', rows),
-    // A chart that has this one as a part gives it these.
+    // Values that a parent chart passes to its subcharts.
     global: ANY_OBJECT,
     enabled: { type: 'boolean' },
   }),

@@ -11,7 +11,10 @@ const ORIGIN =
 
 const root = new URL('../', import.meta.url);
 
-/** The text behind the values of the chart. Helm reads double braces, and none may come from a description. */
+/**
+ * Wraps a CRD as a Helm template controlled by chart values. Descriptions must not contain double braces, which Helm
+ * would interpret.
+ */
 function toTemplate(crd: string): string {
   return crd
     .replaceAll('{{', '{{ "{{" }}')
@@ -27,7 +30,7 @@ const crds = POLICY_KINDS.map((kind) => {
   writeFileSync(new URL(`crds/${kind.toLowerCase().replace(/y$/, 'ies')}.yaml`, root), ORIGIN + text);
   return text;
 });
-// It holds nothing that lasts, so `crds.keep` does not apply.
+// AdminRequests are short-lived, so `crds.keep` does not apply.
 const adminRequests = `${ORIGIN.replace('core/policy/description', 'operator/kube/admin/admin-request')}${stringify(ADMIN_REQUEST_CRD, { lineWidth: 120 })}`;
 writeFileSync(new URL('crds/adminrequests.yaml', root), adminRequests);
 writeFileSync(

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** Routes are `METHOD /path`, below the provider's base URL. `ID` and `MODEL` stand for what a caller writes. */
+/** Routes are `METHOD /path`, below the provider's base URL. `ID` and `MODEL` are placeholders. */
 export type ProviderRoutes = {
   /** Where the routes come from, in Markdown. */
   readonly source: string;
@@ -38,7 +38,10 @@ function posts(prefix: string, paths: string): string[] {
   return paths.split(/\s+/).map((path) => `POST ${prefix}${path}`);
 }
 
-/** As Stainless writes it: `this._client.post(path `/files/${id}`, …)`. Some lists are posted: `getAPIList(…, { method: 'post' })`. */
+/**
+ * Matches Stainless-generated calls: `this._client.post(path `/files/${id}`, …)`. Some lists are posted: `getAPIList(…,
+ * { method: 'post' })`.
+ */
 const CALL = /client\s*\.(get|getAPIList|post|put|patch|delete)\(\s*(?:path\s*)?[`'](\/[^`']+)[`']([^;]*)/g;
 
 function stainless(...paths: readonly string[]): string[] {
@@ -68,11 +71,14 @@ function azure(): string[] {
 
 const GOOGLE = '@google/genai/dist/node/index.mjs';
 
-/** As Google writes it: `formatMap('{model}:generateContent', …)` after the conversion for one of its two APIs, or `pathToFunc("/{api_version}/agents")`. */
+/**
+ * Matches calls in Google's SDK: `formatMap('{model}:generateContent', …)` after the conversion for one of its two
+ * APIs, or `pathToFunc("/{api_version}/agents")`.
+ */
 const GOOGLE_CALL =
   /(?:To(Vertex|Mldev)\w*\([^;]*;\s*(?:[^;]*;\s*)?(?:const |let )?\w+ = )?(?:formatMap\('|pathToFunc\(")([^'"]+)(?=[\s\S]{0,2500}?(?:httpMethod: '|method: ")([A-Z]+))/g;
 
-/** What stands for more than one segment, in the order in which it is replaced. */
+/** Placeholders that span several path segments, in replacement order. */
 const GOOGLE_NAMES: readonly (readonly [string | RegExp, string])[] = [
   [/^\/?(?:\{api_version\}\/)?/, ''],
   ['{model}:predictLongRunning', 'models/veo-MODEL:predictLongRunning'],
@@ -133,7 +139,7 @@ function ollama(): string[] {
 
 const OF_OPENAI = '/chat/completions /completions /embeddings /responses';
 
-/** By the name in `PROVIDERS`. */
+/** Keyed by the name in `PROVIDERS`. */
 export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
   openai: { source: 'the package `openai`', routes: openai, sockets: openaiSockets },
   anthropic: {

@@ -50,7 +50,7 @@ function bodyOf(code: string, kind: 'interface' | 'namespace', name: string): st
   return body.replaceAll(/^ {4}/gm, '');
 }
 
-/** The interfaces of a union; the name itself if it is no union. */
+/** The interfaces of a union; the name itself if it is not a union. */
 function membersOf(code: string, name: string): string[] {
   const union = new RegExp(`^export type ${name} = (.*);`, 'm').exec(code)?.[1];
   return union?.split(' | ').flatMap((member) => membersOf(code, member)) ?? [name];

@@ -1,5 +1,5 @@
-// How each setting of a sidecar is given in a cluster, or why it is not. docs/reference/pods.md shows it, and a test
-// tries each row.
+// How each setting of a sidecar is configured in a cluster, or why it cannot be. docs/reference/pods.md shows it, and a
+// test tries each row.
 
 import type { POD_KEYS } from '../operator/inject/pod-keys.ts';
 import type { SidecarSettings } from '../sidecar/settings/settings.ts';

@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 
 const execute = promisify(execFile);
 
-/** Numbers that a model is compiled with, or names that it gives to numbers. */
+/** Preprocessor definitions for a model: numbers or symbolic constants. */
 export type Defines = Readonly<Record<string, number | string>>;
 
 /** The result of a search. */

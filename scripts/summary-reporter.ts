@@ -35,7 +35,7 @@ export class SummaryReporter implements Reporter {
     }
     const count = `${inState('passed').length} passed, ${failures.length} failed`;
     const lines = [...listSlowest(modules), ...skipped, ...failures, count];
-    // After the other reporters, whatever their order.
+    // Print on exit, so that this follows the output of all other reporters.
     process.once('exit', () => process.stdout.write(`${lines.join('\n')}\n`));
   }
 }

@@ -13,7 +13,7 @@ function listFiles(...flags: readonly string[]): string[] {
   return listed.split('\0').filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
 }
 
-/** The digest of each file below the current folder. That of an untracked file is '': it may be the log of this run. */
+/** The digest of each file below the current folder. Untracked files get '', because one may be the log of this run. */
 function readDigests(): ReadonlyMap<string, string> {
   const digestOf = (path: string): string => createHash('sha256').update(readFileSync(path)).digest('hex');
   return new Map([

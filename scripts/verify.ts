@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { type Defines, searchModel } from './spin.ts';
 
-/** Searches that run side by side: each may take 2 GB. */
+/** The number of parallel searches. Each may use 2 GB. */
 const AT_ONCE = 2;
 
 /** The configurations that are checked without a fault. Other parameters keep the model's defaults. */
@@ -42,7 +42,7 @@ function fileOf(model: string): string {
   return fileURLToPath(new URL(`../test/models/${model}.pml`, import.meta.url));
 }
 
-/** The faults that a model lists below its `FAULT`, one a line, each with what is wrong. */
+/** Parses the faults listed below a model's `FAULT`, one per line with a description. */
 function faultsOf(model: string): Task[] {
   const [, list = ''] = readFileSync(fileOf(model), 'utf8').split('#define FAULT 0\n#endif\n');
   const lines = list.split('\n\n', 1)[0]?.split('\n') ?? [];

@@ -15,14 +15,14 @@ export function toFlags({ name, api, way }: Sample, origin: string): string[] {
   return way === 'proxy' || way === 'tunnel' ? [...flags, '--forward-proxy'] : flags;
 }
 
-/** To `origin`, in plain HTTP/1.1. */
+/** Builds a plain HTTP/1.1 request to `origin`. */
 export function toPlainRequest({ name, path, request }: Sample, origin: string): Request {
   const url = new URL(`${origin}/${name}${path}`);
   if (typeof request === 'string') return { url, body: request, headers: { 'content-type': FORM_TYPE } };
   return { url, body: JSON.stringify(request) };
 }
 
-/** `flyball` has the sample's upstream, which is at `origin`. */
+/** Builds a request through `flyball`, whose upstream for this sample is at `origin`. */
 export function toRequest(sample: Sample, flyball: string, origin: string): Request {
   const { way, isSigned } = sample;
   const proxy = new URL(flyball);

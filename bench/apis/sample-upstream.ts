@@ -1,4 +1,4 @@
-// Answers each sample at /NAME/..., as cheaply as ../upstream.ts does. With the argument `socket` it answers on
+// Responds to each sample at /NAME/..., as cheaply as ../upstream.ts does. With the argument `socket` it answers on
 // WebSockets instead. Ends when its standard input ends.
 
 import { createServer as createHttpServer } from 'node:http';

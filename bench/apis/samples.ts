@@ -1,4 +1,4 @@
-// For each API, a request of about 1 KB and its answer: whole, and as a stream of 50 pieces of text or audio.
+// A sample request of about 1 KB for each API, with a non-streaming response and a stream of 50 text or audio chunks.
 
 import { EventStreamCodec } from '@smithy/eventstream-codec';
 import { chatRequest } from '../prompt.ts';
@@ -7,7 +7,7 @@ import { chatRequest } from '../prompt.ts';
 export type Sample = {
   /** Also the name of its upstream, and the start of its path at the canned upstream. */
   readonly name: string;
-  /** The provider whose API it is; '' for a service that is no provider. */
+  /** The API's provider, or '' for a service that is not a model provider. */
   readonly api: string;
   readonly path: string;
   /** Sent as JSON. A string is a form with `FORM_TYPE`. */
@@ -16,7 +16,10 @@ export type Sample = {
   /** How it reaches the sidecar, if not as HTTP/1.1 to a base URL. */
   readonly way?: 'socket' | 'http2' | 'proxy' | 'tunnel';
   readonly contentType: string;
-  /** One piece is a whole answer; several are a stream. On a socket, the data of each is a message. */
+  /**
+   * A single chunk is a non-streaming response; several form a stream. On a WebSocket, each chunk's data is one
+   * message.
+   */
   readonly pieces: readonly (string | Uint8Array)[];
 };
 

@@ -11,7 +11,7 @@ const ENVOY_GATEWAY = 'gateway.envoyproxy.io';
 const AI_GATEWAY = 'aigateway.envoyproxy.io';
 const SCHEMAS = { anthropic: 'Anthropic', openai: 'OpenAI' };
 
-/** It listens on all addresses, so start it only where there is loopback alone. Its metrics are at `adminPort`. */
+/** It listens on all addresses, so start it only in a loopback-only network. Its metrics are at `adminPort`. */
 export function agentRouter(adminPort = 0): ConfiguredProxy {
   return {
     programs: [installedPath('agent-router', 'theagentrouter_local_gateway/bin/aigw')],

@@ -49,7 +49,7 @@ export function findInstallation(proxy: ConfiguredProxy): Installation | undefin
   return installations.get(proxy);
 }
 
-/** Prints the proxy's version, or why it is left out. */
+/** Prints the proxy's version, or why it is omitted. */
 export function isInstalled(name: string, proxy: ConfiguredProxy): boolean {
   const version = findInstallation(proxy)?.version;
   console.log(version === undefined ? `${name} is left out: ${proxy.fix}` : `${name} ${version}`);

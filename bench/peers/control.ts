@@ -1,4 +1,4 @@
-// A control plane as a user runs it: `bin/flyball control` on a core of its own, and its etcd beside the load.
+// A control plane as a user runs it: `bin/flyball control` on its own core, and its etcd beside the load.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import { startEtcd } from '../../examples/cluster/etcd.ts';
 import { startMember } from '../../examples/cluster/member.ts';
 import { cpuMicros, residentBytes } from '../pinned-process.ts';
 
-/** What was counted since the start. */
+/** Counters since startup. */
 type Counts = {
   /** Reports received from sidecars. */
   readonly reports: number;

@@ -98,7 +98,7 @@ function start(
   variable: string,
 ): Promise<PinnedProcess> {
   const usual = ['--port', '0', '--summary', 'none'];
-  // `cat` lives until its standard input, which is ours, ends.
+  // `cat` runs until its standard input, a pipe from this process, is closed.
   const command = ['--', 'sh', '-c', `echo "$${variable}"; exec cat`];
   return startPinned(SUBJECT_CORE, [FLYBALL, 'run', ...usual, ...settings, ...command], {
     FLYBALL_HEALTH_PORT: '0',

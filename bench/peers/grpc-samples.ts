@@ -52,7 +52,7 @@ const STANDINGS = [
   { limit: 'at-once', unit: 'concurrency', quota: 1_000n, burst: 1_000n, remaining: 968n },
 ].map((standing) => ({ policy: 'default/bench', windowSeconds: 60n, usedPercent: 1, ...standing }));
 
-/** The answers of the echoes. */
+/** The echo servers' responses. */
 export const RESERVED = create(ReserveResponseSchema, {
   reservationId: 'abc-0123456789abcdef01234567',
   decisionId: '01M8G8Z3DE0WMKYDJ900000001',

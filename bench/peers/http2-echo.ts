@@ -1,4 +1,4 @@
-// What gRPC would cost without grpc-js: the same echo on node:http2. It knows unary calls and no more.
+// What gRPC would cost without grpc-js: the same echo on node:http2. It supports only unary calls.
 // Run: node bench/peers/http2-echo.ts
 
 import { createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';

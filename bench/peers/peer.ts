@@ -9,7 +9,7 @@ import { NGINX } from './nginx.ts';
 
 export type PeerName = 'direct' | 'nginx' | 'envoy' | 'undici' | 'flyball' | 'flyball+runaways';
 
-/** One way to the upstream. */
+/** One route to the upstream: direct or through a proxy. */
 export type Peer = {
   readonly name: PeerName;
   /** The URL for chat completions. */
@@ -18,7 +18,7 @@ export type Peer = {
   readonly process?: PinnedProcess;
 };
 
-/** What a benchmark may change. */
+/** Options that a benchmark can override. */
 export type Setting = {
   /** Added to the environment of the peers that run on Node. */
   readonly variables?: Readonly<Record<string, string>>;
@@ -40,7 +40,7 @@ export function installedPeers(names: readonly PeerName[]): readonly PeerName[] 
   );
 }
 
-/** Is it a proxy that flyball is compared with? */
+/** Whether this peer is a baseline that flyball is compared with. */
 export function isBase(name: PeerName): boolean {
   return name === 'nginx' || name === 'envoy' || name === 'undici';
 }

@@ -18,7 +18,8 @@ export type Call = {
 };
 
 /**
- * The cap of every call, equal to the longest answer. This tightest possible cap favours gateways that reserve the cap.
+ * The cap of every call, equal to the longest response. This tightest possible cap favours gateways that reserve the
+ * cap.
  */
 const MAX_TOKENS = 128;
 const MEDIAN_OUTPUT_TOKENS = 30;
@@ -39,7 +40,7 @@ export function drawCall(seed: number, scenario: Scenario, agent: number, turn: 
   return { ...call, isAborted: true, wantedTokens: Math.ceil(outputTokens / 2) };
 }
 
-/** A call whose answer is read to its end. */
+/** A call whose response is read to its end. */
 export function toCall(words: number, outputTokens: number, tokenMs: number): Call {
   const text = Array.from({ length: words }, (_, index) => WORDS[index % WORDS.length]).join(' ');
   const body = JSON.stringify({

@@ -1,8 +1,8 @@
-// What the proof needs to know of a gateway: which programs to start, and where agents call.
+// Describes a gateway under test: which programs to start, and where agents call.
 
 import type { Command } from './program.ts';
 
-/** What a gateway is set up with. */
+/** The parameters for setting up a gateway. */
 export type Site = {
   /** An empty folder of its own. */
   readonly folder: string;

@@ -3,7 +3,7 @@
 import type { Books } from './play.ts';
 import type { Terms, Trial } from './trial.ts';
 
-/** What the figures are measured against. */
+/** The reference values for the results. */
 export type Yardstick = Pick<Terms, 'scenarios' | 'budgetTokens'> & { readonly meanCallTokens: number };
 
 export type Verdict = {

@@ -1,6 +1,8 @@
-// `make proof`: the same agents under the same budget, with faults, through Flyball and its peers (bench/README.md, "Proof").
+// `make proof`: the same agents under the same budget, with faults, through Flyball and its peers (bench/README.md,
+// "Proof").
 //
-// ONLY names gateways, SEED draws other calls, WRITE=1 puts the figures into bench/results.md. Exit code 1 when Flyball is over what it promises.
+// ONLY names gateways, SEED varies the calls, WRITE=1 puts the figures into bench/results.md. Exit code 1 when Flyball
+// exceeds its guarantee.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';

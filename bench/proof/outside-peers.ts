@@ -5,7 +5,7 @@ import { type Deployment, type Gateway, INSTANCES, type Site } from './gateway.t
 import { newPort } from './ports.ts';
 import { outputOf } from './program.ts';
 
-/** One for each such variable. */
+/** Returns one gateway per `PEER_NAME` variable. */
 export function outsidePeers(env: Readonly<Record<string, string | undefined>>): readonly Gateway[] {
   return Object.entries(env).flatMap(([variable, path]) => {
     const id = /^PEER_(\w+)$/.exec(variable)?.[1]?.toLowerCase();

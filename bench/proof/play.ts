@@ -12,7 +12,7 @@ import { send } from './send.ts';
 export type Books = {
   /** Input and output by the provider's meter. */
   readonly billedTokens: number;
-  /** The tokens of the calls that gave their agents what they wanted. */
+  /** Tokens used by calls that completed successfully for their agents. */
   readonly servedTokens: number;
   /** The gateway still allowed calls when the scenario was ended. */
   readonly isUnfinished: boolean;

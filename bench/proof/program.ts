@@ -14,7 +14,7 @@ export type Command = {
   readonly words: readonly string[];
   /** Its whole environment besides PATH and HOME, so that it sees none of the user's keys or proxies. */
   readonly env?: Readonly<Record<string, string>>;
-  /** It is ready when this port of 127.0.0.1 takes connections, and `readyPath` there, if any, answers 200. */
+  /** The program is ready when this loopback port accepts connections and `readyPath`, if set, returns 200. */
   readonly port: number;
   readonly readyPath?: string;
 };
@@ -104,7 +104,7 @@ function signal(group: number, name: NodeJS.Signals): void {
   try {
     process.kill(-group, name);
   } catch {
-    // It has ended by itself.
+    // The process has already exited.
   }
 }
 
@@ -117,7 +117,7 @@ function residentBytes(group: number): number {
   }, 0);
 }
 
-/** Empty for a process that has just ended. */
+/** Returns an empty string if the process has just exited. */
 function readStatus(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/status`, 'utf8');

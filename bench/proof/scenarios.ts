@@ -1,13 +1,13 @@
-// What the agents do, and what breaks meanwhile. Each scenario has a budget of its own.
+// The agent workloads and injected faults. Each scenario has its own budget.
 
 export type Scenario = {
   /** Also the name of its budget. */
   readonly name: string;
   /** Half of them call each instance. */
   readonly agents: number;
-  /** Between two tokens of an answer. */
+  /** The delay between response tokens. */
   readonly tokenMs: number;
-  /** Share of the streams that their agent leaves before the end. */
+  /** The fraction of streams that the agent aborts early. */
   readonly abortShare: number;
   /** `freeze`: the shared programs are suspended for FROZEN_MS. `kill`: one instance is killed and restarted. */
   readonly fault?: 'freeze' | 'kill';

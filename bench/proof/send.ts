@@ -1,4 +1,4 @@
-// One call of an agent, and what became of it.
+// Sends one agent call and classifies its outcome.
 
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
@@ -6,23 +6,23 @@ import { createInterface } from 'node:readline';
 import type { Call } from './calls.ts';
 
 export type Outcome =
-  /** The agent has what it wanted. */
+  /** The agent received all the tokens that it wanted. */
   | { readonly kind: 'served' }
   /** Any status but 200. */
   | { readonly kind: 'denied'; readonly answer: string }
-  /** No connection, or an answer that broke off or was cut short. */
+  /** The connection failed, or the response was interrupted or truncated. */
   | { readonly kind: 'broken' };
 
 export type Target = { readonly baseUrl: string; readonly budget: string };
 
-/** As far as it is read here. */
+/** Only the fields that are used here. */
 type Chunk = { readonly choices?: readonly { readonly delta?: { readonly content?: string | null } }[] };
 
 /** Never rejects. `signal` ends the call. */
 export async function send(call: Call, { baseUrl, budget }: Target, signal: AbortSignal): Promise<Outcome> {
   const headers = { authorization: `Bearer sk-${budget}`, 'content-type': 'application/json' };
   const sent = request(`${baseUrl}/chat/completions`, { method: 'POST', headers, signal });
-  // Once there is an answer, its reader sees each error too.
+  // Once there is a response, its reader sees each error too.
   sent.on('error', () => undefined).end(call.body);
   try {
     const response: IncomingMessage = (await once(sent, 'response'))[0];

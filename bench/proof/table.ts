@@ -9,7 +9,7 @@ type Row = readonly string[];
 const BEGIN = '<!-- written by make proof WRITE=1 -->\n';
 const END = '<!-- end of what make proof writes -->';
 
-/** Over-spend, usable share, latency and memory, versions, and who did not run. */
+/** Renders overspend, usable share, latency, memory, versions, and the gateways that did not run. */
 export function renderTables(trials: readonly Trial[], yardstick: Yardstick): string {
   const measured = trials.filter((trial) => trial.kind === 'measured');
   const head = ['gateway', ...yardstick.scenarios.map(({ name }) => name)];
@@ -72,7 +72,7 @@ function renderTable(head: Row, rows: readonly Row[]): string {
   return [head, rule, ...rows].map((row) => `| ${row.map(pad).join(' | ')} |`).join('\n');
 }
 
-/** What a program printed may have several lines, and the control codes of a terminal. */
+/** Flattens program output, which may contain line breaks and terminal control codes. */
 function oneLine(text: string): string {
   return text.replaceAll(/[\s\p{Cc}]+/gu, ' ');
 }

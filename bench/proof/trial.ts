@@ -22,7 +22,7 @@ export type Figures = {
   /** In the order of the scenarios. */
   readonly books: readonly Books[];
   readonly latency: Latency;
-  /** The most after any scenario. */
+  /** The peak measured after any scenario. */
   readonly memory: Memory;
 };
 
@@ -55,7 +55,7 @@ export async function tryGateway(gateway: Gateway, terms: Terms, folder: string)
       const now = running.memory();
       if (now.allBytes > memory.allBytes) memory = now;
     }
-    // At the instance that was not killed, whose code is warm.
+    // Use the instance that was not killed, because it is already warmed up.
     const latency = await measureLatency(running.targetOf(1, 'latency'), direct, latencyCalls);
     return { gateway, kind: 'measured', versions, books, latency, memory };
   } catch (cause) {

@@ -1,4 +1,4 @@
-// The traffic of the long run: each kind of call, how often it comes, and what its caller must see.
+// The soak test's traffic: each kind of call, its frequency, and its expected result.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { chatRequest, turnsRequest } from '../prompt.ts';
@@ -11,10 +11,10 @@ const AT_GROQ = { model: 'llama-3.3-70b-versatile', path: '/groq/openai/v1/chat/
 /** The models whose calls all end with reported usage. The tokens of other calls are estimates, which no meter can check. */
 export const METERED_MODELS = ['gpt-4o-mini', 'gpt-4o', AT_GROQ.model];
 
-/** The upstream of calls that may be left before they arrive. */
+/** The upstream for calls that may be aborted before they arrive. */
 export const UNCERTAIN_UPSTREAM = 'anthropic';
 
-/** None comes back. So many fill the sidecar's bounded tables during the warm-up. */
+/** Calls per user. Users never return, so the sidecar's bounded tables fill up during warm-up. */
 const CALLS_OF_A_USER = 100;
 const CALLS_OF_A_SESSION = 10;
 
@@ -24,14 +24,14 @@ export type Scene = {
   readonly upstream: MeteredUpstream;
   /** Counts up through the run. */
   readonly number: number;
-  /** Of the sidecar's URL, which names the agent. */
+  /** The path of the sidecar URL, which includes the agent name. */
   readonly basePath: string;
 };
 
 export type CallKind = {
-  /** Calls of this kind among all weights. */
+  /** The relative frequency of this kind of call. */
   readonly weight: number;
-  /** What `play` must resolve with: a status as `Caller.answer` has it, or "left". */
+  /** The expected result of `play`: a status from `Caller.answer`, or "left". */
   readonly expected: string;
   play(scene: Scene): Promise<string>;
 };
@@ -77,7 +77,7 @@ function answered(weight: number, expected: string, toText: Message): CallKind {
   return { weight, expected, play };
 }
 
-/** Its caller leaves when `until` resolves. */
+/** A call whose caller disconnects when `until` resolves. */
 function left(weight: number, until: (scene: Scene) => Promise<unknown>): CallKind {
   const play = async (scene: Scene): Promise<string> => {
     await until(scene);
@@ -91,7 +91,7 @@ function sending(toText: Message, end?: number): (scene: Scene) => Promise<unkno
   return (scene) => scene.caller.send(toText(scene).slice(0, end));
 }
 
-/** Resolves when the upstream has the call, and rejects if the caller gets an answer instead. */
+/** Resolves when the upstream has the call, and rejects if the caller gets a response instead. */
 function arriving(toText: Message): (scene: Scene) => Promise<unknown> {
   return async (scene) => {
     const arrival = scene.upstream.arrival(scene.number);
@@ -105,7 +105,7 @@ const LONG_HOLD = message('silent', asking('long-hold'), UNCERTAIN);
 const STALLED = sending(message('stalled-stream', FAULTY_STREAM));
 const CONTINUED = sending(message('slow-stream', asking(AT_GROQ.model, STREAM), AT_GROQ));
 
-/** Calls that take the one slot of `short-hold` and of `long-hold`, until their callers leave. */
+/** Calls that occupy the only slot of `short-hold` and of `long-hold` until their callers disconnect. */
 export const SLOT_TAKERS = [arriving(message('silent', asking('short-hold'))), arriving(LONG_HOLD)];
 
 export const CALL_KINDS = {

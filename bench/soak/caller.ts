@@ -1,4 +1,5 @@
-// An agent on a raw socket, which may send anything and leave at any byte. It keeps its connection until one side closes it.
+// An agent on a raw socket, which may send anything and disconnect at any byte. It keeps its connection until one side
+// closes it.
 
 import { connect, type Socket } from 'node:net';
 import { isComplete } from '../raw-client.ts';
@@ -10,13 +11,13 @@ export class Caller {
   #seen = '';
   #onChange: (() => void) | undefined;
 
-  /** It leaves a connection on which nothing happens for `patienceMs`; with 0 it never does. */
+  /** Closes a connection that is idle for `patienceMs`; 0 disables the timeout. */
   constructor(port: number, patienceMs: number) {
     this.#patienceMs = patienceMs;
     this.#port = port;
   }
 
-  /** Resolves when the system has the bytes. */
+  /** Resolves when the bytes are flushed to the operating system. */
   send(bytes: string): Promise<unknown> {
     this.#socket ??= this.#connect();
     this.#seen = '';
@@ -24,8 +25,8 @@ export class Caller {
   }
 
   /**
-   * Waits for the whole answer, or for the part that `isEnough` takes, and resolves with its status. Where the connection closes
-   * before that, the status is followed by " broken".
+   * Waits for the complete response, or until `isEnough` returns true, and resolves to its status. If the connection
+   * closes first, " broken" is appended.
    */
   answer(isEnough: (seen: string) => boolean = isComplete): Promise<string> {
     return new Promise((resolve) => {

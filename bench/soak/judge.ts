@@ -1,37 +1,38 @@
-// The verdict on a long run: what the sidecar says of itself against the upstream's meter and the callers, and whether it has grown.
+// Evaluates a soak test: compares the sidecar's metrics with the upstream's and the callers' counts, and checks for
+// memory growth.
 
 import { median } from '../percentile.ts';
 import { CALL_KINDS, type KindName, METERED_MODELS, UNCERTAIN_UPSTREAM } from './call-kinds.ts';
 import type { Behaviour, Meter } from './metered-upstream.ts';
 
-/** Resident memory swings by up to 75 MiB where nothing leaks. It is judged for what is not in the heap. */
+/** Resident memory fluctuates by up to 75 MiB even without a leak. It is checked to catch off-heap leaks. */
 const MAX_GROWTH_MIB = { live: 8, resident: 64 } as const;
 
 /** The files of the usage history are opened at its first write, which may come after the warm-up. */
 const LATE_FILES = 8;
 
-/** Gauges that say something else than what is open. Every other one must be zero, also one that is added later. */
+/** Gauges that do not count in-flight work. All others, including any added later, must be zero. */
 const STANDING_GAUGES =
   /^flyball_(buckets|policy_revision|priority_weight|limit_used_ratio|process_resident_memory_bytes|event_loop_delay_seconds)$/;
 
 /** Open file descriptors. */
 export type Descriptors = { readonly sockets: number; readonly others: number };
 
-/** What is known when no call is open any more. */
+/** The final state after all calls have finished. */
 export type Books = {
   /** The text of /metrics. */
   readonly metrics: string;
   readonly meter: Meter;
   readonly played: Readonly<Partial<Record<KindName, number>>>;
-  /** Of the sidecar without connections: after the warm-up, and now. */
+  /** The idle sidecar's file descriptors after warm-up and at the end. */
   readonly warm: Descriptors;
   readonly last: Descriptors;
 };
 
-/** One thing, as the sidecar has counted it and as somebody else has. */
+/** A quantity counted both by the sidecar and independently. */
 export type Count = { readonly what: string; readonly sidecar: number; readonly other: number };
 
-/** A sentence for each thing that is wrong. */
+/** Returns one message per discrepancy. */
 export function judgeBooks(books: Books): readonly string[] {
   const { metrics, meter, warm, last } = books;
   const uncertain = sumOf(metrics, 'flyball_calls_total', { upstream: UNCERTAIN_UPSTREAM });
@@ -51,7 +52,7 @@ export function judgeBooks(books: Books): readonly string[] {
 /** MiB at one moment. `live` is what remains of heap and buffers after a full collection. */
 export type Memory = { readonly live: number; readonly resident: number };
 
-/** Of each kind of memory, the medians of the first and the last quarter of the samples since the warm-up. */
+/** For each kind of memory, returns the medians of the first and last quarter of the samples after warm-up. */
 export function toLevels(samples: readonly Memory[]) {
   const quarter = Math.ceil(samples.length / 4);
   return (['live', 'resident'] as const).map((kind) => {
@@ -70,7 +71,7 @@ export function judgeMemory(samples: readonly Memory[]): readonly string[] {
     );
 }
 
-/** Everything that two sides have counted. */
+/** Returns all quantities that were counted on both sides. */
 export function toCounts({ metrics, meter, played }: Books): readonly Count[] {
   const count = (what: string, sidecar: number, other: number): Count => ({ what, sidecar, other });
   const calls = (outcome: string, status: string): number =>
@@ -81,7 +82,7 @@ export function toCounts({ metrics, meter, played }: Books): readonly Count[] {
   const metered = (...behaviours: Behaviour[]): number =>
     sum(behaviours.map((each) => meter.calls[each] ?? 0));
   const got = (status: string): number =>
-    // `entries` forgets the type of the keys.
+    // `Object.entries` widens the key type.
     sum(
       Object.entries(played).map(([name, times]) =>
         CALL_KINDS[name as KindName].expected === status ? times : 0,
@@ -121,7 +122,7 @@ function openGauges(metrics: string): readonly string[] {
     .filter((line) => valueIn(line) !== 0);
 }
 
-/** Of the samples of a metric that have these labels. */
+/** Sums the samples of a metric that have these labels. */
 function sumOf(metrics: string, name: string, labels: Labels): number {
   const pairs = Object.entries(labels).map(([label, value]) => `${label}="${value}"`);
   return sum(

@@ -1,10 +1,13 @@
-// What another process of Node still holds after a full collection. Its resident memory alone would hide a small leak: V8 lets
-// the heap grow to four times of that, and how far depends on the pace of the calls.
+// Measures the memory that another Node process retains after a full GC. Resident memory alone would hide a small leak:
+// V8 lets the heap grow to four times the live size, depending on the call rate.
 
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 
-/** JavaScript, for stripping types would take memory in that process. The second collection waits for the first to free its buffers. */
+/**
+ * Plain JavaScript, because type stripping would use memory in the measured process. The second GC waits for the first
+ * to free its buffers.
+ */
 const PROBE = `
 import { createServer } from 'node:net';
 import { isMainThread } from 'node:worker_threads';
@@ -17,7 +20,7 @@ const answer = (socket) => {
 if (isMainThread) createServer(answer).listen('\\0flyball-soak-' + process.pid).unref();
 `;
 
-/** What that process needs in its environment. */
+/** The environment variables that the measured process needs. */
 export const PROBE_VARIABLES = {
   NODE_OPTIONS: `--expose-gc --import=data:text/javascript,${encodeURIComponent(PROBE)}`,
 };

@@ -1,4 +1,5 @@
-// `make soak`: a day of traffic through one sidecar, with aborts and errors. Exits with 1 where something is left behind or miscounted.
+// `make soak`: a day of traffic through one sidecar, with aborts and errors. Exits with 1 if anything is leaked or
+// miscounted.
 
 import { machineLine } from '../machine-line.ts';
 import { printTable } from '../report.ts';

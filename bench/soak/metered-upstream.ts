@@ -1,10 +1,10 @@
-// The upstream of the long run, and its meter: what arrived and how it was answered, counted without the sidecar.
+// The soak test's upstream, which counts requests and responses independently of the sidecar.
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
-/** What a request asks of the upstream, in its header `x-answer`. */
+/** The upstream behaviour that a request selects with the `x-answer` header. */
 export type Behaviour =
   | 'complete'
   | 'late'
@@ -18,7 +18,7 @@ export type Behaviour =
   | 'stalled-stream'
   | 'silent';
 
-/** Calls that may be left before they arrive go below this path, and are counted apart. */
+/** Calls that may be aborted before they arrive use this path, and are counted separately. */
 export const UNCERTAIN_PATH = '/uncertain';
 
 const LATE_MS = 2;
@@ -28,11 +28,11 @@ const JSON_TYPE = { 'content-type': 'application/json' };
 const STREAM_TYPE = { 'content-type': 'text/event-stream' };
 
 export type Meter = {
-  /** Calls by what they asked for. */
+  /** Call counts by requested behaviour. */
   readonly calls: Partial<Record<Behaviour, number>>;
   uncertainCalls: number;
   openCalls: number;
-  /** As reported in complete answers. */
+  /** As reported in complete responses. */
   inputTokens: number;
   outputTokens: number;
 };
@@ -47,7 +47,7 @@ export class MeteredUpstream {
   /** Resolves with its origin. */
   async listen(): Promise<string> {
     await once(this.#server.listen(0, '127.0.0.1'), 'listening');
-    // A server on a port has an address with a port.
+    // A TCP server's address is always an AddressInfo.
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
@@ -66,7 +66,7 @@ export class MeteredUpstream {
 
   #serve(request: IncomingMessage, response: ServerResponse): void {
     const { meter } = this;
-    // Only the callers of the long run know the port.
+    // The cast is safe because only the soak test's callers use this port.
     const behaviour = request.headers['x-answer'] as Behaviour;
     if (request.url?.startsWith(UNCERTAIN_PATH)) meter.uncertainCalls += 1;
     else meter.calls[behaviour] = (meter.calls[behaviour] ?? 0) + 1;
@@ -110,7 +110,7 @@ export class MeteredUpstream {
     response.end(`${WORDS}data: {"choices":[],${this.#bill()}}\n\ndata: [DONE]\n\n`);
   }
 
-  /** The field `usage`, with amounts that no estimate meets. */
+  /** Returns the `usage` field, with amounts that never match an estimate. */
   #bill(): string {
     const { meter } = this;
     const [input, output] = [100 + (meter.inputTokens % 397), 1 + (meter.outputTokens % 89)];

@@ -1,4 +1,4 @@
-// One long run: `flyball run` between the callers of traffic.ts and an upstream with a meter.
+// One soak test: `flyball run` between the callers of traffic.ts and an upstream with a meter.
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -15,10 +15,10 @@ import { Traffic } from './traffic.ts';
 const PARTS = 25;
 const WARM_UP_PARTS = PARTS / 5;
 
-/** However short the run: by then the bounded tables are full. */
+/** The minimum warm-up, after which the bounded tables are full. */
 const MEMORY_WARM_UP_CALLS = 60_000;
 
-/** A shorter run has too little left after that. */
+/** A shorter run leaves too few calls after warm-up to assess memory. */
 export const MIN_CALLS_FOR_MEMORY = 2 * MEMORY_WARM_UP_CALLS;
 
 const MIB = 1_024 * 1_024;
@@ -29,14 +29,14 @@ const POLL_MS = 50;
 
 export type SoakResult = {
   readonly books: Books;
-  /** After each part since the warm-up. */
+  /** Memory samples, one per part after warm-up. */
   readonly memory: readonly Memory[];
 };
 
-/** Told after each part. */
+/** Called after each part of the run. */
 export type Progress = (calls: number, memory: Memory) => void;
 
-/** Rejects where a call ends otherwise than its kind should. */
+/** Runs the soak test. Rejects if a call has an unexpected outcome. */
 export async function soak(calls: number, onProgress?: Progress): Promise<SoakResult> {
   const upstream = new MeteredUpstream();
   const origin = await upstream.listen();
@@ -93,7 +93,7 @@ async function play(
   for (let part = 1; part <= PARTS; part++) {
     const made = Math.round((calls * part) / PARTS);
     await traffic.playUntil(made);
-    // As Prometheus would.
+    // Scrape the metrics, as Prometheus would.
     await scrape(healthPort);
     const sample = {
       resident: flyball.residentBytes() / MIB,

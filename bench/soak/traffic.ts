@@ -9,16 +9,16 @@ const CALLERS = 32;
 /** No kind of call waits on purpose for more than milliseconds. */
 const HUNG_MS = 60_000;
 
-/** Each kind as often as its weight, at even distances. */
+/** Each kind of call, repeated by its weight and evenly spaced. */
 const DECK: readonly KindName[] = Object.entries(CALL_KINDS)
   .flatMap(([name, { weight }]) =>
     Array.from({ length: weight }, (_, at) => ({ name, place: (at + 0.5) / weight })),
   )
   .sort((a, b) => a.place - b.place)
-  // `entries` forgets the type of the keys.
+  // `Object.entries` widens the key type.
   .map(({ name }) => name as KindName);
 
-/** So many calls have every kind. */
+/** The number of calls needed to cover every kind. */
 export const DECK_CALLS = DECK.length;
 
 export class Traffic {
@@ -34,7 +34,10 @@ export class Traffic {
     this.#upstream = upstream;
   }
 
-  /** Goes on until so many calls are made in all, and closes its connections. Rejects at the first call that ends otherwise than it should. */
+  /**
+   * Runs until `calls` calls have been made in total, then closes its connections. Rejects on the first unexpected
+   * outcome.
+   */
   async playUntil(calls: number): Promise<void> {
     const port = Number(this.#sidecar.port);
     const takers = SLOT_TAKERS.map((take) => ({ take, caller: new Caller(port, 0) }));

@@ -1,4 +1,4 @@
-// An agent that sends its whole conversation in each turn, and adds the answer and a tool's result to it.
+// An agent that sends its whole conversation in each turn, and adds the response and a tool's result to it.
 
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -6,7 +6,7 @@ import { Agent, type IncomingMessage, request } from 'node:http';
 import { finished } from 'node:stream/promises';
 import { argumentsOf, HISTORY, sourceCode, TEXT, type TurnApi } from './workload.ts';
 
-/** With the answer, a turn adds 9 KB. */
+/** With the response, a turn adds 9 KB. */
 const RESULT_BYTES = 7_300;
 
 export class Conversation {
@@ -35,7 +35,7 @@ export class Conversation {
     while (sizeOf(this.#body()) < startBytes) this.#add(`call_old${this.#settled.length}`);
   }
 
-  /** Takes turns, one after the other. Rejects unless each answer is whole. */
+  /** Runs turns sequentially. Rejects if a response is incomplete. */
   async talk(turns: number): Promise<void> {
     for (let turn = 0; turn < turns; turn++) this.#add(this.#readCallId(await this.#send()));
   }

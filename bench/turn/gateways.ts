@@ -19,7 +19,7 @@ export type GatewayName = keyof typeof GATEWAYS;
 
 export const GATEWAY_NAMES = Object.keys(GATEWAYS) as readonly GatewayName[];
 
-/** The gateways among `names` that can run here. Prints their versions, or why they are left out. */
+/** The gateways among `names` that can run here. Prints their versions, or why they are omitted. */
 export function installedGateways(names: readonly GatewayName[]): readonly GatewayName[] {
   if (Object.keys(networkInterfaces()).join() === 'lo')
     return names.filter((name) => isInstalled(name, GATEWAYS[name].proxy));

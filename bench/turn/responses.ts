@@ -1,5 +1,5 @@
-// OpenAI's responses, as Codex sends them: the history stands between the instructions and the tools. The provider
-// repeats both in three events of each answer.
+// OpenAI's responses, as Codex sends them: the history comes between the instructions and the tools. The provider
+// repeats both in three events of each response.
 
 import {
   API_KEY,

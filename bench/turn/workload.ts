@@ -1,4 +1,4 @@
-// What an agent and its model say in every API: the prompt, the tools, and the words of an answer.
+// The workload shared by all APIs: the prompt, the tools, and the response text.
 
 import { randomUUID } from 'node:crypto';
 
@@ -12,7 +12,7 @@ export type TurnApi<Event = never> = {
   headers(session: string): Readonly<Record<string, string>>;
   /** A request whose list of messages ends with `HISTORY`. */
   request(session: string): object;
-  /** The messages that an answer and its tool's result add. `isLatest` is false once a later turn follows. */
+  /** The messages that a response and its tool's result add. `isLatest` is false once a later turn follows. */
   exchange(callId: string, result: string, isLatest: boolean): readonly object[];
   /** The events before the words, one for each of `WORDS`, and those after them, which call a tool. */
   opening(inputTokens: number): string;
@@ -24,18 +24,18 @@ export type TurnApi<Event = never> = {
   readonly endMark: string;
 };
 
-/** Stands for the messages of all turns so far. */
+/** Placeholder for the messages of all previous turns. */
 export const HISTORY = '<history>';
 /** Only LiteLLM checks it. */
 export const API_KEY = `sk-${randomUUID()}`;
 export const TASK = 'Mend the build.';
 export const OUTPUT_TOKENS = 620;
-/** The part of a prompt's tokens that the provider's cache lacks. */
+/** The number of uncached prompt tokens. */
 export const FRESH_TOKENS = 2_200;
 
 const PHRASE =
   'The| build| fails| because| `|read|Config|`| expects| "|strict|"| —| so| I| will| check| that| file|.\n\n';
-/** The 300 pieces of an answer's text. */
+/** The 300 pieces of a response's text. */
 export const WORDS = Array.from({ length: 15 }, () => PHRASE.split('|')).flat();
 export const TEXT = WORDS.join('');
 

@@ -1,4 +1,4 @@
-// Formats approval requests, for the terminal of a sidecar and for the commands.
+// Formats approval requests for the sidecar's terminal and for command output.
 
 import type { Approval, Question } from '../../core/approvals/approval.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
@@ -12,7 +12,10 @@ const MAX_LINE = 1_200;
 const CANNOT_ANSWER =
   'nobody can answer here: start flyball run or serve on a terminal, or with a code of your own (docs/guides/stops-and-runaways.md#the-confirmation-code)';
 
-/** Says which agent waits for what, and how to answer. Tool arguments are omitted, because this text may be logged. */
+/**
+ * Describes a pending request and how to approve or deny it. Tool arguments are omitted, because this text may be
+ * logged.
+ */
 export function describeWaiting(
   asked: Question & { readonly id: string },
   { control, podState }: Pick<SidecarSettings, 'control' | 'podState'>,
@@ -28,7 +31,7 @@ export function describeWaiting(
   return `${waits}\n  ${see}to answer: ${program} approve ${id}${budget ? ' [--amount N]' : ''}${flags}, or ${program} deny ${id}${flags}`;
 }
 
-/** Says who approved or denied the request. */
+/** Describes who approved or denied the request. */
 export function describeAnswer(approval: Approval): string {
   const { id, by, state } = approval;
   return toLine(
@@ -36,7 +39,7 @@ export function describeAnswer(approval: Approval): string {
   );
 }
 
-/** All details of a request, in a few lines. */
+/** Formats all details of a request as multi-line text. */
 export function describeApproval(approval: Approval): string {
   const { id, state, namespace, agent, user, shown, by, askedMs, answeredMs, untilMs } = approval;
   const answer = state === 'open' ? '' : `, answered ${toTimestamp(answeredMs)} by ${by}`;

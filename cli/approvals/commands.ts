@@ -1,4 +1,4 @@
-// `approvals`, `approve` and `deny`.
+// The `approvals`, `approve` and `deny` commands.
 
 import type { PersonAnswer } from '../../core/approvals/approval.ts';
 import { Problem } from '../../lib/runtime/problem.ts';

@@ -1,4 +1,4 @@
-// The approval requests of this user on this machine.
+// Access to the current user's approval requests on this machine.
 
 import { parseApprovals } from '../../core/approvals/parse-approval.ts';
 import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
@@ -13,7 +13,10 @@ import { describeApproval } from './approval-lines.ts';
 
 type ApprovalAdmin = Pick<Admin, 'approvals' | 'approvalHistory' | 'answer'>;
 
-/** Those of every `flyball run` and `serve` without a control plane. Methods reject with a Problem that says what to do. */
+/**
+ * Manages the approval requests of every `flyball run` and `serve` that has no control plane. Methods reject with a
+ * Problem that includes the fix.
+ */
 export function machineApprovals(terminal: Terminal): ApprovalAdmin {
   const listAll = async () => {
     const lists = findLocalSidecars(terminal.env).map(async (sidecar) => {

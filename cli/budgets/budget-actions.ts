@@ -38,7 +38,7 @@ const keyFlag = (part: string) => ({
   doc: `The ${part}, where the budget is per ${part}.`,
 });
 
-/** Not split at commas: a value may have any printable character. */
+/** Values are not split on commas, because they may contain any printable character. */
 const CUSTOM_VALUES: SettingParser<readonly (readonly string[])[]> = {
   ...string('PART=VALUE'),
   separator: '\n',
@@ -98,12 +98,12 @@ export type BudgetArguments = {
   readonly value: string;
 };
 
-/** The user who runs the command, the budgets, and the terminal for messages. */
+/** The context of a budget command: the calling user, the budget API and the terminal. */
 export type BudgetActor = {
   readonly by: string;
   readonly admin: BudgetAdmin;
   readonly terminal: Terminal;
-  /** Builds the whole command line for these arguments. */
+  /** Builds the full command line for these arguments. */
   toCommand(words: string): string;
 };
 
@@ -126,12 +126,12 @@ export function readBudgetArguments(words: readonly string[], { id, reason = '' 
   return { verb, limit, value };
 }
 
-/** A random id, for a change without --id. */
+/** Generates a random id for a change made without --id. */
 export function createActionId(): string {
   return randomBytes(6).toString('hex');
 }
 
-/** Resolves to the exit code; rejects with a Problem that says what to do. */
+/** Runs a budget subcommand and resolves to the exit code. Rejects with a Problem that includes the fix. */
 export async function runBudgetCommand(
   actor: BudgetActor,
   wish: BudgetArguments,
@@ -178,8 +178,8 @@ async function listHistory({ admin, terminal, toCommand }: BudgetActor, { json }
 }
 
 /**
- * Selects the one bucket that the search names. If a verified and an unverified key have the same values, the verified
- * one is meant.
+ * Selects the single bucket that matches the search. If a verified and an unverified key have the same values, the
+ * verified one is preferred.
  */
 function chooseBucket(
   { rules, buckets, place = 'at the control plane' }: FoundBudgets & { readonly place?: string },
@@ -210,7 +210,7 @@ function chooseBucket(
   throw new Problem('INVALID', toPrintable(message, 2_048));
 }
 
-/** The error if `limit` leaves out the policy, and several of these rules have its name; otherwise undefined. */
+/** Returns an error message if `limit` omits the policy and matches several of these rules, otherwise undefined. */
 export function describeAmbiguity(rules: readonly string[], limit: string): string | undefined {
   const names = ambiguousNames(rules, limit).slice(0, 20).join(', ');
   return names === ''

@@ -1,4 +1,4 @@
-// Formats extra amounts and resets of budgets for messages.
+// Formats messages about budget top-ups and resets.
 
 import {
   type BudgetAction,
@@ -29,13 +29,13 @@ const FAILURES: Readonly<Record<BudgetFailure, string>> = {
   pending: 'it is not saved yet, and may still happen',
 };
 
-/** Why a change had no effect, and what to do. */
+/** Explains why a change failed and how to fix it. */
 export function describeFailure({ bucket, id }: BudgetAction, failure: BudgetFailure): string {
   const again = failure === 'pending' ? `: repeat the command with --id ${id}` : '';
   return `${describeBucket(bucket)}: ${FAILURES[failure]}${again}`;
 }
 
-/** Two lines: what has changed, and the status of the budget. */
+/** Formats a successful change as two lines: the change itself and the resulting budget status. */
 export function describeDone({ bucket, kind, id }: BudgetAction, done: BudgetDone): string {
   const [units, spent, limit, extra, left] = [done.units, done.spent, done.limit, done.extra, done.left].map(
     (steps) => amountOf(bucket, steps),
@@ -53,7 +53,7 @@ export function describeChange(action: BudgetAction, done: BudgetDone): string {
   return toPrintable(`by ${action.by}: ${describeDone(action, done).replace('\n', '; ')}`, MAX_LINE);
 }
 
-/** `team/day --agent coder`, for a POSIX shell. See `toSearchWords`. */
+/** Formats a bucket as shell-quoted arguments, such as `team/day --agent coder`. See `toSearchWords`. */
 export function describeBucket(bucket: BucketName, form: 'label' | 'name' = 'label'): string {
   return toPrintable(toSearchWords(bucket, form), MAX_LINE);
 }
@@ -70,8 +70,9 @@ export function toHistoryRow({ act: action, result }: HistoryRecord): string[] {
 }
 
 /**
- * The arguments that give back each write-off, by its id: unless that was done, its period is over, or its budget is
- * not among the active `rules`. An edited budget may have the same name, and has lost nothing.
+ * Returns the command arguments that refund each write-off, keyed by id. Skips a write-off if it was already refunded,
+ * its period is over, or its budget is not among the active `rules`. An edited budget may keep its name but is not
+ * affected by the write-off.
  */
 export function toGiveBacks(
   records: readonly HistoryRecord[],

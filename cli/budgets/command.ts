@@ -1,4 +1,4 @@
-// `budget`.
+// The `budget` command.
 
 import { quoted } from '../../core/stops/target-words.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -27,7 +27,7 @@ const PLACE = {
   },
 } as const;
 
-/** The flags that only one of the programs has. */
+/** Flags specific to either `flyball` or `kubectl flyball`. */
 type Place = { readonly [Flag in 'state' | 'pid' | 'namespace']?: string | undefined } & {
   readonly allNamespaces?: boolean;
 };
@@ -87,7 +87,7 @@ export const budget = adminCommand({
   },
 });
 
-/** Keeps a name without a namespace from matching a budget of another one. */
+/** Qualifies a limit name with the namespace, so that it cannot match a budget in another namespace. */
 function inNamespace(limit: string, namespace: string): string {
   const { length } = limit.split('/');
   if (limit === '' || limit.startsWith('/') || length > 2) return limit;

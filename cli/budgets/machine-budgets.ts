@@ -1,5 +1,5 @@
-// The budgets of this user on this machine. A budget that a running process enforces is changed by that process, which
-// requires its confirmation code. All other budgets are changed in their state folder.
+// Access to the current user's budgets on this machine. A budget that a running process enforces is changed by that
+// process, which requires its confirmation code. All other budgets are changed in their state folder.
 
 import { realpathSync } from 'node:fs';
 import type { BudgetAction, BudgetRecord } from '../../core/budgets/budget-action.ts';
@@ -28,20 +28,20 @@ export type MachineFilter = { readonly state?: string | undefined; readonly pid?
 /** A running process with its budgets. `folder` is where it saves them; '' if it does not save them. */
 type RunningBudgets = FoundBudgets & { readonly sidecar: LocalSidecar; readonly folder: string };
 
-/** Budgets that were found, and how to change them. `place` says where they are, for messages: `in DIR`. */
+/** Matching budgets and a way to change them. `place` is their location as shown in messages, such as `in DIR`. */
 type BudgetMatches = FoundBudgets & {
   readonly place: string;
   change(action: BudgetAction): Promise<BudgetRecord[]>;
 };
 
-/** `Admin` for budgets. A search on this machine also says where it found them. */
+/** The budget methods of `Admin`. A local search also reports where the budgets were found. */
 export type BudgetAdmin = Pick<Admin, 'budgetHistory' | 'changeBudget'> & {
   findBudgets(search: BudgetSearch): Promise<FoundBudgets & { readonly place?: string }>;
 };
 
 /**
  * Searches the running processes first, and then the state folder. A budget is changed where the last search found it.
- * Every method rejects with a Problem that says what to do.
+ * Every method rejects with a Problem that includes the fix.
  */
 export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter): BudgetAdmin {
   const home = userStateFolder(terminal.env);
@@ -52,7 +52,8 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter
     const named = running.filter(({ rules }) => rules.some((id) => isNamed(id, search.limit)));
     if (named.length > 0) {
       const found = atProcesses(named, terminal);
-      // A name without its policy may also fit a budget that is only saved. A locked folder has no other budgets.
+      // An unqualified name may also match a budget that exists only on disk. A locked folder has no additional
+      // budgets.
       const saved = pid === undefined ? attempt(() => inFolder(state ?? home, search, terminal)) : undefined;
       return { ...found, rules: [...found.rules, ...(saved?.rules ?? [])] };
     }
@@ -79,8 +80,8 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter
 }
 
 /**
- * Changes budgets that are saved in this folder: through the process that enforces each, or else in the file. Rejects
- * with a Problem.
+ * Changes budgets saved in this folder, through the process that enforces them or, if there is none, directly on disk.
+ * Rejects with a Problem.
  */
 export async function actOnFolder(
   folder: string,
@@ -132,14 +133,16 @@ function atProcesses(named: readonly RunningBudgets[], terminal: Terminal): Budg
   }
   const { folder, sidecar } = first;
   const rules = named.flatMap((each) => each.rules);
-  // Each run has a key of its own in a budget per pod, and the user must choose among all of them.
+  // Each run has its own key in a per-pod budget, so offer the keys of all runs.
   const all = having.flatMap(({ buckets }) => buckets);
   const buckets = [...new Map(all.map((each) => [JSON.stringify([each.ruleId, each.key]), each])).values()];
   const place = folder === '' ? `at ${sidecar.name}` : `in ${folder}`;
   return { rules, buckets, place, change: (action) => actAt(having, [action], terminal) };
 }
 
-/** The processes share their budgets, so the code of any one is enough. The user is prompted only once. */
+/**
+ * The processes share their budgets, so the confirmation code of any of them is enough. The user is prompted only once.
+ */
 async function actAt(
   running: readonly RunningBudgets[],
   actions: readonly BudgetAction[],
@@ -170,7 +173,7 @@ function inFolder(folder: string | undefined, search: BudgetSearch, terminal: Te
   if (folder === undefined)
     throw new Problem('INVALID', 'there is no state folder: set HOME or XDG_STATE_HOME, or give --state DIR');
   const saved = listUse(folder).filter((record) => isRunning(record, Date.now()));
-  // A limit whose unit or period was edited has left records under its old id.
+  // Editing a limit's unit or period leaves records behind under its old id.
   const ids = saved.toSorted((a, b) => a.wallMs - b.wallMs).map(({ ruleId }) => ruleId);
   const newest = new Map(ids.map((id) => [partsOfRule(id).name, id]));
   return {

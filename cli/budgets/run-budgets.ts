@@ -11,18 +11,18 @@ import { deleteSavedUse } from '../../sidecar/state/use-list.ts';
 /** The pod name of a run without --pod: see `podName` and `createUniquePodName`. */
 const RUN_NAME = /^(.*):pid-([1-9]\d{0,9})(-[0-9a-f]{8})?$/;
 
-/** How long the budget of a run that was killed stays saved. */
+/** How long to retain the budget of a killed run. */
 const KEPT_MS = 31 * 86_400_000;
 
 type RunName = {
   readonly pod: string;
   readonly host: string;
   readonly pid: number;
-  /** False if a later process can get this name, as one in a restarted container does. */
+  /** Whether the name is unique. False if a later process can reuse it, for example in a restarted container. */
   readonly isUnique: boolean;
 };
 
-/** A pod name that no other run has, not even one with the same host name and pid. */
+/** Generates a pod name that is unique even among runs with the same host name and pid. */
 export function createUniquePodName(): string {
   return `${hostname()}:pid-${process.pid}-${randomBytes(4).toString('hex')}`;
 }
@@ -38,17 +38,17 @@ export function isOfEndedRun(record: UseRecord): boolean {
   return run?.host === hostname() && !isAlive(run);
 }
 
-/** Whether this key is that of a run other than the process `pid`, which therefore never spends from it. */
+/** Whether this key belongs to a run other than process `pid`, in which case that process never spends from it. */
 export function isOfOtherRun(bucket: BucketName, pid: number): boolean {
   const run = runOf(bucket);
   return run !== undefined && run.pid !== pid;
 }
 
 /**
- * Deletes the budgets of the run `pod`, whose sidecar has closed, and those that killed runs left long ago.
+ * Deletes the budgets of the run `pod` after its sidecar has closed, and stale budgets left by killed runs.
  *
- * Deleting a record gives its budget back. So only unique names are deleted, and the recent records of other runs stay:
- * a run in another pid namespace only seems to have ended.
+ * Deleting a record resets its budget, so only unique names are deleted. Recent records of other runs are kept, because
+ * a run in another pid namespace can appear to have exited while it is still running.
  */
 export function forgetRunBudgets(folder: string, pod: string, wallMs: number): void {
   const isOver = (record: UseRecord): boolean => {
@@ -56,7 +56,7 @@ export function forgetRunBudgets(folder: string, pod: string, wallMs: number): v
     if (!run?.isUnique) return false;
     return run.pod === pod || (wallMs - record.wallMs > KEPT_MS && !isAlive(run));
   };
-  // The sidecar has reported a folder that cannot be used, and a record that stays loosens no limit.
+  // Ignore errors: the sidecar has already reported an unusable folder, and a leftover record cannot loosen a limit.
   attempt(() => deleteSavedUse(folder, isOver));
 }
 

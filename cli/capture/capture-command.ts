@@ -26,14 +26,14 @@ import { MODEL_PATH } from './model-paths.ts';
 import { openHookFolder } from './temporary-hook-folder.ts';
 
 export type CommandCapture = {
-  /** What is really captured, which may be less than was planned. */
+  /** The effective capture mode, which may be narrower than the planned one. */
   readonly mode: CommandPlan['mode'];
-  /** What to add to the command's environment. */
+  /** Variables to add to the command's environment. */
   readonly variables: NodeJS.ProcessEnv;
-  /** Each is one sentence. */
+  /** Messages for the user, one sentence each. */
   readonly notes: readonly string[];
   readonly warnings: readonly string[];
-  /** Where the hooks report other hosts; undefined without hooks. */
+  /** The folder where the hooks report calls to other hosts, or undefined if hooks are not used. */
   readonly reportFolder: string | undefined;
   /** Whether the command's calls to this base URL are captured. */
   reaches(url: URL): boolean;
@@ -52,7 +52,7 @@ const WHY_UNHOOKED: Partial<Record<Runtime, string>> = {
   'unhooked-node': 'Node is started with --permission, or with other NODE_OPTIONS',
 };
 
-/** It is on PYTHONPATH, so its name must not be that of a package. */
+/** This folder is on PYTHONPATH, so its name must not collide with a package name. */
 const REPORT_FOLDER = 'host-reports';
 
 const NO_CAPTURE: CommandCapture = {
@@ -65,7 +65,7 @@ const NO_CAPTURE: CommandCapture = {
   remove: () => undefined,
 };
 
-/** Never throws: a command can run without capture. */
+/** Sets up capture for a command. Never throws, because the command can still run without capture. */
 export function captureCommand(
   plan: CommandPlan,
   opened: Captured | undefined,
@@ -123,7 +123,10 @@ function describeUnwritable(error: unknown): string {
   return `calls that ignore the base URLs are not governed, because no temporary folder can be written (${code}): set TMPDIR`;
 }
 
-/** The hooks reach every captured address. The proxy reaches those with TLS that NO_PROXY does not exempt. */
+/**
+ * Whether calls to a URL are intercepted. The hooks cover every captured address; the proxy covers only TLS addresses
+ * that are not in NO_PROXY.
+ */
 function isReached(
   url: URL,
   { runtime, agent, java }: CommandPlan,
@@ -133,7 +136,7 @@ function isReached(
   const [host, port] = [hostOf(url), portOf(url)];
   if (![host, host.replace(/^[^.]+/, '*')].some((name) => addresses.includes(`${name}:${port}`)))
     return false;
-  // The npm packages of native agents start with a script in Node.
+  // Native agents installed from npm are launched by a Node script.
   if (runtime === 'hooked' && agent === undefined) return true;
   if (runtime === 'java' && java?.kind !== 'found') return false;
   return mode === 'all' && url.protocol === 'https:' && !isInNoProxy(host, port, directHosts(env).no_proxy);
@@ -170,13 +173,16 @@ function findProxyGaps(
   ];
 }
 
-/** The hooks of an outer run are left out: they still capture the calls of this run's sidecar. */
+/**
+ * Returns the variables that load the hooks. Omits the hooks of an enclosing run, which still capture the calls from
+ * this run's sidecar.
+ */
 function toHookVariables(plan: CommandPlan, env: NodeJS.ProcessEnv, folder: string): NodeJS.ProcessEnv {
   const nodeHook = plan.isNodeConfined ? '' : toNodeHook(folder, HOOK_SOURCES);
   const ofNpm = mayLoseNodeHook(plan, env) ? findNpmNodeOptions(env) : undefined;
   return {
     ...hookVariables(env, folder, nodeHook),
-    // A Node before 22.21 cannot use the proxy.
+    // Node before 22.21 cannot use the proxy.
     ...(ofNpm && {
       npm_config_node_options: hookVariables({ NODE_OPTIONS: ofNpm }, folder, nodeHook).NODE_OPTIONS,
     }),
@@ -227,7 +233,7 @@ function readTrustedRoots(
   ]);
 }
 
-/** The certificates that the variable stands for in this environment. */
+/** Returns the certificates that this trust variable resolves to in the environment. */
 function readTrusted(env: NodeJS.ProcessEnv, name: TrustVariable): readonly string[] {
   const read = (...paths: readonly (string | undefined)[]): string[] =>
     paths.flatMap((path) => (path ? readCertificates(path) : []));

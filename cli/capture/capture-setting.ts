@@ -1,4 +1,4 @@
-// The settings `--capture` and `--base-urls` of `flyball run`, and what the sidecar must know for them.
+// The `--capture` and `--base-urls` settings of `flyball run`, and the proxy and CA information they require.
 
 import { existsSync } from 'node:fs';
 import { delimiter } from 'node:path';
@@ -23,7 +23,7 @@ export const BASE_URLS = {
 
 export type CaptureMode = 'off' | CaptureWish['mode'];
 
-/** Where Debian, Red Hat and macOS keep the system's roots. */
+/** Locations of the system root certificates on Debian, Red Hat and macOS. */
 const SYSTEM_ROOTS = [
   '/etc/ssl/certs/ca-certificates.crt',
   '/etc/pki/tls/certs/ca-bundle.crt',
@@ -35,17 +35,23 @@ export function proxyOf(env: NodeJS.ProcessEnv): string {
   return env.https_proxy || env.HTTPS_PROXY || env.all_proxy || env.ALL_PROXY || '';
 }
 
-/** No tunnel goes through a SOCKS proxy, so under `all` every other host would be out of reach. */
+/**
+ * Whether a SOCKS proxy is configured. Tunnelling through SOCKS is unsupported, so mode `all` would make every other
+ * host unreachable.
+ */
 export function hasSocksProxy(env: NodeJS.ProcessEnv): boolean {
   return /^socks/i.test(proxyOf(env));
 }
 
-/** The file of the system's roots; undefined if there is none. */
+/** Returns the path of the system CA bundle, or undefined if there is none. */
 export function findSystemRoots(): string | undefined {
   return SYSTEM_ROOTS.find(existsSync);
 }
 
-/** The files and folders of the CAs that the agent trusts. A sidecar that captures verifies hosts in its place. */
+/**
+ * Returns the CA files and folders that the agent trusts. With capture on, the sidecar verifies hosts on the agent's
+ * behalf.
+ */
 export function findAgentCas(env: NodeJS.ProcessEnv): readonly string[] {
   const paths = [
     findSystemRoots(),

@@ -1,4 +1,4 @@
-// Chooses how a command is captured, and whether it keeps its base URLs, unless the user has chosen.
+// Chooses the default capture mode for a command, and whether it keeps its base URLs.
 
 import type { BaseUrlMode } from '../../lib/agent-env/base-urls.ts';
 import type { Client } from '../../lib/agent-env/clients.ts';
@@ -9,28 +9,28 @@ import { findAgent, packageScriptOf } from './started-program.ts';
 
 export type CommandPlan = {
   readonly mode: CaptureMode;
-  /** The user has not chosen the mode. */
+  /** Whether the mode was chosen automatically rather than by the user. */
   readonly isDefault: boolean;
-  /** No base URL is set where the capture reaches the real address. */
+  /** Whether to leave base URLs unchanged for providers whose real address is captured. */
   readonly keepsBaseUrls: boolean;
-  /** Why the mode is not `all`, although the command needs that; otherwise undefined. */
+  /** The reason mode `all` is unavailable, if the command needs it. */
   readonly proxyProblem: string | undefined;
-  /** Undefined unless the command is a known agent. */
+  /** The known agent that the command starts, if any. */
   readonly agent: Client | undefined;
   readonly runtime: Runtime;
-  /** It runs Node under the permission model, where loading the hook would end it. */
+  /** Whether the command runs Node with the permission model, where loading the hook would crash it. */
   readonly isNodeConfined: boolean;
-  /** Undefined unless the mode is `all`. */
+  /** The Java trust store. Only set in mode `all`. */
   readonly java: JavaRoots | undefined;
 };
 
 export type CaptureChoices = {
-  /** Each is undefined if the user left it to Flyball. */
+  /** The user's explicit settings. Each is undefined if it was not specified. */
   readonly capture: CaptureMode | undefined;
   readonly baseUrls: BaseUrlMode | undefined;
-  /** Whether a file names a base URL, so that its variable stays unset. */
+  /** Whether a file configures a base URL, in which case the environment variable is left unset. */
   readonly hasUrlInFile: boolean;
-  /** Whether an env file cannot be read, and so may name one. */
+  /** Whether an env file is unreadable and might therefore configure a base URL. */
   readonly hasUnreadFile: boolean;
   /** Why the sidecar cannot be the command's proxy; undefined if it can. */
   readonly proxyProblem: string | undefined;
@@ -38,7 +38,7 @@ export type CaptureChoices = {
 
 const NEEDING_PROXY: ReadonlySet<Runtime> = new Set(['unhooked-node', 'unhooked-python', 'java', 'native']);
 
-/** The plan for the command of these words. */
+/** Returns the capture plan for a command line. */
 export function planCommand(
   words: readonly string[],
   env: NodeJS.ProcessEnv,
@@ -70,8 +70,8 @@ function findNeeds(
 ): Record<'wantsKeep' | 'needsProxy', boolean> {
   const canTrust = runtime !== 'builtin-roots';
   const wantsKeep = baseUrls === undefined ? isAgent || (hasUnreadFile && canTrust) : baseUrls === 'keep';
-  // Without its base URL, a child that cannot load the hooks needs the proxy. `--base-urls override` gives a known agent
-  // the defaults of 0.3.
+  // Without its base URL, a child that cannot load the hooks needs the proxy. `--base-urls override` gives a known
+  // agent the defaults of version 0.3.
   return {
     wantsKeep,
     needsProxy: wantsKeep || (hasUrlInFile && canTrust) || (!isAgent && NEEDING_PROXY.has(runtime)),

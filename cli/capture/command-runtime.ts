@@ -1,4 +1,4 @@
-// Finds out what runs a command, and so which capture reaches it. No program is started.
+// Detects a command's runtime, which determines how it can be captured. Does not execute the command.
 
 import { closeSync, openSync, readSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -8,9 +8,9 @@ import { packageScriptOf, withoutWrappers } from './started-program.ts';
 /**
  * - hooked: Node or Python, which load the hooks.
  * - unknown: a shell or the like, which may start anything, or a program that was not examined.
- * - unhooked-node, unhooked-python: they are started in a way that keeps the hooks out.
+ * - unhooked-node, unhooked-python: started in a way that prevents the hooks from loading.
  * - java: it needs the proxy and a trust store in its own options.
- * - native: it obeys HTTPS_PROXY and the trust variables.
+ * - native: it honors HTTPS_PROXY and the trust variables.
  * - builtin-roots: it would reject the sidecar's certificate, as Go on macOS and Rust with built-in roots do.
  */
 export type Runtime =
@@ -31,23 +31,23 @@ const BY_NAME: readonly (readonly [RegExp, Runtime])[] = [
   [/^(?:(?:ba|da|z|k|fi)?sh|g?make|just)$/, 'unknown'],
 ];
 
-/** Under Node's permission model the hook may not be read. */
+/** Node's permission model denies read access to the hook. */
 export const NODE_PERMISSION = /^--(?:experimental-)?permission$/;
 
 /** Linux allows four interpreters in a chain. */
 const MAX_DEPTH = 4;
 
 const CHUNK_BYTES = 2 ** 20;
-/** Bounds the time that the search adds to a start. */
+/** Bounds the startup delay caused by scanning a binary. */
 const MAX_SEARCHED_BYTES = 64 * CHUNK_BYTES;
 const TRUST_VARIABLE = 'SSL_CERT_FILE';
 
-/** What a program that reads the trust variable has at its beginning: the name of a library, or Go's ELF note. */
+/** Markers near the start of a binary that show it honors the CA variable: a library name, or Go's ELF note. */
 const TRUSTING_MARKS = ['libssl.so', 'libcurl.so', 'libruby', '\x04\0\0\0Go\0\0'];
 
 /**
- * The runtime of a command that is started in the working directory with this environment. If it `isTrusting`, a binary
- * is taken for `native` without being searched, which takes time.
+ * Detects the runtime of a command started in the working directory with this environment. If `isTrusting` is set, a
+ * binary is assumed to be `native`, which skips a slow scan.
  */
 export function runtimeOf(
   words: readonly string[],
@@ -91,7 +91,7 @@ function runtimeOfNode(words: readonly string[], env: NodeJS.ProcessEnv, depth: 
   return isUnhooked ? 'unhooked-node' : 'hooked';
 }
 
-/** Whether one of the words sets the variable without its old value. */
+/** Whether an argument overwrites the variable instead of extending its old value. */
 function replaces(variable: string, words: readonly string[]): boolean {
   return words.some((word) => word.startsWith(`${variable}=`) && !word.includes('$'));
 }
@@ -103,7 +103,7 @@ function ignoresEnvironment([first = '', ...others]: readonly string[]): boolean
   return ignoresEnvironment(/^-[WX]$/.test(first) ? others.slice(1) : others);
 }
 
-/** The words of a script's interpreter, or the runtime of any other file. */
+/** Returns the interpreter command line for a script, or the runtime for any other file. */
 function inspect(file: string, isTrusting: boolean): readonly string[] | Runtime {
   let fd: number | undefined;
   try {
@@ -116,7 +116,7 @@ function inspect(file: string, isTrusting: boolean): readonly string[] | Runtime
     if (line !== undefined)
       return line.match(/"[^"]*"|'[^']*'|\S+/g)?.map((word) => word.replaceAll(/["']/g, '')) ?? 'unknown';
     if (!start.includes('\0')) return 'unknown';
-    // On other systems, Go and most others verify certificates by the system's store, whatever they mention.
+    // On non-ELF systems, Go and most other runtimes use the system trust store, whichever strings the binary contains.
     if (!isTrusting && !start.startsWith('\x7fELF')) return 'builtin-roots';
     return isTrusting || TRUSTING_MARKS.some((name) => head.includes(name)) || namesTrustVariable(fd, chunk)
       ? 'native'
@@ -128,7 +128,7 @@ function inspect(file: string, isTrusting: boolean): readonly string[] | Runtime
   }
 }
 
-/** A program that reads the variable has its name among its strings. */
+/** Whether the binary contains the name of the CA variable, which indicates that it reads the variable. */
 function namesTrustVariable(fd: number, chunk: Buffer): boolean {
   for (let at = 0; at < MAX_SEARCHED_BYTES; at += chunk.length - TRUST_VARIABLE.length) {
     const length = readSync(fd, chunk, 0, chunk.length, at);

@@ -1,4 +1,5 @@
-// Finds the certificates that a command's Java trusts. Its new trust store must have them all, or other hosts would fail.
+// Finds the certificates that a command's JVM trusts. The replacement trust store must include them all, or TLS to
+// other hosts would fail.
 
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -6,12 +7,12 @@ import { HOOK_FOLDER_PREFIX, OWN_JAVA_OPTION } from '../../lib/agent-env/capture
 import { readCertificates } from '../../sidecar/upstream/pod-cas.ts';
 import { findExecutable } from '../command/local-files.ts';
 
-/** `problem` says why Java cannot get the proxy, and how to fix that. */
+/** The result of a trust store lookup. `problem` explains why Java cannot use the proxy and how to fix it. */
 export type JavaRoots =
   | { readonly kind: 'found'; readonly file: string; readonly certificates: readonly string[] }
   | { readonly kind: 'none'; readonly problem: string };
 
-/** The trust store of the Java that these words start, or else of the one on PATH. */
+/** Finds the trust store of the JVM that the command starts, falling back to the JVM on PATH. */
 export function findJavaRoots(words: readonly string[], env: NodeJS.ProcessEnv): JavaRoots {
   const none = (problem: string): JavaRoots => ({ kind: 'none', problem });
   if (OWN_JAVA_OPTION.test([...words, env._JAVA_OPTIONS].join(' ')))
@@ -19,7 +20,7 @@ export function findJavaRoots(words: readonly string[], env: NodeJS.ProcessEnv):
       'its options set a proxy or a trust store: move the trust store to JAVA_TOOL_OPTIONS, and the proxy to HTTPS_PROXY',
     );
   const options = [env.JAVA_TOOL_OPTIONS, env.JDK_JAVA_OPTIONS].join(' ');
-  // The proxy of an outer run is in HTTPS_PROXY too.
+  // An enclosing run also sets its proxy in HTTPS_PROXY.
   if (
     /-D(?:https\.proxyHost|socksProxyHost)=/.test(options) &&
     !options.includes(HOOK_FOLDER_PREFIX) &&

@@ -1,21 +1,24 @@
 // Recognizes a model call to an unknown host by its path.
 
-/** By API, what follows the base URL. The patterns must also be valid in Python. */
+/** Endpoint path patterns for each API, relative to the base URL. The patterns must also be valid in Python. */
 const ENDPOINTS = {
   openai: /(?:\/chat\/completions|(?<=\/v\d)\/(?:completions|responses|embeddings))$/,
   anthropic: /\/v1\/messages$/,
   gemini: /\/v\d\w*\/models\/[^/]+:(?:streamG|g)enerateContent$/,
 } as const;
 
-/** Matches the end of a path at any of these APIs. */
+/** Matches a path that ends in an endpoint of any of these APIs. */
 export const MODEL_PATH = Object.values(ENDPOINTS)
   .map(({ source }) => source)
   .join('|');
 
-/** A path of ordinary words and versions. Any other may contain a token. */
+/** Matches a path made only of plain words and version numbers. Other paths may contain a secret token. */
 const PLAIN_PATH = /^(?:\/(?:[a-z][a-z_-]{0,19}|v\d[a-z\d]{0,6})){0,6}$/;
 
-/** `API+URL` for `--upstream`; undefined unless the URL looks like a model call. A path that may be secret is `/PATH`. */
+/**
+ * Returns the `API+URL` value for `--upstream`, or undefined if the URL does not look like a model call. A path that
+ * may contain a secret is redacted to `/PATH`.
+ */
 export function toModelUpstream({ origin, pathname }: URL): string | undefined {
   const [api, endpoint] = Object.entries(ENDPOINTS).find(([, pattern]) => pattern.test(pathname)) ?? [];
   if (endpoint === undefined) return undefined;

@@ -1,4 +1,4 @@
-// Finds the program that a command line starts, also behind `npx` and similar runners.
+// Finds the program that a command line starts, looking through `npx` and similar runners.
 
 import { basename } from 'node:path';
 import { parseJsonText } from '../../core/common/json-text.ts';
@@ -25,15 +25,15 @@ const RUNNERS: ReadonlyMap<string, readonly string[]> = new Map([
 /** Programs that run the command in their arguments. */
 const WRAPPER = /^(?:env|cross-env|exec|nice|nohup|setsid|stdbuf|time|timeout|caffeinate)$/;
 
-/** What a wrapper has before that command: an option, an assignment or a number. */
+/** Matches a wrapper's own arguments: an option, a variable assignment or a number. */
 const OF_WRAPPER = /^(?:-|\w+=|[\d.]+[smhd]?$)/;
 
-/** Runner options whose value is the next word. */
+/** Runner options whose value is the next argument. */
 const WITH_VALUE = /^(-p|--package|-c|--call|--from|--with|--python|--spec|--env-file)$/;
 
 /**
- * The position of the program, or of the package behind a runner. Undefined if the runner starts none, as in `npm
- * install`.
+ * Returns the index of the program, or of the package that a runner starts. Returns undefined if the runner starts
+ * nothing, as in `npm install`.
  */
 export function programAt(words: readonly string[]): number | undefined {
   const subcommands = RUNNERS.get(basename(words[0] ?? ''));
@@ -43,7 +43,7 @@ export function programAt(words: readonly string[]): number | undefined {
   return subcommands.includes(words[at] ?? '') ? plainWordAt(words, at + 1) : undefined;
 }
 
-/** The words from the program on, without wrappers such as `env NAME=VALUE` or `timeout 10`. */
+/** Strips leading wrappers such as `env NAME=VALUE` or `timeout 10` from a command line. */
 export function withoutWrappers(words: readonly string[]): readonly string[] {
   const at = words.findIndex(
     (word, position) =>
@@ -52,14 +52,14 @@ export function withoutWrappers(words: readonly string[]): readonly string[] {
   return words.slice(Math.max(at, 0));
 }
 
-/** The known agent that the words start, also behind wrappers, runners and `python -m`; undefined if there is none. */
+/** Returns the known agent that the command starts, if any, looking through wrappers, runners and `python -m`. */
 export function findAgent(given: readonly string[]): Client | undefined {
   const words = withoutWrappers(given);
   const isModule = /^python[\d.]*$/.test(basename(words[0] ?? '')) && words[1] === '-m';
   return clientOfWord(words[isModule ? 2 : (programAt(words) ?? -1)] ?? '');
 }
 
-/** The words of the script in ./package.json that a package manager is told to run; none if there is no such script. */
+/** Returns the command line of the ./package.json script that the command runs, or an empty list if there is none. */
 export function packageScriptOf(given: readonly string[]): readonly string[] {
   const [program = '', ...args] = withoutWrappers(given);
   if (!/^(?:npm|pnpm|yarn|bun)$/.test(basename(program))) return [];
@@ -82,7 +82,7 @@ export function withOptions(
   return [...words.slice(0, before), ...options, ...words.slice(before)];
 }
 
-/** The position of the first word at or after `from` that is neither an option nor the value of one. */
+/** Returns the index of the first positional argument at or after `from`. */
 function plainWordAt(words: readonly string[], from: number): number | undefined {
   const at = words.findIndex(
     (word, position) =>

@@ -1,4 +1,5 @@
-// The hook folder of a run. Systems sweep their temporary directory, so it is restored for as long as the run lasts.
+// The temporary hook folder of a run. The OS may clean up its temporary directory, so the folder is recreated as needed
+// until the run ends.
 
 import {
   chmodSync,
@@ -18,17 +19,17 @@ const OTHERS_WRITE = 0o022;
 
 const CHECK_MS = 1_000;
 
-/** Sweeps remove what is days old, so files that are rewritten this often are usually spared. */
+/** Temp file cleaners delete files that are days old, so rewriting at this interval usually protects them. */
 const REWRITE_MS = 3_600_000;
 
 export type TemporaryHookFolder = {
   readonly path: string;
-  /** Programs that start later run without hooks. Never throws. */
+  /** Deletes the folder. Programs started afterwards run without hooks. Never throws. */
   remove(): void;
 };
 
 /**
- * Creates the folder. `write` fills it, and returns the paths of its files. Throws the system's error. If a later
+ * Creates the folder. `write` fills it, and returns the paths of its files. Throws file system errors. If a later
  * attempt to restore it fails, `onLost` is called once.
  */
 export function openHookFolder(
@@ -42,9 +43,9 @@ export function openHookFolder(
   let isLost = false;
   const fill = (): void => {
     mkdirSync(path, { recursive: true });
-    // The command may change its user.
+    // The command may switch to another user.
     for (const folder of [root, path]) chmodSync(folder, 0o755);
-    // coverage.py may start before sitecustomize.py. It skips what seems to be in a virtual environment.
+    // coverage.py may start before sitecustomize.py. It skips files that appear to be in a virtual environment.
     writeFileSync(join(root, 'pyvenv.cfg'), '');
     files = write(path);
     writtenMs = Date.now();
@@ -52,7 +53,7 @@ export function openHookFolder(
   const timer = setInterval(() => {
     if (files.every(existsSync) && Date.now() - writtenMs < REWRITE_MS) return;
     try {
-      // Another user may have recreated the parent since it was swept.
+      // Another user may have recreated the parent since it was cleaned up.
       findOwnTemporaryFolder();
       fill();
     } catch (error) {
@@ -77,7 +78,7 @@ export function openHookFolder(
   return { path, remove };
 }
 
-/** A process that outlives the run still loads hooks from the folder's path. So no other user may be able to create that. */
+/** A process that outlives the run still loads hooks from this path, so other users must not be able to recreate it. */
 function findOwnTemporaryFolder(): string {
   const usual = resolve(tmpdir());
   const uid = process.getuid?.();

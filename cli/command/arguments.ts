@@ -18,9 +18,9 @@ export type ParsedArguments =
 const BOOLEAN_FORM = boolean().form;
 
 /**
- * Parses `--flag value`, `--flag=value`, positional words, and everything after `--`. The values of a repeated flag are
- * joined with the separator of its parser. A value that begins with two dashes needs the second form, so that a flag
- * without its value does not consume the next flag.
+ * Parses `--flag value`, `--flag=value`, positional arguments, and everything after `--`. The values of a repeated flag
+ * are joined with the separator of its parser. A value that begins with two dashes needs the second form, so that a
+ * flag without its value does not consume the next flag.
  */
 export function parseArguments(table: SettingsTable, args: readonly string[]): ParsedArguments {
   const separator = args.indexOf('--');
@@ -83,7 +83,7 @@ function readFlag(table: SettingsTable, argument: string, next: string | undefin
   }
   if (inline !== undefined) return { kind: 'read', name, value: inline, tookNext: false };
   if (row.parser.form === BOOLEAN_FORM) return { kind: 'read', name, value: 'true', tookNext: false };
-  // A PEM block is no flag, and the error for an unknown flag would show it.
+  // Do not treat a PEM block as a flag: the unknown-flag error would print it.
   if (next === undefined || /^--(?!---BEGIN )/.test(next))
     return { kind: 'invalid', problem: `${name} needs a value: ${row.parser.hint}`, tookNext: false };
   return { kind: 'read', name, value: next, tookNext: true };
@@ -95,7 +95,7 @@ export function suggestion(word: string, candidates: readonly string[]): string 
   return nearest === undefined ? '' : ` (did you mean ${nearest}?)`;
 }
 
-/** The only candidate that matches the word up to its last letter: `--policies` for `--policy`. */
+/** Returns the only candidate that differs from the word just in its ending, such as `--policies` for `--policy`. */
 function otherEnding(word: string, candidates: readonly string[]): string | undefined {
   const stem = word.slice(0, -1);
   const alike = stem.length < 5 ? [] : candidates.filter((candidate) => candidate.startsWith(stem));

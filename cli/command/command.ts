@@ -3,14 +3,22 @@
 import type { LogLevel } from '../../lib/runtime/log.ts';
 import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 
-/** Where a command reads from and writes to. */
+/**
+ * The input and output streams of a command.
+ *
+ * @example
+ * const name = await terminal.readLine('Agent name: ');
+ * terminal.out(`${name}\n`);
+ */
 export type Terminal = {
   readonly env: NodeJS.ProcessEnv;
-  /** Writes results to standard output. In `prose`, as in messages, the path of a page becomes its URL. */
+  /**
+   * Writes results to standard output. With `prose`, documentation paths are converted to URLs, as they are in `err`.
+   */
   out(text: string, form?: 'prose'): void;
   /** Writes a message for the user. In a pod it becomes a log line, with the level `info` by default. */
   err(text: string, level?: LogLevel): void;
-  /** Writes finished log lines unchanged. Set if `err` would wrap each text in a log line. */
+  /** Writes preformatted log lines unchanged. Defined if `err` wraps each message in a log line. */
   writeLog?(lines: string): void;
   /** Like `err`, for a message that needs the user's attention. Set if `err` may delay messages. */
   alert?(text: string, level?: LogLevel): void;
@@ -18,7 +26,7 @@ export type Terminal = {
   isErrOnScreen(): boolean;
   /** The width of the terminal of standard error: 0 if it is unknown, undefined if there is no terminal. */
   errColumns?(): number | undefined;
-  /** Reads the next line of standard input; '' at its end. The question is shown only if the input is a terminal. */
+  /** Reads the next line of standard input, or '' at EOF. The prompt is shown only if the input is a terminal. */
   readLine(question: string): Promise<string>;
   /** The current size of the terminal of standard output; undefined if it is not a terminal. */
   size(): { readonly columns: number; readonly rows: number } | undefined;
@@ -38,7 +46,7 @@ export type Invocation<Table extends SettingsTable> = {
   readonly version: string;
   /** `flyball` or `kubectl flyball`. */
   readonly program: string;
-  /** Prints an error after the names of the program and the command, and returns `exitCode`. */
+  /** Prints an error prefixed with the program and command name, and returns `exitCode`. */
   fail(message: string, exitCode: ExitCode): number;
 };
 
@@ -48,13 +56,13 @@ export type Invocation<Table extends SettingsTable> = {
  * @example { required: 'FILE', max: 1, hint: () => 'For example: flyball import config.yaml' }
  */
 export type Positionals<Table extends SettingsTable = Record<never, never>> = {
-  /** The name of the first argument, if it may not be omitted. */
+  /** The name of the first argument, if it is required. */
   readonly required?: string;
-  /** Unlimited by default. */
+  /** The maximum number of arguments. Unlimited by default. */
   readonly max?: number;
   /** Whether arguments after `--` are positional too. By default they are only in `rest`. */
   readonly includesRest?: boolean;
-  /** The fix that follows the error. `word` is the first unexpected argument, or '' if one is missing. */
+  /** Returns the hint to append to the error. `word` is the first unexpected argument, or '' if one is missing. */
   hint(word: string, invocation: Invocation<Table>): string;
 };
 
@@ -73,10 +81,10 @@ export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 /** One command of `flyball`. */
 export type Command<Table extends SettingsTable = SettingsTable> = {
   readonly name: string;
-  /** One line for the list of commands. */
+  /** A one-line summary for the command list. */
   readonly summary: string;
   readonly group: keyof typeof GROUPS;
-  /** What its exit codes mean. The help adds the usual meanings of 0, 2 and 125. */
+  /** Command-specific exit code descriptions. The help adds defaults for 0, 2 and 125. */
   readonly exitCodes?: { readonly [Code in ExitCode]?: string };
   /** The usage lines, without the name of the program. */
   readonly usage: readonly string[];
@@ -85,7 +93,10 @@ export type Command<Table extends SettingsTable = SettingsTable> = {
   /** Example command lines, each with what it does. */
   readonly examples: readonly (readonly [line: string, meaning: string])[];
   readonly table: Table;
-  /** The flags that `--help` shows if the whole help does not fit a screen. By default the first of the table. */
+  /**
+   * The flags that `--help` shows if the full help does not fit on one screen. Defaults to the first flags in the
+   * table.
+   */
   readonly commonFlags?: readonly string[];
   /** Omitted if the command validates its arguments itself, for example by subcommand. */
   readonly positionals?: Positionals<NoInfer<Table>>;
@@ -100,16 +111,16 @@ export type Program = {
   readonly purpose: string;
   /** The command line that help suggests to a new user. */
   readonly start: string;
-  /** In the order in which help lists them. */
+  /** The commands, in help order. */
   readonly commands: readonly Command[];
 };
 
-/** Exit codes. Those from 125 on follow env(1), timeout(1) and docker. */
+/** Exit codes. Codes 125 and above follow env(1), timeout(1) and docker. */
 export const EXIT = {
   ok: 0,
   /** The command ran and found problems, as `check` does. */
   problems: 1,
-  /** The command line is wrong. */
+  /** The command line is invalid. */
   usage: 2,
   /** Flyball itself failed. For `run`, the governed command was not started. */
   failed: 125,

@@ -8,7 +8,7 @@ import { fillLines } from './wrap.ts';
 const INDENT = '  ';
 const FLAG_INDENT = INDENT.repeat(3);
 
-/** A longer help is shortened to its first examples and its common flags. */
+/** Help longer than this is reduced to the first examples and the common flags. */
 const SCREEN_LINES = 50;
 const SHORT_EXAMPLES = 2;
 const SHORT_FLAGS = 6;
@@ -21,7 +21,7 @@ const USUAL_EXIT_CODES = {
 
 type Paint = OutputStyle['paint'];
 
-/** `flyball --help`. */
+/** Renders `flyball --help`. */
 export function renderOverview(
   { name, purpose, start, commands }: Program,
   version: string,
@@ -47,7 +47,7 @@ export function renderOverview(
   ].join('\n');
 }
 
-/** `flyball COMMAND --help`: the whole help if it fits a screen, and otherwise its most used parts. */
+/** Renders `flyball COMMAND --help`: the full help if it fits on one screen, otherwise a summary. */
 export function renderHelp(program: Pick<Program, 'name'>, command: Command, paint: Paint): string {
   const full = renderFullHelp(program, command, paint);
   if (full.trimEnd().split('\n').length <= SCREEN_LINES) return full;
@@ -74,7 +74,7 @@ export function renderHelp(program: Pick<Program, 'name'>, command: Command, pai
   ].join('\n');
 }
 
-/** `flyball COMMAND --help-all`. */
+/** Renders `flyball COMMAND --help-all`. */
 export function renderFullHelp(program: Pick<Program, 'name'>, command: Command, paint: Paint): string {
   const flags = describeFlags(command.table).flatMap(({ typed, doc, facts }) => [
     INDENT + paint('cyan', typed),
@@ -125,7 +125,7 @@ function exitCodeLines(own: Command['exitCodes'], paint: Paint): string[] {
   );
 }
 
-/** A line break is kept after a sentence, and around an indented line. Any other one is only the width of the source. */
+/** Reflows text, preserving only the line breaks after a sentence and around an indented line. */
 function proseLines(text: string): string[] {
   const paragraphs: string[] = [];
   for (const line of text.split('\n')) {
@@ -137,7 +137,7 @@ function proseLines(text: string): string[] {
   );
 }
 
-/** What is in brackets stays on one line. */
+/** Splits a usage line for wrapping, keeping bracketed groups together. */
 function usageItems(line: string): string[] {
   return line.match(/(?:\[[^\]]*\]|\S)+/g) ?? [];
 }
@@ -146,7 +146,10 @@ function factItems(facts: string): string[] {
   return FLAG_INDENT.length + facts.length > COLUMNS ? facts.split(' ') : [facts];
 }
 
-/** A long command goes on after a backslash, so that it can still be pasted. Quoted text and `--flag value` stay whole. */
+/**
+ * Wraps a long command with backslash continuations, so that it can still be pasted. Quoted strings and `--flag value`
+ * pairs are not split.
+ */
 function shellLines(line: string): string[] {
   if (INDENT.length + line.length <= COLUMNS) return [INDENT + line];
   const words = line.match(/(?:--\S+ (?![-|]))?(?:'[^']*'|"[^"]*"|\S)+/g) ?? [];

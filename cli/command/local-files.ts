@@ -1,4 +1,4 @@
-// Looks for programs and settings on this machine. Most of them do not exist, so nothing here throws.
+// Looks up local executables and configuration files. Missing files are expected, so these functions never throw.
 
 import { accessSync, constants, statSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
@@ -7,14 +7,17 @@ import { readTextFileSync } from '../../lib/runtime/text-file.ts';
 
 const MAX_TEXT_BYTES = 4 * 2 ** 20;
 
-/** The text of a regular file; '' if it cannot be read. Reading a named pipe would take its content from its owner. */
+/**
+ * Returns the contents of a regular file, or '' if it cannot be read. Skips named pipes, because reading would consume
+ * their data.
+ */
 export function readText(file: string): string {
   const stats = attempt(() => statSync(file));
   if (!stats?.isFile() || stats.size > MAX_TEXT_BYTES) return '';
   return attempt(() => readTextFileSync(file)) ?? '';
 }
 
-/** The file that a shell would run for this word; undefined if there is none. `path` is a list like PATH. */
+/** Resolves a command name to an executable as a shell would, or returns undefined. `path` has the format of PATH. */
 export function findExecutable(word: string, path = ''): string | undefined {
   const files = word.includes('/') ? [word] : path.split(delimiter).map((folder) => resolve(folder, word));
   return files.find((file) => {

@@ -2,7 +2,7 @@
 
 import { boolean, string } from '../../lib/runtime/setting-parsers.ts';
 
-/** Each argument is the help of its flag. */
+/** Defines -n and -A with the given help texts. */
 export function namespaceFlags(one: string, all: string) {
   return {
     namespace: { flag: '--namespace', short: '-n', parser: string('NAMESPACE'), doc: one },
@@ -10,7 +10,7 @@ export function namespaceFlags(one: string, all: string) {
   } as const;
 }
 
-/** For commands that cover all namespaces unless one is given. */
+/** Namespace flags for commands that cover all namespaces unless one is given. */
 export const NARROWING_FLAGS = namespaceFlags(
   'Only this namespace.',
   'All namespaces that you may see; the default.',

@@ -1,4 +1,5 @@
-// The width and the colours of an output stream. A pipe gets neither, unless a variable asks for them.
+// Determines the width and colours of an output stream. Piped output is unwrapped and uncoloured unless an environment
+// variable overrides this.
 
 import { styleText } from 'node:util';
 import type { Terminal } from './command.ts';
@@ -9,17 +10,17 @@ type TextFormat = 'bold' | 'dim' | 'cyan' | 'green' | 'yellow' | 'red';
 export type OutputStyle = {
   /** The width that tables must fit. Infinite for a pipe, whose reader expects one line for each row. */
   readonly columns: number;
-  /** Give it only Flyball's own words: no text of a user or a client gets a colour. */
+  /** Applies a colour or style. Use only on Flyball's own text, never on user- or client-supplied text. */
   paint(format: TextFormat, text: string): string;
 };
 
 /** The style of a pipe or a file. */
 export const PLAIN: OutputStyle = { columns: Number.POSITIVE_INFINITY, paint: (_, text) => text };
 
-/** The width of the help, and of a terminal that does not know its size. */
+/** The width of help output, and the fallback when the terminal size is unknown. */
 export const USUAL_COLUMNS = 80;
 
-/** No table is readable in less. */
+/** The minimum width at which a table is readable. */
 const MIN_COLUMNS = 20;
 
 /** The style of standard output, at the terminal's current size. */

@@ -1,20 +1,26 @@
-// The folder in /tmp in which the running processes of one user leave their addresses.
+// The per-user folder in /tmp where running processes register their addresses.
 
 import { lstatSync, mkdtempSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Not taken from a variable, because the reader would not inherit that variable either. */
+/** Hard-coded, because the reading process may not inherit the same environment variables. */
 const TEMP = '/tmp';
 
 /** The rest of the folder name is random, because another user could create a fixed name first. */
 const PREFIX = `flyball-runs-${process.getuid?.()}-`;
 
-/** A temporary folder that only this user can read, for files about running processes. Throws the system's error. */
+/**
+ * Returns a temporary folder that only this user can read, for files about running processes. Throws file system
+ * errors.
+ */
 export function openOwnFolder(temp = TEMP): string {
   return ownFolders(temp)[0] ?? mkdtempSync(join(temp, PREFIX));
 }
 
-/** All folders of `openOwnFolder`. There may be several, because runs that start at the same time each create one. */
+/**
+ * Lists all folders created by `openOwnFolder`. There may be several, because runs that start at the same time each
+ * create one.
+ */
 export function ownFolders(temp = TEMP): string[] {
   return readdirSync(temp)
     .filter((name) => name.startsWith(PREFIX))
@@ -22,7 +28,7 @@ export function ownFolders(temp = TEMP): string[] {
     .filter(isPrivate);
 }
 
-/** Another user could have made the folder, to receive the arguments of tools. */
+/** Whether the folder is private to this user. Another user could have created it to intercept tool arguments. */
 function isPrivate(folder: string): boolean {
   const stat = lstatSync(folder, { throwIfNoEntry: false });
   return stat?.isDirectory() === true && stat.uid === process.getuid?.() && (stat.mode & 0o077) === 0;

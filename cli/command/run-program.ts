@@ -6,12 +6,12 @@ import { parseArguments, suggestion } from './arguments.ts';
 import { EXIT, type Invocation, type Positionals, type Program, type Terminal } from './command.ts';
 import { outStyle } from './output-style.ts';
 
-/** What every command gets from the process that runs it. */
+/** The dependencies that the host process provides to every command. */
 type Host = Pick<Invocation<never>, 'terminal' | 'version'>;
 
 const HELP_WORDS: ReadonlySet<string> = new Set(['help', '-h', '--help', '--help-all']);
 
-/** Runs the command that `args` name. Resolves to the exit code. */
+/** Runs the command specified by `args`. Resolves to the exit code. */
 export async function runProgram(program: Program, args: readonly string[], host: Host): Promise<number> {
   const { terminal, version } = host;
   const [name, ...rest] = args;

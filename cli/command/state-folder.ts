@@ -8,7 +8,7 @@ import { string } from '../../lib/runtime/setting-parsers.ts';
 /** The value of `--state` that turns saving off. For a directory of that name, write `./none`. */
 export const NO_STATE = 'none';
 
-/** The flag of commands that read what `run` or `serve` has saved. */
+/** The --state flag for commands that read the state saved by `run` or `serve`. */
 export const SAVED_STATE = {
   flag: '--state',
   env: 'FLYBALL_STATE',
@@ -17,14 +17,14 @@ export const SAVED_STATE = {
 } as const;
 
 /**
- * The default folder may not exist yet, but one that the user has `given` must. `folder` is '' if there is neither.
- * Throws a Problem (INVALID); `fix` is its advice for `none`.
+ * Validates the state folder. The default folder need not exist yet, but an explicitly `given` one must. `folder` is ''
+ * if neither is available. Throws a Problem (INVALID); `fix` is the hint shown for `--state none`.
  */
 export function checkSavedFolder(folder: string, given: string | undefined, fix: string): void {
   checkHasState(given, fix);
   if (folder === '') throw new Problem('INVALID', 'neither HOME nor XDG_STATE_HOME is set: give --state DIR');
   try {
-    // Otherwise the files in it would seem not to exist, and the usage to be zero.
+    // Without this check, an inaccessible folder would look empty and usage would be reported as zero.
     accessSync(`${folder}/.`, constants.X_OK);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;

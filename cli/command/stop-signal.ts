@@ -2,7 +2,7 @@
 
 const STOP_SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT'];
 
-/** Resolves on SIGTERM or SIGINT. A second signal is not caught, so it ends the process at once. */
+/** Resolves on SIGTERM or SIGINT. A second signal is not caught, so it terminates the process immediately. */
 export function untilStopped(): Promise<void> {
   return new Promise((resolve) => {
     const stop = (): void => {

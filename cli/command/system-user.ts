@@ -1,4 +1,4 @@
-// The name under which commands record what this user does.
+// Determines the user name recorded for admin actions.
 
 import { userInfo } from 'node:os';
 import { attempt } from '../../core/common/attempt.ts';

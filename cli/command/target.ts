@@ -1,5 +1,5 @@
-// Commands that `flyball` and `kubectl flyball` share. Each is written once, over a target: this machine, the control
-// plane at --control, or a cluster.
+// Commands that `flyball` and `kubectl flyball` share. Each is implemented once against a target: this machine, the
+// control plane at --control, or a cluster.
 
 import type { Admin } from '../../lib/admin/admin.ts';
 import { adminClient } from '../../lib/admin/client.ts';
@@ -9,18 +9,26 @@ import type { Command, Invocation, Positionals } from './command.ts';
 import { reportingProblems } from './problem-command.ts';
 import { systemUser } from './system-user.ts';
 
-/** Where a command acts. Nothing is contacted until a method is called, so check the arguments first. */
+/**
+ * The system that a command operates on. Connects lazily, so validate the arguments before calling a method.
+ *
+ * @example
+ * const namespace = namespaceOf(settings) ?? (await target.namespace());
+ * const by = await target.user();
+ */
 export type Target = {
   readonly kind: 'machine' | 'control' | 'cluster';
-  /** The address that --control gave. */
+  /** The value of --control. */
   readonly control?: URL | undefined;
   /** The name under which the user's actions are recorded. */
   user(): Promise<string>;
-  /** The namespace of kubectl's context. Only a cluster has one. */
+  /** The namespace of the current kubectl context, or undefined if the target is not a cluster. */
   namespace(): Promise<string | undefined>;
   /**
-   * Calls `use` with the control plane, or on this machine with what `onMachine` makes. Resolves to its exit code.
-   * In a cluster, `namespace` narrows what it lists and answers.
+   * Calls `use` with a control plane client or, for a local target, with the result of `onMachine`. Resolves to the
+   * exit code from `use`. In a cluster, `namespace` restricts listing and approving to that namespace.
+   *
+   * @throws Problem if the target cannot be reached or denies the request.
    */
   withAdmin<LocalAdmin>(
     onMachine: () => LocalAdmin,
@@ -29,14 +37,14 @@ export type Target = {
   ): Promise<number>;
 };
 
-/** The flag --control. */
+/** Defines the --control flag. */
 export function controlFlag(doc: string) {
   return { control: { flag: '--control', parser: url('http://127.0.0.1:15592'), doc } } as const;
 }
 
 type Help<Table extends SettingsTable> = Pick<Command<Table>, 'usage' | 'description' | 'examples' | 'table'>;
 
-/** A command with its help and flags in each program. */
+/** A shared command, with separate help and flags for each program. */
 type Definition<Own extends SettingsTable, Cluster extends SettingsTable> = Pick<
   Command,
   'name' | 'summary' | 'group' | 'exitCodes'
@@ -49,7 +57,7 @@ type Definition<Own extends SettingsTable, Cluster extends SettingsTable> = Pick
   run(invocation: Invocation<Own> | Invocation<Cluster>, target: Target): Promise<number>;
 };
 
-/** A command of `flyball`, and the definition from which `kubectl flyball` makes its own. */
+/** A `flyball` command, plus the definition used to build its `kubectl flyball` counterpart. */
 export type AdminCommand<Own extends SettingsTable, Cluster extends SettingsTable> = Command<Own> & {
   readonly definition: Definition<Own, Cluster>;
 };

@@ -3,9 +3,9 @@
 import { citesPage } from './page-links.ts';
 
 /**
- * Fills lines of at most `columns` with the items, such as words. The first line begins with `first`, the others with
- * `indent`. An item is never split, so one that is too long has a line of its own. So does the path of a page, which
- * the terminal replaces with a long URL.
+ * Wraps items, such as words, into lines of at most `columns`. The first line begins with `first`, the others with
+ * `indent`. An item is never split, so one that is too long gets its own line. So does a documentation path, which the
+ * terminal replaces with a long URL.
  */
 export function fillLines(items: readonly string[], columns: number, first = '', indent = first): string[] {
   const lines: string[] = [];

@@ -1,8 +1,8 @@
-// The completion script for bash. It needs neither the package bash-completion nor bash 4, which macOS lacks.
+// The completion script for bash. It needs neither the bash-completion package nor bash 4, which macOS lacks.
 
 import type { CommandWords, FlagWords } from './command-words.ts';
 
-/** Where the function offers nothing and `files` is set, bash itself completes file names. */
+/** Generates the script. If there are no candidates and `files` is set, bash falls back to file name completion. */
 export function bashScript(commands: readonly CommandWords[]): string {
   return `_flyball() {
   local cur=\${COMP_WORDS[COMP_CWORD]} prev=\${COMP_WORDS[COMP_CWORD-1]} words= files= verbs= flags= i

@@ -1,25 +1,25 @@
-// What a shell can complete of each command, read from the command's usage lines and settings table.
+// Derives shell completion data from each command's usage lines and settings table.
 
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingRow } from '../../lib/runtime/settings.ts';
 import type { Command } from '../command/command.ts';
 
-/** One flag, and what follows it. */
+/** Completion data for a flag and its value. */
 export type FlagWords = {
-  /** The long name, then the short one if it has one. With dashes. */
+  /** The long name, then the short name if any, including the dashes. */
   readonly names: readonly string[];
   /** The first sentence of its help. */
   readonly summary: string;
-  /** `word`: one of `choices`, or any text if there are none. */
+  /** The kind of value. `word` means one of `choices`, or any string if `choices` is empty. */
   readonly value: 'none' | 'file' | 'word';
   readonly choices: readonly string[];
 };
 
-/** One command. */
+/** Completion data for a command. */
 export type CommandWords = {
   readonly name: string;
   readonly summary: string;
-  /** The words that may follow the name, such as `save` and `restore`. */
+  /** Subcommands, such as `save` and `restore`. */
   readonly verbs: readonly string[];
   readonly takesFiles: boolean;
   readonly flags: readonly FlagWords[];
@@ -34,7 +34,7 @@ const HELP_FLAGS: readonly FlagWords[] = [
   { names: ['--help-all'], summary: 'Show the help with every setting', value: 'none', choices: [] },
 ];
 
-/** The commands, and `help`, which the program itself answers. */
+/** Returns completion data for the commands and for the built-in `help`. */
 export function toCommandWords(commands: readonly Command[]): CommandWords[] {
   const own = commands.map(({ name, summary, usage, table }) => ({
     name,

@@ -1,5 +1,5 @@
 // `flyball completion SHELL`: prints a script that completes commands, flags and their values.
-// The script starts no process, so the Tab key does not wait for Node.
+// The script starts no process, so completion does not wait for Node to start.
 
 import { type Command, EXIT } from '../command/command.ts';
 import { bashScript } from './bash.ts';

@@ -2,7 +2,10 @@
 
 import type { CommandWords, FlagWords } from './command-words.ts';
 
-/** `__flyball_in NAME [COUNT]` holds within that command, before any `--`, and after COUNT words if that is given. */
+/**
+ * `__flyball_in NAME [COUNT]` succeeds when completing command NAME before any `--`. With COUNT, exactly that many
+ * words must precede the cursor.
+ */
 const START = `function __flyball_in
     set -l words (commandline -opc)
     test "$words[2]" = "$argv[1]"; and not contains -- -- $words; and test -z "$argv[2]" -o "$argv[2]" = (count $words)
@@ -17,7 +20,7 @@ complete -c flyball -f -a '(__flyball_governed)'
 complete -c flyball -n '__flyball_in ""' -l help -d 'Show the help'
 complete -c flyball -n '__flyball_in ""' -l version -d 'Show the version'`;
 
-/** What follows `--` is completed as a command line of its own. */
+/** Generates the script. Arguments after `--` are completed as a separate command line. */
 export function fishScript(commands: readonly CommandWords[]): string {
   return `${[START, ...commands.flatMap(commandLines)].join('\n')}\n`;
 }

@@ -2,7 +2,7 @@
 
 import type { CommandWords, FlagWords } from './command-words.ts';
 
-/** What follows `--` is completed as a command line of its own. */
+/** Generates the script. Arguments after `--` are completed as a separate command line. */
 export function zshScript(commands: readonly CommandWords[]): string {
   return `#compdef flyball
 _flyball() {
@@ -34,7 +34,7 @@ function commandCase({ name, verbs, takesFiles, flags }: CommandWords): string {
   const specs = [
     ...flags.flatMap(flagSpecs),
     ...(verbs.length === 0 ? [] : [`1:argument:(${verbs.join(' ')})`]),
-    // `false` offers nothing. An empty action would show a message, and keep zsh from inserting a flag.
+    // `false` produces no completions. An empty action would show a message, and keep zsh from inserting a flag.
     takesFiles ? '*:file:_files' : '*:argument:false',
   ];
   return `  ${name}) _arguments \\\n${specs.map((spec) => `    ${quoted(spec)}`).join(' \\\n')} ;;`;
@@ -44,7 +44,7 @@ function flagSpecs({ names, summary, value, choices }: FlagWords): string[] {
   const about = `[${summary.replace(/[\\[\]:]/g, '\\$&')}]`;
   if (value === 'none') return names.map((name) => name + about);
   const action = value === 'file' ? '_files' : choices.length === 0 ? ' ' : `(${choices.join(' ')})`;
-  // The star lets a flag be given several times.
+  // The `*` prefix makes a flag repeatable.
   return names.map((name) => `*${name}=${about}:value:${action}`);
 }
 

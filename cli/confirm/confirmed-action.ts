@@ -15,7 +15,7 @@ export type ConfirmedResults = { readonly answers: readonly unknown[]; readonly 
 const NO_TERMINAL =
   'had no terminal to show a code on. End it first; with --confirmation sha256:HASH or --confirmation none it needs no terminal: docs/guides/stops-and-runaways.md#the-confirmation-code';
 
-/** Every process rejects this as a code, and accepts it if it needs none. */
+/** A placeholder that is never a valid code. Only processes that require no code accept it. */
 const NO_CODE = '-';
 const MAX_CODE_BYTES = 1_024;
 
@@ -42,7 +42,7 @@ export async function postConfirmed(
     const line = await terminal.readLine(
       `Enter the confirmation code of ${open.map(({ name }) => name).join(' or ')} (if an agent hides it: Ctrl-Z there, then fg): `,
     );
-    // The code is sent in a header, which takes bytes and no control characters.
+    // The code is sent in an HTTP header, which must be a byte string without control characters.
     code = Buffer.from(line.replaceAll(/\p{Cc}/gu, '').trim()).toString('latin1', 0, MAX_CODE_BYTES);
   }
   return {

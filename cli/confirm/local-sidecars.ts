@@ -1,5 +1,5 @@
-// A registry of this user's `run` and `serve` processes that take admin actions. Each keeps a file in the state folder
-// while it runs. One that may not write there keeps it in a temporary folder.
+// A registry of this user's `run` and `serve` processes that accept admin actions. Each keeps a file in the state
+// folder while it runs. A process that cannot write there uses a temporary folder.
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,24 +12,27 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { openOwnFolder, ownFolders } from '../command/own-temp-folder.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 
-/** Where a process keeps budgets and history: in the user's state folder, on its own, or at a control plane. */
+/**
+ * Where a process stores budgets and history: in the user's shared state folder, in private storage, or in a control
+ * plane.
+ */
 export type Books = 'shared' | 'own' | 'control';
 
-/** What a process records about itself. */
+/** The registry entry of a process. */
 type Registration = {
-  /** For messages, such as `flyball run of coder`. */
+  /** The display name, such as `flyball run of coder`. */
   readonly name: string;
   readonly books: Books;
 };
 
-/** Its `name` has the pid too: `flyball run of coder (pid 412)`. */
+/** A registered process. Its `name` includes the pid: `flyball run of coder (pid 412)`. */
 export type LocalSidecar = Registration & { readonly origin: URL; readonly pid: number };
 
 const FILE_NAME = /^(?<pid>[1-9]\d{0,9})-(?<port>[1-9]\d{0,4})$/;
 const MAX_NAME = 128;
 const FOLDER = 'running';
 
-/** `books` is in a file beside the entry, because earlier versions read the whole entry as the name. */
+/** `books` is stored in a separate file, because earlier versions read the whole entry as the name. */
 const BOOKS = '.books';
 
 /** Registers this process, if possible. Returns a function that unregisters it. */
@@ -58,19 +61,17 @@ function writeEntry(makePath: () => string, { name, books }: Registration): () =
       for (const each of [file, file + BOOKS]) rmSync(each, { force: true });
     };
   } catch {
-    // Stops still reach a process that is not registered. It only cannot be asked to lift one, or to allow more.
+    // An unregistered process still receives stops, but cannot receive resume, approval or top-up requests.
     return () => undefined;
   }
 }
 
-/** Tells the entries of one state folder from those of others in the temporary folder. */
+/** Returns a file name prefix that separates the entries of different state folders within the temporary folder. */
 function prefixOf(state: string): string {
   return `running-${hashString(state)}-`;
 }
 
-/**
- * The registered sidecars whose process is alive. `other` is one more state folder to search, beside the default one.
- */
+/** The registered sidecars whose process is alive. `other` is a state folder to search in addition to the default. */
 export function findLocalSidecars(env: NodeJS.ProcessEnv, other?: string): LocalSidecar[] {
   const listed = [userStateFolder(env), other]
     .filter((state) => state !== undefined)
@@ -82,8 +83,8 @@ export function findLocalSidecars(env: NodeJS.ProcessEnv, other?: string): Local
 }
 
 /**
- * Throws a Problem if the request timed out. The process would keep its stops and budgets, whatever is changed in the
- * files.
+ * Throws a Problem if the request timed out. An unresponsive process would keep its stops and budgets regardless of
+ * changes on disk.
  */
 export function checkAnswered({ name }: LocalSidecar, fetched: ViewResponse): void {
   if (fetched.kind === 'unavailable' && fetched.isLate)

@@ -1,4 +1,4 @@
-// The confirmation code at the start of `run` and `serve`.
+// Creates and displays the confirmation code when `run` or `serve` starts.
 
 import { hash } from 'node:crypto';
 import type { SettingParser } from '../../lib/runtime/setting-parsers.ts';
@@ -10,7 +10,7 @@ export type ConfirmationSetting = 'code' | 'none' | `sha256:${string}`;
 const HASH_PREFIX = 'sha256:';
 const HINT = 'code, none, or sha256: followed by the 64 hexadecimal digits of the hash of your own code';
 
-/** What a shell hashes if the variable with the code is not set. */
+/** The strings that a shell ends up hashing if the variable containing the code is unset. */
 const EMPTY_CODES = ['', '\n'];
 
 const parse: SettingParser<ConfirmationSetting>['parse'] = (text) => {
@@ -40,7 +40,7 @@ export function chooseConfirmation(
   return canConfirm(setting, terminal) ? { kind: 'code', code: createCode() } : { kind: 'unseen' };
 }
 
-/** False if this process would create a code that no terminal shows, so that nobody can confirm anything. */
+/** Whether actions can be confirmed. False if the process would generate a code but has no terminal to display it. */
 export function canConfirm(
   setting: ConfirmationSetting | undefined,
   terminal: Pick<Terminal, 'isErrOnScreen'>,

@@ -28,7 +28,7 @@ const TABLE = {
   },
 } as const;
 
-/** Reads the record of the registry. */
+/** Lists or verifies the audit record of the policy registry. */
 export const audit: Command<typeof TABLE> = reportingProblems({
   name: 'audit',
   summary: 'who changed which policy when, and proof that the record is intact',
@@ -51,7 +51,7 @@ export const audit: Command<typeof TABLE> = reportingProblems({
   },
 });
 
-/** Throws a Problem (INVALID) unless the words are one subcommand. */
+/** Parses the subcommand. Throws a Problem (INVALID) unless the arguments are exactly one valid subcommand. */
 export function readAuditVerb([verb, more]: readonly string[]): 'list' | 'verify' {
   if ((verb === 'list' || verb === 'verify') && more === undefined) return verb;
   throw new Problem('INVALID', 'missing subcommand: write audit list or audit verify');
@@ -76,7 +76,7 @@ async function readLines(settings: Invocation<typeof TABLE>['settings']): Promis
       'missing source of the record: give --etcd URL, or --from FILE for an export',
     );
   }
-  // Loaded lazily: the etcd client takes more memory than a sidecar, which the same program starts.
+  // Loaded lazily: this program also runs the sidecar, and the etcd client uses more memory than a whole sidecar.
   const { createEtcdStore } = await import('../../operator/store/etcd-store.ts');
   const store = createEtcdStore({ address, clock: createClock() });
   try {

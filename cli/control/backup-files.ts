@@ -1,4 +1,4 @@
-// Writes and reads the files of backups. The backup code is loaded lazily, to save memory in other commands.
+// Writes and reads backup files. The backup code is loaded lazily, to save memory in other commands.
 
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { replaceFile } from '../../lib/state-file/replace-file.ts';
 import type { Backup } from '../../operator/backup/backup.ts';
 import type { Store } from '../../operator/store/store.ts';
 
-/** The names that `saveInFolder` gives. They sort by time. */
+/** Matches the file names that `saveInFolder` generates, which sort chronologically. */
 const SCHEDULED = /^flyball-\d{8}T\d{6}\.\d{3}Z\.backup$/;
 
 /** Saves a backup in `file`, and resolves to the text to print. Rejects with a Problem. */

@@ -55,7 +55,7 @@ export const BACKUP_HELP = {
     'the backup can be recovered: say how much to write off. The steps are in docs/kubernetes/production.md#backup-and-restore.',
 } as const;
 
-/** A save or a restore. `by` names the user. Resolves to the text to print. */
+/** A save or restore operation. `by` is the user name. Resolves to the text to print. */
 type Task = (store: Store, by: string) => Promise<string>;
 
 const TABLE = { ...BACKUP_SETTINGS, ...ETCD_SETTINGS } as const;
@@ -116,7 +116,7 @@ export async function toBackupTask({
   };
 }
 
-/** Resolves to the exit code. Rejects with the Problems of the task. */
+/** Runs the task and resolves to the exit code. Propagates any Problem from the task. */
 export async function runBackupTask(
   task: Task,
   address: EtcdAddress,

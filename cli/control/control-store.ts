@@ -16,7 +16,7 @@ export type ControlStore = {
   close(): Promise<void>;
 };
 
-/** Rejects with the Problems of the API server if `ownEtcd` is set and its Secret cannot be written. */
+/** Opens the store. Rejects with a Problem if `ownEtcd` is set and the API server fails to write its Secret. */
 export async function openControlStore(
   given: EtcdAddress,
   { ownEtcd: name, namespace }: { readonly ownEtcd: string | undefined; readonly namespace: string },

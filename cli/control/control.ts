@@ -52,7 +52,7 @@ const TABLE = {
   ...ETCD_SETTINGS,
 } as const;
 
-/** Publishes policies, and keeps the limits that sidecars share. */
+/** Publishes policies, and manages the limits that sidecars share. */
 export const control: Command<typeof TABLE> = {
   name: 'control',
   summary: 'a replica of the control plane: one set of limits for many sidecars',
@@ -169,7 +169,7 @@ function describe(error: unknown): string {
   return error instanceof Error ? error.message : 'could not start';
 }
 
-// The web page of `flyball control`. Like that of `serve`, it listens on loopback and requires the confirmation code.
+// The web UI of `flyball control`. As with `serve`, it listens on loopback and requires the confirmation code.
 
 /** `port` is undefined if the user has not set one. */
 function toControlPage(
@@ -181,7 +181,7 @@ function toControlPage(
   return { address: { host: HOST, port: port ?? USUAL_PORT }, mayMove: port === undefined, access };
 }
 
-/** Lines for the terminal; '' without a page. */
+/** Returns the startup message for the web UI, or '' if it is disabled. */
 function describePage(port: number | undefined, confirmation: Confirmation): string {
   if (port === undefined) return '';
   return `flyball control: the page is at http://${HOST}:${port}/\n${describeCode(confirmation)}`;

@@ -1,4 +1,4 @@
-// `flyball etcd-member`: the init container of an etcd of several members.
+// `flyball etcd-member`: the init container of a multi-member etcd cluster.
 
 import { writeFile } from 'node:fs/promises';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -24,7 +24,7 @@ export const etcdMember: Command<Record<never, never>> = reportingProblems({
     const flags = readMemberFlags(rest);
     // Loaded lazily, to save memory in other commands.
     const { prepareMember } = await import('../../operator/etcd-member/prepare-member.ts');
-    // Process 1 of a container ignores the signals that it does not handle.
+    // PID 1 in a container ignores the signals that it does not handle.
     void untilStopped().then(() => process.exit(EXIT.failed));
     try {
       const state = await prepareMember(flags, createOperatorLog('operator'));

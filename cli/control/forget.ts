@@ -1,4 +1,5 @@
-// `flyball forget NAMESPACE/NAME --control URL`: declares a sidecar dead, which frees its allowances and slots at once.
+// `flyball forget NAMESPACE/NAME --control URL`: declares a sidecar dead, which frees its allowances and slots
+// immediately.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import { postAction } from '../../lib/admin/view-client.ts';
@@ -88,7 +89,7 @@ function isForgetReply(body: unknown): body is ForgetReply {
 
 type ForgetTarget = { readonly sidecar: string; readonly instance: string | undefined };
 
-/** Returns the exit code. */
+/** Prints the result and returns the exit code. */
 function show(
   { outcome, sidecars }: ForgetReply,
   { sidecar, instance }: ForgetTarget,

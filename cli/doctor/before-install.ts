@@ -20,15 +20,15 @@ export type FoundResource = LabelledResource & {
   readonly status?: { readonly phase?: string };
 };
 
-/** The release name and namespace that helm will be given. */
+/** The Helm release name and namespace to install into. */
 export type HelmTarget = { readonly release: string; readonly namespace: string };
 
-/** A cluster before an installation. */
+/** A snapshot of the cluster before installation. */
 export type InstallSnapshot = HelmTarget & {
-  /** Such as v1.36.3. */
+  /** The Kubernetes version, such as v1.36.3. */
   readonly version: string;
   readonly user: string;
-  /** The rights that the user lacks, such as `create clusterroles`. If there are any, `found` is not read. */
+  /** The permissions that the user lacks, such as `create clusterroles`. If there are any, `found` is not read. */
   readonly missingRights: readonly string[];
   readonly found?: {
     /** Cluster-scoped resources, and the Deployments of operators in all namespaces. */
@@ -38,12 +38,14 @@ export type InstallSnapshot = HelmTarget & {
     readonly networkPolicies: readonly LabelledResource[];
     readonly quotas: readonly CountedQuota[];
     readonly limitRanges: readonly LimitRange[];
-    /** Why the API server denies a pod like an operator's in that namespace. Denials by quotas are ignored. */
+    /**
+     * The reason the API server rejected a dry-run operator pod in the namespace, if any. Quota rejections are ignored.
+     */
     readonly podDenial: string | undefined;
   };
 };
 
-/** A cluster that could be read. */
+/** A snapshot whose resources were read successfully. */
 export type ReadCluster = HelmTarget & NonNullable<InstallSnapshot['found']>;
 
 const tooOld: Check<InstallSnapshot> = {
@@ -220,7 +222,7 @@ function findLeftover(resource: FoundResource, { release, namespace }: HelmTarge
     return kind === 'MutatingWebhookConfiguration' && isOurs(resource as WebhookConfiguration)
       ? [{ where, problem: 'it calls operators that are gone', fix: `kubectl delete ${where}` }]
       : [];
-  // As helm decides it: `checkOwnership` in pkg/action/validate.go.
+  // Mirrors Helm's `checkOwnership` in pkg/action/validate.go.
   const owner = { 'meta.helm.sh/release-name': release, 'meta.helm.sh/release-namespace': namespace };
   const marks = Object.entries(owner);
   const isOwned =

@@ -12,7 +12,7 @@ import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import { byWorkload, countPods, governedPods } from './components.ts';
 import type { PodResource } from './resources.ts';
 
-/** The time that a pod may take before its first call. */
+/** The grace period for a pod's first call. */
 const FIRST_CALL_MS = 600_000;
 
 const past: Check = {
@@ -67,7 +67,7 @@ function toFix({ upstream }: Sighting, orCapture: string): string {
   return `let the agent take its base URL from ${base}${orCapture}: docs/kubernetes/security.md#fix-a-bypass`;
 }
 
-/** Names the next mode of capture, as the end of a sentence; '' if the pod has the last one. */
+/** Returns a clause suggesting the next broader capture mode, or '' if the pod already uses the broadest. */
 function describeCapture({ spec }: PodResource): string {
   const sidecar = spec.initContainers?.find(({ name }) => name === SIDECAR);
   const mode = sidecar?.env?.find(({ name }) => name === SIDECAR_SETTINGS.podCapture.env)?.value;
@@ -77,8 +77,8 @@ function describeCapture({ spec }: PodResource): string {
 }
 
 /**
- * How long the sidecar has been unused. Undefined if that is short, or if a bypass was seen, which is the better
- * finding.
+ * Returns how long the sidecar has been unused. Returns undefined within the grace period, or if a bypass was detected,
+ * which is a more specific finding.
  */
 function toUnusedMs({ unusedSinceMs, past }: PodTraffic, wallMs: number): number | undefined {
   const unusedMs = wallMs - (unusedSinceMs ?? wallMs);

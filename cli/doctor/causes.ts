@@ -1,8 +1,11 @@
-// Finds the findings that are only effects of other findings. Users must fix the cause, and its effects would hide it.
+// Identifies findings that are symptoms of other findings, so that they do not obscure the root cause.
 
 import type { Diagnosis } from './check.ts';
 
-/** While `cause` has a finding, the findings of the checks in `effects` follow from it, or their fixes cannot work. */
+/**
+ * If the `cause` check fails, findings of the `effects` checks are either symptoms of it or cannot be fixed until it
+ * is.
+ */
 type Consequence = {
   readonly cause: string;
   readonly effects: readonly string[];
@@ -25,7 +28,7 @@ const OF_AN_INSTALLATION = [
   ...['image-not-pulled', 'webhook-distrusted', 'certificate-ends'],
 ];
 
-/** Deeper causes first: an effect is never the cause of an earlier row. */
+/** Ordered with root causes first: an effect never causes an earlier entry. */
 export const CONSEQUENCES: readonly Consequence[] = [
   {
     cause: 'not-installed',
@@ -64,7 +67,7 @@ export const CONSEQUENCES: readonly Consequence[] = [
 export function causesFirst(found: readonly Diagnosis[]): readonly Diagnosis[] {
   const causes = new Map<Diagnosis, string>();
   for (const { cause: check, effects, when = () => true } of CONSEQUENCES) {
-    // Problems of a second installation do not explain problems of the agents of the first.
+    // Problems in a duplicate installation do not affect the agents of the original one.
     const given = found.filter((each) => each.check === check && causes.get(each) !== 'installed-twice');
     for (const effect of found.filter((each) => effects.includes(each.check) && !causes.has(each)))
       if (given.some((cause) => when(cause, effect))) causes.set(effect, check);

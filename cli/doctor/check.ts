@@ -1,4 +1,4 @@
-// The types of the doctor: a check, the cluster snapshot that it reads, and its findings.
+// Types for the doctor command: a check, the cluster snapshot that it reads, and its findings.
 
 import type { ControlView } from '../../operator/control-view.ts';
 import type { Resource } from '../../operator/kube/api/resource.ts';
@@ -14,7 +14,7 @@ import type {
   WorkloadResource,
 } from './resources.ts';
 
-/** What a control replica reported. A field is undefined if the replica did not answer. */
+/** The status reported by a control replica. A field is undefined if the replica did not respond. */
 export type ReplicaReport = {
   readonly pod: string;
   readonly control: ControlView | undefined;
@@ -40,43 +40,43 @@ export type ClusterSnapshot = {
   readonly resourceQuotas: readonly ResourceQuota[];
   readonly limitRanges: readonly LimitRange[];
   readonly nodeLeases: readonly NodeLease[];
-  /** CustomResourceDefinitions of our group. */
+  /** The CustomResourceDefinitions in Flyball's API group. */
   readonly definitions: readonly Resource[];
-  /** Policies of both kinds. */
+  /** All RateLimitPolicies and ClusterRateLimitPolicies. */
   readonly policies: readonly Resource[];
   readonly replicas: readonly ReplicaReport[];
 };
 
 /** One problem that a check found. */
 export type CheckFinding = {
-  /** KIND NAMESPACE/NAME, TYPE/NAME in NAMESPACE, KIND NAME, or a name that people know. */
+  /** The affected object: KIND NAMESPACE/NAME, TYPE/NAME in NAMESPACE, KIND NAME, or a well-known name. */
   readonly where: string;
-  /** One clause. */
+  /** A description of the problem, as a single clause. */
   readonly problem: string;
   /**
    * A shell command to run in the checkout, with placeholders in capitals. If there is no such command, an instruction.
    */
   readonly fix: string;
-  /** What to know before running the fix, or an alternative. One or a few clauses. */
+  /** A short caveat to read before running the fix, or an alternative to it. */
   readonly note?: string;
 };
 
 export type Check<Cluster = ClusterSnapshot> = {
   readonly name: string;
-  /** What is wrong, for the list of all checks. */
+  /** A description of the problem, shown in the list of checks. */
   readonly title: string;
   /** Printed as error (`mistake`) or warning (`risk`). A warning is never the cause of a current failure. */
   readonly severity: 'mistake' | 'risk';
   find(cluster: Cluster): readonly CheckFinding[];
 };
 
-/** How text output names each severity. JSON output has the keys. */
+/** Severity labels for text output. JSON output uses the keys. */
 export const SEVERITY_LABELS = { mistake: 'error', risk: 'warning' } as const;
 
 /** A finding with the name and severity of its check. */
 export type Diagnosis = CheckFinding & {
   readonly check: string;
   readonly severity: Check['severity'];
-  /** The check of another finding that this one follows from. */
+  /** The name of the check whose finding caused this one. */
   readonly cause?: string;
 };

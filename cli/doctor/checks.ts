@@ -34,7 +34,7 @@ export function diagnose(cluster: ClusterSnapshot): readonly Diagnosis[] {
 
 /** All checks, unless the cluster runs only a hub. */
 export function selectChecks(cluster: ClusterSnapshot): readonly Check[] {
-  // Policies without operators are a broken installation, not a cluster that only runs a hub.
+  // If policies exist without operators, this is a broken installation rather than a hub-only cluster.
   const isOnlyHub = hubsOf(cluster).length > 0 && operatorsOf(cluster).length + cluster.policies.length === 0;
   return isOnlyHub ? [HUB_NOT_READY] : CHECKS;
 }

@@ -37,7 +37,7 @@ export function operatorsOf({
   return real.length > 0 ? real : found;
 }
 
-/** Whether the configuration has a webhook of Flyball. */
+/** Whether the configuration contains a Flyball webhook. */
 export function isOurs({ webhooks = [] }: WebhookConfiguration): boolean {
   return webhooks.some(({ name }) => name.endsWith('.flyball.dev'));
 }
@@ -52,7 +52,7 @@ export function isPart({ metadata }: LabelledResource, component: 'operator' | '
   return labels[NAME_LABEL] === 'flyball' && labels[COMPONENT_LABEL] === component;
 }
 
-/** The value of a variable of the operator's container. */
+/** Returns the value of an environment variable in the operator's container. */
 export function variableOf({ spec }: WorkloadResource, name: string): string | undefined {
   return spec.template.spec.containers[0]?.env?.find((variable) => variable.name === name)?.value;
 }
@@ -113,7 +113,7 @@ export function governedPods(cluster: Pick<ClusterSnapshot, 'pods'>): readonly G
 /** Pods of one workload. */
 export type PodGroup = {
   readonly namespace: string;
-  /** TYPE/NAME. */
+  /** The workload, as TYPE/NAME. */
   readonly workload: string;
   readonly pods: readonly [PodResource, ...PodResource[]];
 };
@@ -158,12 +158,15 @@ export function orNetworkPolicy(
   return `; a NetworkPolicy in ${found.metadata.namespace} may block it: docs/kubernetes/install.md#networkpolicies`;
 }
 
-/** `1 pod`, `3 pods`. */
+/** Formats a pod count, such as `1 pod` or `3 pods`. */
 export function countPods({ length }: readonly unknown[]): string {
   return length === 1 ? '1 pod' : `${length} pods`;
 }
 
-/** The API server's time of the newest heartbeat of a node, because this machine's clock may be wrong. */
+/**
+ * Estimates cluster time from the API server's timestamp of the latest node heartbeat, because the local clock may be
+ * wrong.
+ */
 export function clusterTimeOf({ nodeLeases, wallMs }: ClusterSnapshot): number {
   const times = nodeLeases.flatMap(({ metadata }) => metadata.managedFields ?? []);
   return times.reduce((newest, { time = '' }) => Math.max(newest, Date.parse(time) || 0), 0) || wallMs;

@@ -100,7 +100,7 @@ function readJson(text: unknown): unknown {
   return parseJsonText(String(text));
 }
 
-/** The schema of this part in a definition; undefined if it has none for our API version. */
+/** Returns the CRD's schema for this part, or undefined if it has none for our API version. */
 function partOf(definition: Readonly<Record<string, unknown>>, part: Part): FieldSchema | undefined {
   const version = listOf(mapOf(definition.spec).versions)
     .map(mapOf)

@@ -1,4 +1,4 @@
-// Checks for budgets over several clusters: a cluster's link to its hub, and a hub that runs in this cluster.
+// Checks for multi-cluster budgets: a cluster's link to its hub, and a hub that runs in this cluster.
 
 import { mapOf } from '../../core/common/plain-value.ts';
 import { conditionOf } from '../../operator/kube/api/resource.ts';

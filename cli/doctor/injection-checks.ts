@@ -27,7 +27,7 @@ const LABEL = POD_KEYS.injectLabel.key;
 
 const REPLACES_PODS = 'only new pods get a sidecar, so the fix ends these; a Job counts that as a failure';
 
-/** A label key with a larger edit distance from ours is not a typo. */
+/** The maximum edit distance at which a label key is considered a typo of ours. */
 const MAX_EDITS = 4;
 
 const misspelt: Check = {
@@ -167,7 +167,7 @@ function toOptIn(group: PodGroup, evidence: string): CheckFinding {
   };
 }
 
-/** The pod's own label also overrides that of its namespace. */
+/** Returns the command that opts pods in. A pod label also overrides the namespace label. */
 function optInCommandOf(group: PodGroup): string {
   const target = `${group.workload} -n ${group.namespace}`;
   const metadata = { labels: { [LABEL]: 'enabled' }, annotations: { [POD_KEYS.inject.key]: null } };
@@ -193,7 +193,10 @@ function ungoverned(cluster: ClusterSnapshot): readonly PodResource[] {
   );
 }
 
-/** What the webhook would do with the pod now. The injection settings do not affect the result. */
+/**
+ * Returns the injection decision that the webhook would make for the pod now. The injection settings do not affect the
+ * result.
+ */
 export function decide(cluster: ClusterSnapshot, pod: PodResource): Injection {
   const { namespace = '' } = pod.metadata;
   return injectSidecar(pod, { namespace, namespaceLabels: labelsOf(cluster, namespace) }, SETTINGS);

@@ -16,7 +16,7 @@ export const OPERATOR_RESOURCES = {
   limits: { memory: '2Gi' },
 } as const;
 
-/** What two operators and etcd need, by quota resource name. A test compares it with the chart. */
+/** The resources that two operators and etcd need, by quota resource name. A test compares it with the chart. */
 export const CHART_NEEDS: Readonly<Record<string, string>> = {
   'requests.cpu': '300m',
   'requests.memory': '704Mi',

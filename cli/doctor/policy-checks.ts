@@ -64,7 +64,7 @@ const unmatched: Check = {
   name: 'policy-part-without-effect',
   title: 'A model, agent or label in a policy matches nothing, or an override or a stop has expired.',
   severity: 'risk',
-  // The operator also knows the names in the usage history, so its status is the one source.
+  // Rely on the status written by the operator, which also takes names in the usage history into account.
   find: ({ policies }) =>
     policies.flatMap((resource) => {
       const { status, message, observedGeneration } = conditionOf(mapOf(resource.status), 'Warning');
@@ -150,7 +150,7 @@ function findIdleRules(
   const annotated = cluster.pods.flatMap(({ metadata: { namespace, name, annotations } }) =>
     selected.has(`${namespace}/${name}`) ? [annotations ?? {}] : [],
   );
-  // Behind a forward proxy any host may be a tool server, and an upstream.
+  // With the forward proxy enabled, any host may be a tool server or an upstream.
   if (annotated.some((annotations) => annotations[POD_KEYS.forwardProxy.key] === 'true')) return [];
   const given = annotated.flatMap((annotations) => {
     const read = readPodKey(POD_KEYS.upstreams, annotations);
@@ -170,7 +170,7 @@ function findIdleRules(
 
 type Typo = { readonly key: string; readonly meant: readonly [key: string, value: string] };
 
-/** Finds the first requirement that no pod meets and that is close to a label which pods have. */
+/** Finds the first selector requirement that matches no pod but closely resembles an existing pod label. */
 function findTypo(selector: Selector, pods: readonly LabelSet[]): Typo | undefined {
   for (const requirement of selector) {
     if (

@@ -26,7 +26,10 @@ export function selectablePods({ pods, namespaces }: ClusterSnapshot): Selectabl
   };
 }
 
-/** The valid policies with their pods. Pending and ended pods count too, because an agent may run only once an hour. */
+/**
+ * The valid policies with their pods. Pending and terminated pods count too, because an agent may run only once an
+ * hour.
+ */
 export function selectingPolicies(cluster: ClusterSnapshot): readonly SelectingPolicy[] {
   const view = selectablePods(cluster);
   return cluster.policies.flatMap((resource) => {

@@ -1,11 +1,11 @@
-// Names a policy resource in findings and in kubectl commands.
+// Formats policy resource names for findings and kubectl commands.
 
 import { mapOf } from '../../core/common/plain-value.ts';
 import type { PolicyKind } from '../../core/policy/description.ts';
 import type { Resource } from '../../operator/kube/api/resource.ts';
 import { POLICY_PLURALS } from '../../operator/kube/policies/policy-resource.ts';
 
-/** `ratelimitpolicy agents/code-review`. */
+/** Formats a policy for a finding, such as `ratelimitpolicy agents/code-review`. */
 export function whereOf({ kind, metadata }: Resource): string {
   const { namespace, name } = mapOf(metadata);
   const words = namespace === undefined ? name : `${namespace}/${name}`;

@@ -56,13 +56,13 @@ export const QUOTA_CHECKS: readonly Check[] = [rangeWithoutRoom, quotaWithoutRoo
 /** The pods of one workload. */
 type PlannedPods = {
   readonly namespace: string;
-  /** TYPE/NAME. */
+  /** The workload, as TYPE/NAME. */
   readonly workload: string;
   readonly count: number;
-  /** Whether a rolling update starts a new pod before it ends an old one. */
+  /** Whether a rolling update starts a new pod before it terminates an old one. */
   readonly surges: boolean;
   readonly withoutSidecar: PodResource['spec'];
-  /** The same as `withoutSidecar` for pods that get none. */
+  /** The pod spec after injection. Equal to `withoutSidecar` for pods that are not injected. */
   readonly withSidecar: PodResource['spec'];
   readonly noRoom?: NoRoom;
 };
@@ -83,7 +83,7 @@ function plannedIn(
   return [...namespaces].flatMap((namespace) => plannedPods(cluster, namespace, read.settings));
 }
 
-/** One finding for all amounts of the quota that are too small because of sidecars. */
+/** Returns a single finding that lists every quota resource exceeded because of sidecars. */
 function findShortage(
   quota: ResourceQuota,
   planned: readonly PlannedPods[],
@@ -121,7 +121,7 @@ function demandOf(planned: readonly PlannedPods[], amountOf: (pods: PlannedPods)
   return { steady, rolling: steady + Math.max(0, ...planned.filter(({ surges }) => surges).map(amountOf)) };
 }
 
-/** As the API server decides it: `podMatchesScopeFunc` in pkg/quota/v1/evaluator/core/pods.go of Kubernetes. */
+/** Mirrors `podMatchesScopeFunc` in pkg/quota/v1/evaluator/core/pods.go of Kubernetes. */
 function isInScope(
   { scopeName, operator, values = [] }: QuotaScope,
   spec: PodResource['spec'],

@@ -1,4 +1,4 @@
-// Prints the findings of a doctor.
+// Prints doctor findings.
 
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
@@ -28,7 +28,7 @@ function printCauses(found: readonly Diagnosis[], terminal: Terminal): void {
     terminal.err(`left out, because they follow from these: ${leftOut} more; --json lists them\n`);
 }
 
-/** The fix ends the line, so that it can be copied. */
+/** Formats a finding with the fix last, so that it is easy to copy. */
 function describe({ check, severity, where, problem, note, fix }: Diagnosis): string {
   const before = note === undefined ? '' : ` Note: ${note}.`;
   return toPrintable(

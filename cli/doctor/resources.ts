@@ -1,4 +1,4 @@
-// Types of the Kubernetes resources that the checks read. They are raw JSON of the API server.
+// Types of the Kubernetes resources that the checks read. They are raw JSON from the API server.
 
 import type * as k8s from '@kubernetes/client-node';
 import type { LabelSet } from '../../core/policy/value/selector.ts';
@@ -19,7 +19,7 @@ export type PodResource = LabelledResource & Pod & Json<Pick<k8s.V1Pod, 'status'
 
 export type ContainerStatus = Json<k8s.V1ContainerStatus>;
 
-/** The values of `state.waiting.reason` with which the kubelet reports that it cannot get an image. */
+/** The values of `state.waiting.reason` with which the kubelet reports that it cannot pull an image. */
 export const PULL_FAILURES: ReadonlySet<string> = new Set([
   ...['ErrImagePull', 'ImagePullBackOff', 'ErrImageNeverPull', 'InvalidImageName', 'ImageInspectError'],
   ...['RegistryUnavailable', 'SignatureValidationFailed'],

@@ -1,4 +1,4 @@
-// Checks that sidecars run, are connected, and have the version of the control plane.
+// Checks that sidecars are running, connected, and on the same version as the control plane.
 
 import { quoted } from '../../core/stops/target-words.ts';
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
@@ -58,7 +58,7 @@ const outOfMemory: Check = {
     return toFindings(
       governedPods(cluster).filter(({ status }) => status?.lastState?.terminated?.reason === 'OOMKilled'),
       (pods) => `the sidecars of ${countPods(pods)} ran out of memory`,
-      // An old operator still injects the old memory limit, so wait until all have ended.
+      // An old operator still injects the old memory limit, so wait until all old operators have terminated.
       (group) => ({ fix: `${upgrade} && ${untilReplaced(cluster, operator)} && ${restartOf(group)}` }),
     );
   },
@@ -177,11 +177,11 @@ function steadyPods(cluster: ClusterSnapshot): readonly GovernedPod[] {
   );
 }
 
-/** The pods whose sidecars are known to be connected to no operator. */
+/** Returns the pods whose sidecars are known to be disconnected from all operators. */
 export function unconnectedPods(cluster: ClusterSnapshot): readonly GovernedPod[] {
   const views = cluster.replicas.flatMap(({ control }) => control ?? []);
   const answering = new Set(views.map(({ replica }) => replica));
-  // The sidecars may be connected to a replica that did not answer.
+  // The sidecars may be connected to a replica that did not respond.
   if (views.length === 0 || views.some(({ replicas }) => replicas.some(({ name }) => !answering.has(name))))
     return [];
   const connected = new Set(views.flatMap(({ sidecars }) => sidecars.map(nameOf)));
@@ -194,10 +194,13 @@ function toUpgrade({ namespace }: PodGroup): Fix {
   return { fix: `kubectl flyball upgrade -n ${namespace}` };
 }
 
-/** NAMESPACE/NAME of the pods whose connected sidecars follow no labels, and so have the wrong policies. */
+/**
+ * NAMESPACE/NAME of the pods whose connected sidecars do not track label changes and therefore enforce the wrong
+ * policies.
+ */
 function findMisselectedPods(cluster: ClusterSnapshot): ReadonlySet<string> {
   const sidecars = cluster.replicas.flatMap(({ control }) => control?.sidecars ?? []);
-  // During an upgrade, a replica of an earlier version lists every sidecar as if it did not follow.
+  // During an upgrade, an older replica reports every sidecar as not tracking labels.
   const following = new Set(sidecars.filter(({ followsLabels }) => followsLabels).map(nameOf));
   const fixed = new Set(sidecars.map(nameOf).filter((name) => !following.has(name)));
   const { pods, namespaceLabels } = selectablePods(cluster);
@@ -221,7 +224,7 @@ function isRolledOut(cluster: ClusterSnapshot, operator: WorkloadResource): bool
   );
 }
 
-/** The command that waits until the current pods of an operator have ended. */
+/** The command that waits until the current pods of an operator have terminated. */
 function untilReplaced(cluster: ClusterSnapshot, operator: WorkloadResource): string {
   const { name, namespace } = operator.metadata;
   const pods = operatorPods(cluster, operator).map(({ metadata }) => `pod/${metadata.name}`);
@@ -230,7 +233,7 @@ function untilReplaced(cluster: ClusterSnapshot, operator: WorkloadResource): st
     : `kubectl wait --for=delete ${pods.join(' ')} -n ${namespace} --timeout=5m`;
 }
 
-/** The fix that shows the log of a sidecar, which says why it has no control plane. */
+/** Returns a fix that prints the sidecar's log, which shows why it cannot reach the control plane. */
 function lookAtLog(cluster: ClusterSnapshot, { metadata: { name, namespace } }: PodResource): Fix {
   const between = orNetworkPolicy(cluster, namespace, operatorsOf(cluster)[0]?.metadata.namespace);
   return {

@@ -130,7 +130,7 @@ export function configurationOf(
   return webhookConfigurations.find(({ metadata }) => metadata.name === serviceOf(operator));
 }
 
-/** Converts NAMESPACE/NAME to arguments of kubectl. */
+/** Converts NAMESPACE/NAME to kubectl arguments. */
 function nameOf(pod: string): string {
   const [namespace, name] = pod.split('/');
   return `${name} -n ${namespace}`;

@@ -56,7 +56,7 @@ const TABLE = {
   json: EXPLAIN_JSON,
 } as const;
 
-/** Resolves a decision id to policy, limit, revision, key and numbers. */
+/** Looks up a decision by id and prints its policy, limit, revision, key and amounts. */
 export const explain: Command<typeof TABLE> = reportingProblems({
   name: 'explain',
   summary: 'why a call was allowed, held or denied',
@@ -75,7 +75,7 @@ export const explain: Command<typeof TABLE> = reportingProblems({
   table: TABLE,
   problemExitCode: EXIT.failed,
   run: async ({ settings, given, words, terminal, fail }) => {
-    // After --from, a word that names a file is another part of the log.
+    // With --from, a positional argument that is a file path is treated as an additional log file.
     const id = words.find(isDecisionId) ?? words.find((word) => !(settings.from && existsSync(word)));
     const parts = words.filter((word) => word !== id);
     const from = settings.from?.concat(parts);
@@ -105,7 +105,10 @@ export const explain: Command<typeof TABLE> = reportingProblems({
   },
 });
 
-/** Searches the logs `from`, else the sidecar at `base`, else this machine. Rejects with a Problem. */
+/**
+ * Finds the last denial in the `from` logs if given, otherwise in the sidecar at `base`, otherwise locally. Rejects
+ * with a Problem.
+ */
 function findLastDenial(
   from: readonly string[] | undefined,
   base: URL | undefined,
@@ -122,8 +125,8 @@ function describeNoDenial(from: readonly string[] | undefined, base: URL | undef
 }
 
 /**
- * Looks up a decision in the saved decisions of ended runs and at the running sidecar. Rejects with a Problem if it is
- * not saved and no sidecar answers.
+ * Looks up a decision in the saved decisions of finished runs and at the running sidecar. Rejects with a Problem if it
+ * is not saved and no sidecar responds.
  */
 async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Promise<LogEntry | undefined> {
   const saved = await findSavedDecision(userStateFolder(env), id);
@@ -143,7 +146,7 @@ async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Prom
 
 /**
  * Fetches a decision from a sidecar; undefined if the sidecar does not have it. Rejects with a Problem if no sidecar
- * answers.
+ * responds.
  */
 export async function fetchDecision(base: URL, id: string): Promise<LogEntry | undefined> {
   const fetched = await getView(base, `/v1/decisions/${encodeURIComponent(id)}`);
@@ -272,7 +275,7 @@ function describeLimit(limit: LimitLine, { priceGuessed }: DecisionLine): string
     : `${bound}, left ${amount(limit.remaining)}, requested ${priceGuessed && unit === 'USD' ? '~' : ''}${amount(limit.requested)}`;
 }
 
-/** The sentences with which the denial explained the numbers of this limit. */
+/** Returns the sentences from the denial message that explain this limit's amounts. */
 function describeCauses(limit: LimitLine, decision: DecisionLine): string[] {
   const unit = UNITS.find((known) => known === limit.unit);
   const isShort = decision.waitMs > 0 || decision.class === 'EXHAUSTED';

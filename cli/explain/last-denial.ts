@@ -18,8 +18,8 @@ export async function lastDenialIn(files: readonly string[]): Promise<LogEntry |
 }
 
 /**
- * The last denial of this user's running processes and ended runs. Rejects with a Problem if a process does not respond
- * in time, since it may have a later one.
+ * The last denial of this user's running processes and finished runs. Rejects with a Problem if a process does not
+ * respond in time, since it may have a later one.
  */
 export async function lastDenialHere(env: NodeJS.ProcessEnv): Promise<LogEntry | undefined> {
   const running = findLocalSidecars(env).map(async (sidecar) => {

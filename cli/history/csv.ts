@@ -3,10 +3,10 @@
 
 import { toPrintable } from '../../lib/runtime/printable.ts';
 
-/** Longer than all names of one row together. */
+/** The maximum cell length, which exceeds the combined length of all names in a row. */
 const MAX_CELL = 8_192;
 
-/** Each row ends with CRLF. */
+/** Formats rows as CSV with CRLF line endings. */
 export function toCsv(rows: readonly (readonly string[])[]): string {
   return rows.map((row) => `${row.map(toCell).join(',')}\r\n`).join('');
 }

@@ -1,4 +1,4 @@
-// Usage in the columns of FOCUS 1.2, the FinOps Foundation's format for cost data (focus.finops.org).
+// Exports usage in FOCUS 1.2, the FinOps Foundation's format for cost data (focus.finops.org).
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import { toUsd } from '../../core/call/usd.ts';

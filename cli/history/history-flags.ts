@@ -31,7 +31,7 @@ function groupList(): SettingParser<readonly ReportGroup[]> {
   };
 }
 
-/** Only the names of labels and claims have a case. */
+/** Normalizes a group name. Only label and claim names are case-sensitive. */
 function toGroupName(text: string): string {
   return /^(?:label|claim):/.test(text) ? text : text.toLowerCase();
 }
@@ -67,7 +67,7 @@ export type UsageRequest = {
   readonly form: (typeof FORMS)[number] | 'table';
 };
 
-/** Throws a Problem (INVALID) that names the flag and the fix. */
+/** Parses the flags into a query. Throws a Problem (INVALID) that includes the invalid flag and the fix. */
 export function readHistoryFlags(flags: HistoryFlags, now: Now): UsageRequest {
   const [form = 'table', second] = FORMS.filter((name) => flags[name]);
   if (second !== undefined) throw conflict(`--${form}`, `--${second}`);

@@ -11,13 +11,21 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { listOpenJobs } from '../../sidecar/late/sqlite-late-store.ts';
 
 export type HistorySource = {
-  /** The source in messages: `in DIR`, `at URL`. */
+  /** How messages refer to the source, such as `in DIR` or `at URL`. */
   readonly name: string;
   /** A hint about other sources, shown if this one has no calls. */
   readonly elsewhere?: string;
-  /** Rejects with a Problem that says what to do. */
+  /**
+   * Returns the matching usage rows.
+   *
+   * @throws Problem if the source cannot be read. The message includes the fix.
+   */
   query(query: HistoryQuery): Promise<readonly HistoryRow[]>;
-  /** Rejects with a Problem, for example if the source is an earlier version. */
+  /**
+   * Lists unfinished jobs.
+   *
+   * @throws Problem on failure, for example if the source runs an older version.
+   */
   openJobs(): Promise<readonly OpenJob[]>;
 };
 

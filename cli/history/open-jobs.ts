@@ -37,7 +37,7 @@ export function describeOpenJobs(jobs: readonly OpenJob[], style: OutputStyle): 
   return ['', ...wrapLine(intro, style.columns), '', ...table, ...more, ''].join('\n');
 }
 
-/** The sentence for a process that ends while its jobs are open. Its summary does not include their cost. */
+/** Returns the message printed when a process exits with unfinished jobs, whose cost is missing from its summary. */
 export function describeLeftOpen(jobs: readonly OpenJob[]): string {
   const count = new Set(jobs.map(({ id }) => id)).size;
   const subject = count === 1 ? '1 new job is' : `${count} new jobs are`;

@@ -1,4 +1,4 @@
-// What each agent spent lately, for `flyball usage` without flags.
+// Recent spending per agent, shown by `flyball usage` without flags.
 
 import { toCachedShare } from '../../core/history/cache-usage.ts';
 import type { UsageAmounts } from '../../core/history/hour-sum.ts';
@@ -16,7 +16,10 @@ import { totalOf } from './show-history.ts';
 
 const MAX_AGENTS = 10;
 
-/** A table of the agents that spent the most in the last seven days; '' without calls. Rejects as the source does. */
+/**
+ * A table of the agents that spent the most in the last seven days; '' if there were no calls. Propagates errors from
+ * the source.
+ */
 export async function describeRecentSpending(
   source: HistorySource,
   now: Now,

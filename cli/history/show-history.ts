@@ -1,4 +1,4 @@
-// Prints who spent what: as a table, JSON or CSV.
+// Prints usage history as a table, JSON or CSV.
 
 import { toUsd } from '../../core/call/usd.ts';
 import { isTimeZone } from '../../core/common/calendar.ts';
@@ -22,7 +22,7 @@ import type { UsageRequest } from './history-flags.ts';
 import type { HistorySource } from './history-source.ts';
 import { describeOpenJobs } from './open-jobs.ts';
 
-/** Column heads, keyed by the field names of JSON and CSV. */
+/** Column headings, keyed by the field names of JSON and CSV. */
 const TITLES = {
   calls: 'calls',
   held: 'held',
@@ -42,7 +42,7 @@ export function readNow(): Now {
   return { wallMs: Date.now(), timeZone: isTimeZone(timeZone) ? timeZone : 'UTC' };
 }
 
-/** Queries the history and prints it. Resolves to the exit code. Rejects with the Problems of the source. */
+/** Queries the history and prints it. Resolves to the exit code. Propagates errors from the source. */
 export async function showHistory(
   source: HistorySource,
   request: UsageRequest,
@@ -52,7 +52,7 @@ export async function showHistory(
   const { now } = request;
   const query = { ...request.span, by: toHistoryGroups(request.groups), where };
   const found = await source.query(query).catch((error: unknown) => {
-    // An earlier version rejects these columns, and its charges are complete without them.
+    // Older versions reject these columns, but still report complete charges without them.
     if (request.form !== 'focus' || toProblem(error).code !== 'INVALID') throw error;
     return source.query({
       ...query,
@@ -176,7 +176,7 @@ function toNothing({ name, elsewhere }: HistorySource, time: string): string {
   return `No call is recorded ${name} ${time}.\n${elsewhere === undefined ? '' : `${elsewhere}\n`}`;
 }
 
-/** The models with a guessed price, as far as the rows show them. */
+/** Lists the models with a guessed price, if the rows are grouped by model. */
 function modelsOf(rows: readonly ReportRow[], groups: UsageRequest['groups']): string {
   const at = groups.indexOf('model');
   if (at < 0) return 'the models that --by model marks';

@@ -25,7 +25,7 @@ export type SpentToday = {
 const MAX_AGENTS = 3;
 const MAX_NAME = 40;
 
-/** Undefined if the source has no history, or the query fails. */
+/** Fetches today's spend. Returns undefined if the source has no history or the query fails. */
 export async function fetchSpentToday(source: HistorySource): Promise<SpentToday | undefined> {
   const now = readNow();
   const [{ fromMs, toMs }, by] = [spanAt('day', now), ['namespace', 'agent'] as const];
@@ -43,7 +43,7 @@ export async function fetchSpentToday(source: HistorySource): Promise<SpentToday
   return { calls, spendMicros, agents, guessedMicros };
 }
 
-/** Adds a line with today's spend to the head of a page, unless nothing was spent. */
+/** Adds a line with today's spend to the header of the `top` screen, unless nothing was spent. */
 export function withSpentToday(lines: readonly string[], today: SpentToday | undefined): readonly string[] {
   if (today === undefined || today.spendMicros === 0) return lines;
   const most = today.agents.map((each) => `${nameOf(each)} ${toDollars(each)}`);

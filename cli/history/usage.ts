@@ -1,4 +1,4 @@
-// `flyball usage`: who spent what, and how much of each budget is used. Both persist across restarts.
+// `flyball usage`: shows spending history and budget usage. Both persist across restarts.
 
 import { isDone } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
@@ -153,7 +153,7 @@ async function showBudgets(folder: string, settings: Settings, terminal: Termina
   return EXIT.ok;
 }
 
-/** The budgets of the current period that have usage or an extra amount since their last reset. */
+/** The budgets of the current period that have usage or a top-up since their last reset. */
 function budgetsIn(folder: string): UseRecord[] {
   return listUse(folder).filter((record) => {
     const { units = 0, resetUnits = 0 } = record.extras ?? {};
@@ -185,7 +185,7 @@ async function reset(folder: string, limit: string, terminal: Terminal): Promise
   return records.every(({ result }) => isDone(result));
 }
 
-/** Extra amounts have their own column, so that the real usage stays visible. */
+/** Renders the budget table. Top-ups have their own column, so that the real usage stays visible. */
 function render(budgets: readonly UseRecord[], style: OutputStyle): string {
   const hasExtras = budgets.some(({ extras }) => extras !== undefined);
   const head = ['limit', 'key', 'used', 'of', ...(hasExtras ? ['extra'] : []), 'unit', 'until'];

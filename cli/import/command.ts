@@ -39,7 +39,7 @@ const TABLE = {
   },
 } as const;
 
-/** Prints the policies. What has no counterpart is named on standard error, and in comments. */
+/** Prints the policies. Unsupported settings are reported on standard error and in comments. */
 export const importLimits: Command<typeof TABLE> = {
   name: 'import',
   summary: 'write policies from an OpenClaw or LiteLLM configuration',
@@ -66,12 +66,12 @@ export const importLimits: Command<typeof TABLE> = {
   },
 };
 
-/** As for LiteLLM, and not as for kubectl, a key beside `<<` always wins. */
+/** An explicit key always overrides one merged with `<<`. This matches LiteLLM but differs from kubectl. */
 const AS_TEXT = { schema: 'failsafe', customTags: [], merge: true };
 
 const MAX_ALIASES = 10_000;
 
-/** An object with a comment of JSON5 in or before it. YAML would take the comment for a part of the next key. */
+/** Matches an object that contains or follows a JSON5 comment. YAML would parse the comment as part of the next key. */
 const COMMENTED_OBJECT = /^\s*(?:\/[/*].*?\{|\{(?:.*?[\s,[{])?\/[/*])/s;
 
 async function read(path: string): Promise<PolicyFile> {
@@ -112,7 +112,7 @@ function translate({ name, text }: PolicyFile, pricesPath: string | undefined, t
   say(`flyball import: rules written: ${rules.length}, settings not imported: ${leftOut.length}`);
 }
 
-/** Names the other settings too, because one of them may be a limit that no pattern here knows. */
+/** Lists the ignored settings, in case one of them is a limit that the importer does not recognize. */
 function describeUnread(values: readonly SourceValue[]): string[] {
   const paths = values.map(({ path }) =>
     path
@@ -128,7 +128,7 @@ function describeUnread(values: readonly SourceValue[]): string[] {
   );
 }
 
-/** Never overwrites a file. Returns what to tell the user. */
+/** Writes the price table and returns a message for the user. Never overwrites a file. */
 function writePrices(path: string, translation: Translation): string {
   const { prices } = translation;
   if (prices.size === 0) return `no price to import, so ${path} is not written`;
@@ -148,9 +148,9 @@ function writePrices(path: string, translation: Translation): string {
   return `prices written: ${prices.size}; ${use}`;
 }
 
-// Reads a configuration in YAML, JSON or JSON5. No message quotes the text, which holds keys.
+// Reads a configuration in YAML, JSON or JSON5. Errors never quote the input, because it contains API keys.
 
-/** The documents of a text. Throws a Problem (INVALID). */
+/** Parses the input into documents. Throws a Problem (INVALID). */
 function readSource(written: string): SourceValue[] {
   const text = toPlainText(written);
   const root = readJson5(text);
@@ -158,7 +158,7 @@ function readSource(written: string): SourceValue[] {
   return [new SourceValue(json5Data(root, text, 0), [], json5Place(root, 1))];
 }
 
-/** Undefined for a text that may be YAML, or several objects of JSON. */
+/** Parses JSON5. Returns undefined if the input may instead be YAML or a sequence of JSON objects. */
 function readJson5(text: string): ValueNode | undefined {
   try {
     return parseJson5(text, { mode: 'json5' }).body;

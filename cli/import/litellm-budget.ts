@@ -24,7 +24,7 @@ const SECONDS: Readonly<Record<string, number>> = {
   mo: 30 * DAY_SECONDS,
 };
 
-/** LiteLLM too resets `7d` on Mondays, and `30d` on the first of a month. */
+/** LiteLLM also resets `7d` on Mondays, and `30d` on the first of a month. */
 const PERIODS: ReadonlyMap<number, PeriodName> = new Map([
   [3_600, 'Hour'],
   [DAY_SECONDS, 'Day'],
@@ -38,24 +38,24 @@ const PERIODS: ReadonlyMap<number, PeriodName> = new Map([
 
 const LONGEST_WINDOW_SECONDS = 31 * DAY_SECONDS;
 
-/** A budget of the configuration. */
+/** A budget in the source configuration. */
 export type SourceBudget = {
   readonly limit: Pick<DraftLimit, 'name' | 'match' | 'per'>;
   readonly micros: number;
   readonly duration: SourceValue;
   readonly timeZone: string | undefined;
-  /** The settings that it comes from. */
+  /** The source settings that define the budget. */
   readonly from: readonly SourceValue[];
 };
 
-/** Infinity if the duration is not set; NaN if it is none. */
+/** Parses a duration into seconds. Returns Infinity if it is unset and NaN if it is invalid. */
 export function secondsOf({ isSet, text = '' }: SourceValue): number {
   if (!isSet) return Number.POSITIVE_INFINITY;
   const [, count, unit = ''] = /^(\d+)(mo|[smhdw])/.exec(WORDS.get(text.trim().toLowerCase()) ?? text) ?? [];
   return Number(count) * (SECONDS[unit] ?? Number.NaN);
 }
 
-/** Adds a budget if the duration is a period of the calendar, and else a rate. */
+/** Adds a budget if the duration is a calendar period, otherwise a rate. */
 export function addBudget(
   { limit, micros, duration, timeZone, from }: SourceBudget,
   translation: Translation,

@@ -9,7 +9,7 @@ import { addBudget, secondsOf } from './litellm-budget.ts';
 import type { SourceValue } from './source-value.ts';
 import { type Translation, toGlob } from './translation.ts';
 
-/** LiteLLM's providers that are other upstreams here than the one of their name. */
+/** Maps LiteLLM providers to Flyball upstreams where the names differ. */
 const UPSTREAMS: ReadonlyMap<string, readonly string[]> = new Map([
   ['vertex_ai', ['vertex', 'vertex-anthropic']],
   ['bedrock', ['bedrock', 'bedrock-openai', 'bedrock-anthropic']],
@@ -45,7 +45,7 @@ const MEASURES: readonly Measure[] = [
 /** The deployments that serve the calls of one `match`. */
 export type DeploymentGroup = {
   readonly name: string;
-  /** The names as calls have them, or one with a wildcard. */
+  /** The model names as they appear in calls, or a single wildcard pattern. */
   readonly models: readonly string[];
   readonly match: NonNullable<DraftLimit['match']>;
   readonly deployments: readonly SourceValue[];
@@ -73,7 +73,7 @@ export function translateModels(config: SourceValue, translation: Translation): 
   }
 }
 
-/** A setting of a deployment, from the first of the three places that has it. */
+/** Returns a deployment setting from the first of its three possible locations that defines it. */
 export function settingOf(deployment: SourceValue, key: string): SourceValue {
   const places = [deployment, deployment.field('litellm_params'), deployment.field('model_info')];
   return places.map((place) => place.field(key)).find(({ isSet }) => isSet) ?? deployment.field(key);
@@ -87,7 +87,7 @@ function limitOf(deployment: SourceValue, key: string, atOnce: SourceValue): Sou
   return usesDefault ? atOnce : settingOf(deployment, key);
 }
 
-/** A call may name LiteLLM's alias or the provider's model. Names with the same deployments share their limits. */
+/** A call may specify LiteLLM's alias or the provider's model. Names with the same deployments share their limits. */
 export function groupModels(deployments: readonly SourceValue[]): DeploymentGroup[] {
   const byAlias = Map.groupBy(deployments, (deployment) => toName(deployment.field('model_name').text));
   const byModel = Map.groupBy(deployments, (deployment) => modelOf(deployment).model);
@@ -138,7 +138,7 @@ function modelOf(deployment: SourceValue): { readonly provider: string; readonly
   return { provider: text.slice(0, Math.max(0, slash)), model: text.slice(slash + 1).replace(ROUTE, '') };
 }
 
-/** '' for a name that comes from the environment. */
+/** Returns the name, or '' if it references an environment variable. */
 function toName(name = ''): string {
   return name.startsWith('os.environ/') ? '' : name;
 }
@@ -149,7 +149,7 @@ function addMeasure(
   values: readonly SourceValue[],
   translation: Translation,
 ): void {
-  // A limit for each key is not one of a deployment: LiteLLM takes the lowest.
+  // Per-key limits are not summed across deployments: LiteLLM uses the lowest.
   const amount =
     limit.per === undefined
       ? sumOf({ name, unit: limit.unit }, values, translation)

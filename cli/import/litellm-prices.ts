@@ -17,10 +17,10 @@ const FIELDS = {
 
 const MILLION = 1_000_000;
 
-/** The price of one deployment, and the settings that it comes from. Undefined if it has none, or an unusable one. */
+/** A deployment's price and its source settings. `price` is undefined if it is missing or invalid. */
 type OwnPrice = { readonly price: DraftPrice | undefined; readonly from: readonly SourceValue[] };
 
-/** Adds a price for each name whose deployments all have the same. */
+/** Adds a price for each model name whose deployments all have the same price. */
 export function translatePrices(config: SourceValue, translation: Translation): void {
   for (const group of groupModels(config.field('model_list').children)) {
     const prices = group.deployments.map((deployment) => priceOf(deployment, translation));
@@ -42,7 +42,7 @@ export function renderPrices(prices: ReadonlyMap<string, DraftPrice>): string {
   return `${JSON.stringify({ extends: 'built-in', date, models: Object.fromEntries(prices) }, null, 2)}\n`;
 }
 
-/** As for LiteLLM, prices win over a `base_model`. */
+/** Returns a deployment's price. As in LiteLLM, explicit prices take precedence over `base_model`. */
 function priceOf(deployment: SourceValue, translation: Translation): OwnPrice {
   const fields = Object.entries(FIELDS)
     .map(([field, key]) => ({ field, value: settingOf(deployment, key) }))

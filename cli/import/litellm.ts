@@ -10,11 +10,11 @@ import type { Translation } from './translation.ts';
 
 const SECTIONS = ['model_list', 'litellm_settings', 'router_settings', 'general_settings'];
 
-/** The keys that limit or price something. The values of all other settings, credentials among them, are never read. */
+/** Matches keys that define a limit or price. The values of other settings, including credentials, are never read. */
 const LIMITING =
   /budget|(?:^|_)[io]?[rt]p[md](?:_|$)|parallel_requests|rate_limit|priority_reservation|max_iterations|reset_time|_size_mb$|_requests_per_worker|_per_(?:minute|day)$|cost_per|token_cost|cost_(?:discount|margin)|pricing|base_model/;
 
-/** By the first pattern that the keys of a setting match. */
+/** Reasons for skipping a setting. The first pattern that matches its keys applies. */
 const REASONS: readonly (readonly [RegExp, string])[] = [
   [
     /cost_(?:discount|margin)/,
@@ -50,12 +50,12 @@ const NOTES = [
   "A model's rpm and tpm are enforced here, also where LiteLLM only routes by them.",
 ];
 
-/** Whether the document is such a configuration, or the values of LiteLLM's Helm chart. */
+/** Whether the document is a LiteLLM configuration or a values file for LiteLLM's Helm chart. */
 export function isLiteLlm(root: SourceValue): boolean {
   return configOf(root).field(...SECTIONS, 'include').isSet;
 }
 
-/** Adds the rules of the configuration, and leaves out its other limits. */
+/** Translates the configuration into rules, and records unsupported limits as skipped. */
 export function translateLiteLlm(root: SourceValue, translation: Translation): void {
   const config = configOf(root);
   for (const note of NOTES) translation.note(note);
@@ -78,7 +78,7 @@ function configOf(root: SourceValue): SourceValue {
 function reasonOf({ keys, text }: SourceValue): string | undefined {
   if (text === undefined) return undefined;
   const names = keys.filter((key) => typeof key === 'string');
-  // The budget for thinking is a parameter of a model.
+  // A thinking budget is a model parameter, not a limit.
   if (!names.some((name) => LIMITING.test(name)) || /thinking|budget_tokens/i.test(names.join()))
     return undefined;
   return (
@@ -116,7 +116,10 @@ function scopesOf(config: SourceValue, translation: Translation): (readonly [Sco
   ];
 }
 
-/** LiteLLM reads it only from `litellm_settings`. People also write it in `general_settings`, and mean the same. */
+/**
+ * LiteLLM reads the global budget only from `litellm_settings`, but users also put it in `general_settings` with the
+ * same intent.
+ */
 function generalBudget(own: SourceValue, general: SourceValue, translation: Translation): ScopeSettings {
   const [first, second] = own.field('max_budget').isSet ? [own, general] : [general, own];
   const budget = first.field('max_budget');

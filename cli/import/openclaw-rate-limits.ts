@@ -1,5 +1,5 @@
-// Translates a `rate_limits` block. OpenClaw's own schema has none, so the meanings follow the names of the settings.
-// A named session becomes an agent.
+// Translates a `rate_limits` block. OpenClaw's own schema does not define this block, so the semantics are inferred
+// from the setting names. A named session becomes an agent.
 
 import type { Unit } from '../../core/call/unit.ts';
 import { toAgentName } from '../naming/script-name.ts';
@@ -7,13 +7,13 @@ import type { DraftLimit } from '../policy/policy-draft.ts';
 import type { SourceValue } from './source-value.ts';
 import { type Translation, toGlob } from './translation.ts';
 
-/** The session whose limits hold for all that are not named. */
+/** The session entry whose limits apply to all unlisted sessions. */
 const DEFAULT = 'default';
 
 const RATE = /^(?:max_)?(?<what>\w+)_per_(?<window>second|minute|hour|day)$/;
 const SESSIONS = /^max_(?:parallel|concurrent)_sessions$/;
 
-/** An hour and a day are budgets, because a rate starts full with each run. */
+/** Hourly and daily limits become budgets, because a rate's bucket starts full on every run. */
 const BOUNDS: Readonly<Record<string, (limit: number) => Pick<DraftLimit, 'rates' | 'budget'>>> = {
   second: (limit) => ({ rates: [{ limit, window: '1s' }] }),
   minute: (limit) => ({ rates: [{ limit, window: '1m' }] }),
@@ -35,14 +35,17 @@ const UNITS: ReadonlyMap<string, Unit> = new Map([
   ['requests', 'Requests'],
 ]);
 
-/** Whom the settings of one block are for. `when` says the same as `limit.match`, and is absent for all agents. */
+/**
+ * The agents that a block applies to. `when` is equivalent to `limit.match`, and is omitted if the block applies to all
+ * agents.
+ */
 type Scope = {
   readonly name: string;
   readonly limit: Pick<DraftLimit, 'match' | 'per'>;
   readonly when?: string;
 };
 
-/** Adds the rules of the block, and leaves out all else that it has. */
+/** Translates the block into rules, and records its remaining settings as skipped. */
 export function translateRateLimits(block: SourceValue, translation: Translation): void {
   translateScope(block.field('global'), { name: 'global', limit: {} }, translation);
   const sessions = readSessions(block.field('sessions'), translation);
@@ -59,7 +62,9 @@ function reasonOf({ key, text }: SourceValue): string | undefined {
     : 'Flyball has no such setting';
 }
 
-/** Sessions are a list of entries with names, or a map by name. Leaves out those that get no agent of their own. */
+/**
+ * Reads sessions from a list of named entries or a map keyed by name. Skips sessions that do not map to a unique agent.
+ */
 function readSessions(
   list: SourceValue,
   translation: Translation,

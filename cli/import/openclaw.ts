@@ -1,4 +1,4 @@
-// Translates the configuration of an OpenClaw gateway (`openclaw.json`), with the meanings of version 2026.9.6.
+// Translates the configuration of an OpenClaw gateway (`openclaw.json`), using the semantics of version 2026.9.6.
 
 import { toAgentName } from '../naming/script-name.ts';
 import { isLiteLlm } from './litellm.ts';
@@ -10,7 +10,7 @@ const SECTIONS = ['agents', 'tools', 'gateway', 'channels', 'models', '$include'
 
 const DEFAULT_SUBAGENTS = 8;
 
-/** From OpenClaw's catalog of tools, which has more than its documentation. */
+/** Tool groups, taken from OpenClaw's tool catalog, which is more complete than its documentation. */
 const GROUPS: Readonly<Record<string, string>> = {
   fs: 'ls read write edit apply_patch',
   runtime: 'exec process code_execution secrets',
@@ -30,7 +30,7 @@ const GROUPS: Readonly<Record<string, string>> = {
 
 const NOT_IN_OPENCLAW_GROUP = `${GROUPS.fs} exec process canvas`.split(' ');
 
-/** The tools that a name stands for. A renamed tool has both names, because older gateways use the old one. */
+/** The tools that each name expands to. A renamed tool has both names, because older gateways use the old one. */
 const TOOLS: ReadonlyMap<string, readonly string[]> = new Map([
   ...Object.entries(GROUPS).map(([name, tools]) => [`group:${name}`, tools.split(' ')] as const),
   [
@@ -46,7 +46,7 @@ const TOOLS: ReadonlyMap<string, readonly string[]> = new Map([
   ['image', ['view_image', 'image']],
 ]);
 
-/** For the settings that limit model or tool calls, by the first pattern that their keys match. */
+/** Reasons for skipping a setting that limits model or tool calls. The first pattern that matches its keys applies. */
 const REASONS: readonly (readonly [RegExp, string])[] = [
   [/\$include$/, 'other files are not read: import each of them too, with the sections around it'],
   [
@@ -66,12 +66,12 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
   [/(?:budget|rate_?limits?|per_?(?:minute|hour|day))$/i, 'it has no counterpart in this place'],
 ];
 
-/** Whether the document is such a configuration. LiteLLM has some sections of the same names. */
+/** Whether the document is an OpenClaw configuration. Some section names overlap with LiteLLM's. */
 export function isOpenClaw(root: SourceValue): boolean {
   return root.field('rate_limits').isSet || (root.field(...SECTIONS).isSet && !isLiteLlm(root));
 }
 
-/** Adds the rules of the configuration, and leaves out its other limits. */
+/** Translates the configuration into rules, and records unsupported limits as skipped. */
 export function translateOpenClaw(root: SourceValue, translation: Translation): void {
   translateRateLimits(root.field('rate_limits'), translation);
   limitRuns(root, translation);
@@ -94,7 +94,10 @@ function reasonOf(value: SourceValue): string | undefined {
   return reason === undefined || limitsNothing(value) ? undefined : reason;
 }
 
-/** A run makes one model call at a time. Each kind of run has slots of its own, and Flyball sees only their sum. */
+/**
+ * A run makes one model call at a time. Each kind of run has its own concurrency limit, and Flyball sees only their
+ * sum.
+ */
 function limitRuns(root: SourceValue, translation: Translation): void {
   const defaults = root.field('agents').field('defaults');
   const main = defaults.field('maxConcurrent');
@@ -140,7 +143,7 @@ function denyToolsOf(agent: SourceValue, translation: Translation): void {
   }
 }
 
-/** The globs for one item of a `deny` list. None if it is left out. */
+/** Returns the globs for an item of a `deny` list, or an empty list if the item is skipped. */
 function toolsOf(item: SourceValue, translation: Translation): readonly string[] {
   const name = item.text?.trim().toLowerCase() ?? '';
   const tools = TOOLS.get(name);

@@ -1,4 +1,5 @@
-// A value in another program's configuration, with its line. All scalars are text, so that `no` and `007` stay names.
+// A value in another program's configuration, with its line number. All scalars are read as strings, so that `no` and
+// `007` stay names.
 
 import { isMap, listOf } from '../../core/common/plain-value.ts';
 
@@ -7,13 +8,13 @@ const NULL = /^(?:|~|null|Null|NULL|None)$/;
 /** Only keys that look like the name of a setting are shown: any other may be a credential. */
 const SETTING_NAME = /^(?=.{1,64}$)\$?[a-z][A-Za-z]{0,23}(?:_(?:[a-z]{1,16}|\d{1,3}(?:k|hr)))*$/;
 
-/** Anchors that refer to their own parents have no end. */
+/** Bounds recursion through circular YAML aliases. */
 export const MAX_DEPTH = 16;
 
-/** Where a value is written. */
+/** The source location of a value. */
 export type Place = { readonly line: number; placeOf(key: string | number): Place };
 
-/** A map, a list, a text, or nothing. */
+/** A map, a list, a string, or an unset value. */
 export class SourceValue {
   readonly keys: readonly (string | number)[];
   readonly #value: unknown;
@@ -26,7 +27,7 @@ export class SourceValue {
     this.#place = place;
   }
 
-  /** For a merged field, that of the map which it was merged into. */
+  /** The line number. For a merged field, this is the line of the map it was merged into. */
   get line(): number {
     return this.#place.line;
   }
@@ -35,25 +36,25 @@ export class SourceValue {
     return this.#value !== undefined;
   }
 
-  /** Undefined unless it is a scalar. */
+  /** The string value, or undefined if this is not a scalar. */
   get text(): string | undefined {
     return typeof this.#value === 'string' ? this.#value : undefined;
   }
 
-  /** Its own key; '' for the item of a list. */
+  /** The key in the parent map, or '' for a list item. */
   get key(): string {
     const last = this.keys.at(-1);
     return typeof last === 'string' ? last : '';
   }
 
-  /** Safe to print: `model_list[0].litellm_params.rpm`. */
+  /** The path of the value, such as `model_list[0].litellm_params.rpm`. Safe to print. */
   get path(): string {
     const show = (key: string | number): string =>
       typeof key === 'number' ? `[${key}]` : `.${SETTING_NAME.test(key) ? key : '*'}`;
     return this.keys.map(show).join('').replace(/^\./, '');
   }
 
-  /** The fields of a map or the items of a list, always as the same objects. */
+  /** The fields of a map or the items of a list. Repeated calls return the same instances. */
   get children(): readonly SourceValue[] {
     const value = this.keys.length < MAX_DEPTH ? this.#value : undefined;
     const entries = isMap(value) ? Object.entries(value) : [...listOf(value).entries()];
@@ -63,12 +64,12 @@ export class SourceValue {
     return this.#children;
   }
 
-  /** The items of a list. A single text counts as a list of one. */
+  /** The items of a list. A scalar is treated as a single-item list. */
   get items(): readonly SourceValue[] {
     return this.text === undefined ? this.children.filter(({ key }) => key === '') : [this];
   }
 
-  /** The first of these fields that is set. If none is, a value that is not set. */
+  /** Returns the first of these fields that is set, or an unset value if none is. */
   field(...names: readonly string[]): SourceValue {
     const fields = names.flatMap((name) => this.children.filter(({ key, isSet }) => key === name && isSet));
     return fields[0] ?? new SourceValue(undefined, [...this.keys, names[0] ?? ''], this.#place);

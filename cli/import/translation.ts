@@ -1,4 +1,4 @@
-// The rules and prices that were made from a configuration, and the lines that have no counterpart.
+// The result of an import: the generated rules and prices, and the settings that were skipped.
 
 import { METERED_UNITS, type Unit } from '../../core/call/unit.ts';
 import { readNumbers, toFix } from '../../core/common/spelling.ts';
@@ -21,25 +21,25 @@ const STRICT_COST_NOTE =
 
 const MICROS_PER_USD = 1_000_000;
 
-/** A leading zero is not accepted: it is octal for some readers. */
+/** Leading zeros are rejected because some parsers treat them as octal. */
 const NUMBER = /^(?:0|[1-9][\d_]*)?(?:\.\d+)?(?:e[-+]?\d+)?$/i;
 
-/** Every setting ends in a rule, in a price, among those that are left out, or among the unread. */
+/** Tracks the outcome of every setting: translated to a rule or price, skipped, or unread. */
 export class Translation {
   readonly rules: DraftRule[] = [];
   readonly prices = new Map<string, DraftPrice>();
-  /** What a reader of the result must know. */
+  /** Caveats to include in the generated output. */
   readonly notes = new Set<string>();
   readonly #keepsPrices: boolean;
   readonly #used = new Set<SourceValue>();
   readonly #reasons = new Map<SourceValue, string>();
 
-  /** Without `keepsPrices`, prices are left out. */
+  /** Prices are skipped unless `keepsPrices` is set. */
   constructor(keepsPrices: boolean) {
     this.#keepsPrices = keepsPrices;
   }
 
-  /** Sorted by line. */
+  /** The skipped settings, sorted by line. */
   get leftOut(): LeftOutSetting[] {
     return [...this.#reasons]
       .map(([{ line, path }, reason]) => ({ line, path, reason }))
@@ -47,8 +47,8 @@ export class Translation {
   }
 
   /**
-   * Adds a rule, below a comment that names its sources. Its rates become hard caps. If `check` would reject it, the
-   * sources are left out instead.
+   * Adds a rule, preceded by a comment that lists its sources. Its rates become hard caps. If `check` would reject it,
+   * the sources are skipped instead.
    */
   add(rule: DraftRule, from: readonly SourceValue[]): void {
     const sources = [...new Set(from)].filter(({ isSet }) => isSet);
@@ -67,7 +67,7 @@ export class Translation {
     this.rules.push(hard);
   }
 
-  /** Denies the tools to the calls for which `when` is true. */
+  /** Denies these tools for calls that match `when`. */
   restrict(all: readonly string[], when: string, from: SourceValue): void {
     for (let at = 0; at < all.length; at += MAX_ENTRIES) {
       const tools = all.slice(at, at + MAX_ENTRIES);
@@ -91,18 +91,18 @@ export class Translation {
     this.notes.add(text);
   }
 
-  /** Marks settings that need no rule of their own. */
+  /** Marks settings as handled without adding a rule. */
   use(...values: readonly SourceValue[]): void {
     for (const value of values) this.#used.add(value);
   }
 
-  /** The first reason for a value stays. Values that are not set are ignored. */
+  /** Records settings as skipped. Keeps the first reason given for each, and ignores unset values. */
   leaveOut(values: readonly SourceValue[], reason: string): void {
     for (const value of values)
       if (value.isSet && !this.#reasons.has(value)) this.#reasons.set(value, reason);
   }
 
-  /** Leaves out each outermost unread setting from `value` down for which `reasonOf` has a reason. */
+  /** Walks the tree from `value` and skips each outermost unread setting for which `reasonOf` returns a reason. */
   leaveOutRest(value: SourceValue, reasonOf: (value: SourceValue) => string | undefined): void {
     if (this.#isSettled(value)) return;
     const reason = reasonOf(value);
@@ -110,7 +110,7 @@ export class Translation {
     else for (const child of value.children) this.leaveOutRest(child, reasonOf);
   }
 
-  /** The outermost settings below `value` of which nothing is used or left out. */
+  /** Returns the outermost settings under `value` that contain no used or skipped values. */
   unreadIn(value: SourceValue): SourceValue[] {
     if (this.#isSettled(value)) return [];
     return value.children.flatMap((child) =>
@@ -127,8 +127,8 @@ export class Translation {
   }
 
   /**
-   * The amount in whole units, or `count` times the amount in micro-dollars. Undefined if it is not set, or no amount:
-   * it is then left out.
+   * The amount in whole units, or `count` times the amount in micro-dollars. Returns undefined if the value is unset or
+   * invalid; an invalid value is recorded as skipped.
    */
   amountOf(value: SourceValue, unit: Unit, count = 1): number | undefined {
     const text = value.text?.trim() ?? '';
@@ -142,12 +142,12 @@ export class Translation {
   }
 }
 
-/** What `Translation.amountOf` returned, as a policy has it. */
+/** Converts a result of `Translation.amountOf` to its representation in a policy. */
 export function toWritten(unit: Unit, amount: number): number | string {
   return unit === 'USD' ? toAmountOf(unit, amount) : amount;
 }
 
-/** A glob that matches the name. It has `?` for each character that no glob may have, such as a space. */
+/** Returns a glob that matches the name. Characters that are invalid in globs, such as spaces, become `?`. */
 export function toGlob(name: string): string {
   return name.replace(/[\s()[\]{}|^$\\]/g, '?');
 }

@@ -1,4 +1,4 @@
-// `flyball init [PATH]`: writes a first policy.
+// `flyball init [PATH]`: creates a starter policy.
 
 import { lstatSync, writeFileSync } from 'node:fs';
 import { basename, dirname, extname, join } from 'node:path';
@@ -51,7 +51,7 @@ const QUESTIONS: readonly Question[] = [
 
 const HEAD = ['Edit this file at any time: a running flyball reads it again. flyball check finds mistakes.'];
 
-/** Writes one new file, and never changes one that exists. */
+/** Creates a policy file. Never modifies an existing file. */
 export const init: Command<typeof TABLE> = reportingProblems({
   name: 'init',
   summary: 'write a first policy',
@@ -85,7 +85,7 @@ export const init: Command<typeof TABLE> = reportingProblems({
   },
 });
 
-/** Asks until the answer is valid. Throws a Problem for an invalid flag. */
+/** Prompts until the input is valid. Throws a Problem for an invalid flag. */
 async function ask(
   { setting, text, rulesOf }: Question,
   { settings, given, terminal }: Invocation<typeof TABLE>,
@@ -123,7 +123,7 @@ function toolRules(answer: string): DraftRule[] {
   return answer === NO_TOOLS ? [] : deniedToolRules(answer);
 }
 
-/** A link that leads nowhere counts too. */
+/** Whether the path exists, including as a dangling symlink. */
 function isTaken(file: string): boolean {
   return attempt(() => lstatSync(file)) !== undefined;
 }

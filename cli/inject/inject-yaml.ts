@@ -1,5 +1,5 @@
-// Injects sidecars into the workloads of a YAML text. Documents without an injection stay unchanged, except for byte
-// order marks and the line end CR.
+// Injects sidecars into the workloads in a YAML file. Documents without an injection stay unchanged, except for byte
+// order marks and CR line endings.
 
 import { type Document, isAlias, isScalar, isSeq, visit } from 'yaml';
 import { parseJsonText } from '../../core/common/json-text.ts';
@@ -16,7 +16,7 @@ import {
   type YamlDocument,
 } from '../policy/yaml-document.ts';
 
-/** What was decided about one pod. */
+/** The injection result for one pod. */
 export type InjectedPod = { readonly found: FoundPod; readonly injection: Injection };
 
 export type InjectedYaml =
@@ -27,9 +27,9 @@ export type InjectedYaml =
 /** A pod or a pod template, with its path in the resource. */
 type FoundPod = {
   readonly path: readonly (string | number)[];
-  /** A template has the owner reference that its pods will have. */
+  /** For a template, includes the owner reference that its pods will have. */
   readonly pod: Pod;
-  /** `Deployment coder`. */
+  /** The resource's kind and name, such as `Deployment coder`. */
   readonly resource: string;
   readonly namespace: string | undefined;
 };
@@ -46,7 +46,7 @@ const POD_PATHS: Readonly<Record<string, readonly string[]>> = {
   'batch/v1 CronJob': ['spec', 'jobTemplate', 'spec', 'template'],
 };
 
-/** Puts sidecars into all pods of the text for which `inject` gives a patch. Comments stay. */
+/** Injects a sidecar into every pod for which `inject` returns a patch. Preserves comments. */
 export function injectYaml(text: string, inject: (found: FoundPod) => Injection): InjectedYaml {
   const documents = readDocuments(text);
   if (documents.length === 0) return { kind: 'read', text, pods: [] };
@@ -71,7 +71,7 @@ function problemsOf(document: YamlDocument): string[] {
     parsed.toJS();
     return [];
   } catch (error) {
-    // The library finds wrong aliases and merges only now.
+    // The YAML library only detects invalid aliases and merges at this stage.
     const { line } = positionAt(parsed.range[0]);
     return [`the document at line ${line}: ${error instanceof Error ? error.message : error}`];
   }
@@ -109,12 +109,12 @@ function apply(
   else document.setIn(steps, document.createNode(value));
 }
 
-/** Are lists written without indentation, as kubectl does? */
+/** Whether lists are unindented, as in kubectl output. */
 function isFlush(text: string): boolean {
   return /^( *)[^\s#-][^\n]*:[ \t]*\n\1- /m.test(text);
 }
 
-/** A merge key counts too: a path does not lead through it. */
+/** Whether the document contains an alias or a merge key. Paths cannot be resolved through either. */
 function hasAlias(document: Document): boolean {
   let found = false;
   visit(document, {

@@ -22,7 +22,7 @@ import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { type InjectedPod, injectYaml } from './inject-yaml.ts';
 
-/** Where workloads are read from. */
+/** The flag that specifies the input manifests. */
 export const INJECT_FILE = {
   flag: '-f',
   parser: string('FILE'),
@@ -44,7 +44,7 @@ const TABLE = {
 /** Maximum length of a message line. */
 const MAX_LINE = 4_096;
 
-/** Writes the same workloads with sidecars. */
+/** Prints the input workloads with sidecars injected. */
 export const inject: Command<typeof TABLE> = reportingProblems({
   name: 'inject',
   summary: 'put the sidecar into workloads of Kubernetes',
@@ -83,10 +83,10 @@ export const inject: Command<typeof TABLE> = reportingProblems({
   },
 });
 
-/** What is known about the cluster in which the workloads will run. */
+/** Information about the cluster in which the workloads will run. */
 export type InjectionTarget = {
   readonly settings: InjectionSettings;
-  /** Describes the namespace of a workload, which may name none. */
+  /** Describes a workload's namespace. `namespace` is undefined if the manifest omits it. */
   placeOf(namespace: string | undefined): InjectionPlace;
 };
 
@@ -121,7 +121,7 @@ async function read(file: string): Promise<string> {
   }
 }
 
-/** kubectl passes such characters on, and a ConfigMap may need them. */
+/** Warns about unusual characters instead of rejecting them: kubectl accepts them, and a ConfigMap may need them. */
 function describeOddCharacter(text: string): string[] {
   const odd = describeFirstOdd(toPlainLines(text));
   return odd === undefined ? [] : [`warning: ${odd}`];
@@ -142,7 +142,7 @@ function describe({ found: { resource }, injection }: InjectedPod): string[] {
   }
 }
 
-/** Replaces the Markdown links of a text for docs/reference/pods.md with the paths of their pages. */
+/** Replaces Markdown links with plain documentation paths, in text written for docs/reference/pods.md. */
 function withoutLinks(text: string): string {
   return text.replaceAll(
     /\[(.+?)\]\((.+?)\)/g,

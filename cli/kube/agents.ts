@@ -1,4 +1,4 @@
-// `kubectl flyball agents`.
+// The `kubectl flyball agents` command.
 
 import { abbreviateList } from '../../core/common/abbreviate-list.ts';
 import { type AgentRecord, RECORD_DAYS } from '../../lib/admin/agent-record.ts';
@@ -52,7 +52,7 @@ export const clusterAgents = clusterCommand({
   },
 });
 
-/** The table, and what to do about its marks. `namespace` is undefined for all. */
+/** Renders the agent table, with a hint if any agent has no policy. `namespace` is undefined for all namespaces. */
 export function agentLines(
   agents: readonly AgentRecord[],
   namespace: string | undefined,

@@ -1,4 +1,5 @@
-// `kubectl flyball audit list|verify`: the record of policies, as an operator reads it from etcd.
+// `kubectl flyball audit list|verify`: lists or verifies the policy audit record, fetched from etcd through an
+// operator.
 
 import { getRawView } from '../../lib/admin/view-client.ts';
 import { Problem } from '../../lib/runtime/problem.ts';

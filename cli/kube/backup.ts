@@ -1,4 +1,5 @@
-// `kubectl flyball backup save|restore`: the same as `flyball backup`, for the etcd of the chart. It needs no operator.
+// `kubectl flyball backup save|restore`: the same as `flyball backup`, for the chart's bundled etcd. It needs no
+// operator.
 
 import type { TlsFiles } from '../../lib/runtime/grpc-tls.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -60,7 +61,7 @@ export const clusterBackup = clusterCommand({
   },
 });
 
-/** The Deployment of the hub or the operators in `namespace`, or without one that of the cluster's operators. */
+/** Finds the hub or operator Deployment in `namespace`. Defaults to the cluster's operator Deployment. */
 async function findControlPlane(kubectl: Kubectl, namespace: string | undefined): Promise<WorkloadResource> {
   if (namespace === undefined) return (await findInstallation(kubectl)).operator;
   const [found, another] = (

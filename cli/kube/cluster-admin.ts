@@ -1,4 +1,4 @@
-// Reaches the admin actions of a cluster in the way that the user's rights allow.
+// Connects to a cluster's admin API, using whichever transport the user's permissions allow.
 
 import type { Admin } from '../../lib/admin/admin.ts';
 import { adminClient } from '../../lib/admin/client.ts';
@@ -8,8 +8,8 @@ import { withReadyOperator } from './ready-operator.ts';
 import { requestClient } from './request-client.ts';
 
 /**
- * Calls `use` once, with lists that are narrowed to `namespace` if there is one. A forwarded port comes first: it needs
- * no webhook, and operators of every version have it.
+ * Calls `use` once with an admin client, scoped to `namespace` if set. Prefers port forwarding, which needs no webhook
+ * and works with every operator version.
  */
 export function withClusterAdmin<Result>(
   kubectl: Kubectl,

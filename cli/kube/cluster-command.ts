@@ -1,4 +1,4 @@
-// Makes the commands of `kubectl flyball`.
+// Helpers for defining `kubectl flyball` commands.
 
 import { mapOf } from '../../core/common/plain-value.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -20,8 +20,8 @@ const OF_ONE_NAMESPACE = {
 };
 
 /**
- * Wraps a command: a thrown Problem is printed, and sets the exit code. Every command gets -n and -A. One whose table
- * has neither concerns the whole installation, and one that has only -n works on one namespace.
+ * Wraps a command: a thrown Problem is printed, and sets the exit code. Every command gets -n and -A. A command that
+ * declares neither applies to the whole installation, and one that declares only -n works on one namespace.
  */
 export function clusterCommand<Table extends SettingsTable>(command: Command<Table>): Command<Table> {
   const has = (short: string): boolean => Object.values(command.table).some((row) => row.short === short);
@@ -44,7 +44,7 @@ export function clusterCommand<Table extends SettingsTable>(command: Command<Tab
   return reportingProblems({ ...command, table, run });
 }
 
-/** The command that `flyball` has too, with the cluster as its target. */
+/** Adapts a shared command to target the cluster. */
 export function inCluster({ definition }: AdminCommand<SettingsTable, SettingsTable>) {
   const { table, lastFlags = {} } = definition.kubectl;
   const first = Object.fromEntries(Object.entries(table).filter(([name]) => !(name in lastFlags)));

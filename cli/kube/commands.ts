@@ -1,4 +1,4 @@
-// `kubectl flyball`: Flyball for people who operate it in a cluster.
+// `kubectl flyball`: the kubectl plugin for managing Flyball in a cluster.
 
 import { ADMIN_COMMANDS } from '../admin-commands.ts';
 import { budget } from '../budgets/command.ts';

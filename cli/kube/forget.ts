@@ -1,4 +1,4 @@
-// `kubectl flyball forget`.
+// The `kubectl flyball forget` command.
 
 import { Problem } from '../../lib/runtime/problem.ts';
 import { namespaceFlags } from '../command/namespace-flags.ts';

@@ -55,7 +55,9 @@ export const clusterInject = clusterCommand({
   },
 });
 
-/** Reads them from all namespaces. A list is empty if the user may not read it. */
+/**
+ * Reads LimitRanges and ResourceQuotas from all namespaces. A list is empty if the user lacks permission to read it.
+ */
 async function readBounds(kubectl: Kubectl): Promise<NamespaceBounds> {
   const [limitRanges, resourceQuotas] = await Promise.all([
     kubectl.list<LimitRange>(['limitranges']).catch(() => []),

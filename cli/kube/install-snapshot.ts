@@ -45,7 +45,7 @@ const NAMESPACED_TYPES = [
   'limitranges',
 ];
 
-/** Rejects with the Problems of kubectl. */
+/** Reads the pre-install snapshot. Rejects with a Problem if kubectl fails. */
 export async function readInstallSnapshot(kubectl: Kubectl, target: HelmTarget): Promise<InstallSnapshot> {
   const [version, user, missingRights] = await Promise.all([
     kubectl.run('get', '--raw', '/version'),
@@ -89,7 +89,8 @@ async function findMissingRights(kubectl: Kubectl, { namespace }: HelmTarget): P
     ...CHART_TYPES.cluster.map((type) => toRight('create', type)),
     // Helm keeps its release in a Secret.
     ...[...CHART_TYPES.namespaced, 'secrets'].map((type) => toRight('create', type, namespace)),
-    // Without these verbs a user can grant only rights that they have, and no user has rights on our policies yet.
+    // Without these verbs a user can grant only permissions that they have, and no user has permissions on our policies
+    // yet.
     ...['escalate', 'bind'].map((verb) => toRight(verb, `clusterroles.${RBAC}`)),
   ];
   const items = rights.map((resourceAttributes) => ({
@@ -116,8 +117,8 @@ function toRight(verb: string, type: string, namespace?: string) {
 const ANY_IMAGE = 'image-of-flyball';
 
 /**
- * Denials to ignore. Quotas are checked for all pods together. The rights, image and service account differ from the
- * real pods'.
+ * Denials to ignore. Quotas are checked for all pods together. The permissions, image and service account differ from
+ * the real pods'.
  */
 const IGNORED_DENIALS = new RegExp(
   `quota: |cannot create resource|${ANY_IMAGE}|serviceaccount "default" not found`,
@@ -154,6 +155,6 @@ export const OPERATOR_CONTAINER = {
 } as const;
 
 function create(kubectl: Kubectl, resource: object, ...words: readonly string[]): Promise<string> {
-  // To validate, kubectl would list CustomResourceDefinitions, and the user may lack that right.
+  // To validate, kubectl would list CustomResourceDefinitions, and the user may lack that permission.
   return kubectl.runWith(JSON.stringify(resource), ['create', '--validate=false', '-f', '-', ...words]);
 }

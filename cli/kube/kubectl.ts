@@ -21,7 +21,7 @@ export const KUBECTL_SETTINGS = {
   },
 } as const satisfies SettingsTable;
 
-/** The flag of commands that work on one namespace. */
+/** The -n flag for commands that work on one namespace. */
 export const NAMESPACE_SETTING = {
   flag: '--namespace',
   short: '-n',
@@ -29,7 +29,7 @@ export const NAMESPACE_SETTING = {
   doc: 'The namespace; by default that of the context.',
 } as const;
 
-/** Lists of a big cluster can be this large. */
+/** The output limit, sized for resource lists from large clusters. */
 const MAX_OUTPUT_BYTES = 2 ** 29;
 
 const MAX_MESSAGE = 1_024;
@@ -45,7 +45,7 @@ export class Kubectl {
     );
   }
 
-  /** Resolves to the output of kubectl. Rejects with a Problem (UNAVAILABLE) that has its error message. */
+  /** Resolves to the output of kubectl. Rejects with a Problem (UNAVAILABLE) that includes its error message. */
   run(...words: readonly string[]): Promise<string> {
     return this.runWith('', words);
   }
@@ -71,18 +71,18 @@ export class Kubectl {
     return (JSON.parse(text) as { readonly items: readonly Item[] }).items; // The API server returns this shape.
   }
 
-  /** Resources of one type in one namespace. It needs rights only in that namespace. */
+  /** Lists resources of one type in one namespace. Requires permissions only in that namespace. */
   async listIn<Item>(namespace: string, type: string): Promise<readonly Item[]> {
     const text = await this.run('get', type, '--namespace', namespace, '-o', 'json');
     return (JSON.parse(text) as { readonly items: readonly Item[] }).items; // The API server returns this shape.
   }
 
-  /** The user's name in the cluster, or else on this machine. Never rejects. */
+  /** Returns the Kubernetes user name, falling back to the local user name. Never rejects. */
   currentUser(): Promise<string> {
     return this.run('auth', 'whoami', '-o', 'jsonpath={.status.userInfo.username}').catch(systemUser);
   }
 
-  /** The namespace of the context. */
+  /** Returns the namespace of the current context. */
   async currentNamespace(): Promise<string> {
     const name = await this.run('config', 'view', '--minify', '-o', 'jsonpath={..namespace}');
     return name === '' ? 'default' : name;

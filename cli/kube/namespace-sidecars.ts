@@ -1,4 +1,4 @@
-// Polls the sidecars of one namespace. It needs only the rights to list that namespace's pods and to forward their
+// Polls the sidecars of one namespace. It needs only permission to list that namespace's pods and to forward their
 // ports.
 
 import { CALL_PORT } from '../../lib/agent-env/ports.ts';
@@ -14,7 +14,7 @@ import { PortForward } from './port-forward.ts';
 /** Each sidecar needs its own kubectl process. */
 const MAX_SIDECARS = 20;
 
-/** The interval between two searches for new pods. */
+/** How often to look for new pods. */
 const SEARCH_MS = 10_000;
 
 type ForwardedSidecar = { readonly forward: PortForward; readonly rates: UseRates };
@@ -22,7 +22,7 @@ type ForwardedSidecar = { readonly forward: PortForward; readonly rates: UseRate
 export class NamespaceSidecars {
   readonly #kubectl: Kubectl;
   readonly #namespace: string;
-  /** By pod. */
+  /** Keyed by pod. */
   readonly #reached = new Map<string, ForwardedSidecar>();
   #running = 0;
   #searchedMs: number | undefined;
@@ -33,8 +33,8 @@ export class NamespaceSidecars {
   }
 
   /**
-   * Undefined if no sidecar answers. The first call rejects with a Problem if there is no sidecar, or none can be
-   * reached.
+   * Returns the merged view, or undefined if no sidecar responds. The first call rejects with a Problem if there is no
+   * sidecar, or none can be reached.
    */
   async poll(): Promise<NamespaceView | undefined> {
     if (this.#searchedMs === undefined) await this.#search();

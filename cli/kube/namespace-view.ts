@@ -13,7 +13,7 @@ export type SidecarView = Pick<TopView, 'flyball' | 'revision' | 'limits' | 'omi
 
 export type NamespaceView = SidecarView & {
   readonly namespace: string;
-  /** How many sidecars run in the namespace, and how many of them are in these figures. */
+  /** The number of running sidecars in the namespace, and the number included in this view. */
   readonly sidecars: { readonly running: number; readonly read: number };
 };
 
@@ -48,7 +48,7 @@ export function toNamespaceView(
   };
 }
 
-/** The page of a single sidecar, plus a line that says how many sidecars were read. */
+/** Renders the view in the single-sidecar layout, plus a line with the number of sidecars read. */
 export function namespacePage(view: NamespaceView, style = PLAIN): readonly string[] {
   const { running, read } = view.sidecars;
   const rates = new Map(view.agents.map((each) => [each.agent, each]));

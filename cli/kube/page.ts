@@ -1,4 +1,4 @@
-// `kubectl flyball page`: prints an expiring link to the web page.
+// `kubectl flyball page`: prints an expiring link to the web UI.
 
 import { mapOf } from '../../core/common/plain-value.ts';
 import { postRawAction, type ViewResponse } from '../../lib/admin/view-client.ts';

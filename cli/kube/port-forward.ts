@@ -1,5 +1,5 @@
-// Forwards pod ports to this machine with `kubectl port-forward`. A user with that right can then read the views that
-// are served only inside the pod.
+// Forwards pod ports to this machine with `kubectl port-forward`. A user with that permission can then read the views
+// that are served only inside the pod.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
@@ -7,7 +7,7 @@ import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { Kubectl } from './kubectl.ts';
 
-/** A pod, or TYPE/NAME of a workload, and its ports. The namespace defaults to that of the context. */
+/** A pod, or TYPE/NAME of a workload, and its ports. The namespace defaults to the current context's namespace. */
 export type ForwardTarget = {
   readonly namespace: string | undefined;
   readonly name: string;
@@ -18,9 +18,9 @@ const TIMEOUT_MS = 10_000;
 
 const OPENED = /^Forwarding from 127\.0\.0\.1:(\d+) -> (\d+)$/gm;
 
-/** Forwarded ports, until they are closed or this process ends. */
+/** A port-forward session. It lasts until it is closed or this process exits. */
 export class PortForward {
-  /** Resolves when kubectl has ended. */
+  /** Resolves when kubectl exits. */
   readonly ended: Promise<unknown>;
   readonly #child: ChildProcess;
   /** Maps each port of the pod to its local port. */
@@ -32,7 +32,7 @@ export class PortForward {
     this.#local = local;
   }
 
-  /** Resolves when all ports are open. Rejects with a Problem (UNAVAILABLE) that has the error message of kubectl. */
+  /** Resolves when all ports are open. Rejects with a Problem (UNAVAILABLE) that includes kubectl's error message. */
   static async open(kubectl: Kubectl, { namespace, name, ports }: ForwardTarget): Promise<PortForward> {
     const place = namespace === undefined ? [] : ['--namespace', namespace];
     const words = ['port-forward', name, ...place, '--address', '127.0.0.1'];
@@ -48,7 +48,7 @@ export class PortForward {
     throw new Problem('UNAVAILABLE', `${name} cannot be reached: ${opened.complaint}`);
   }
 
-  /** Whether kubectl still runs. It exits when the pod is gone. */
+  /** Whether kubectl is still running. It exits when the pod is gone. */
   get isOpen(): boolean {
     return this.#child.exitCode === null && this.#child.signalCode === null;
   }

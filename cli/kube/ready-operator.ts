@@ -8,7 +8,7 @@ import { PortForward } from './port-forward.ts';
 
 /**
  * Calls `use` with the operator's health address and NAMESPACE/NAME. Rejects with a Problem (UNAVAILABLE) if none is
- * ready. If the user may not find or reach one, `ifForbidden` is called instead.
+ * ready. If the user lacks permission to find or reach one, `ifForbidden` is called instead.
  */
 export async function withReadyOperator<T>(
   kubectl: Kubectl,

@@ -1,5 +1,5 @@
-// The client of `Admin` for users who may not forward a port to an operator. Each call is an AdminRequest that their
-// own kubectl creates, so their credentials go to the API server alone.
+// An `Admin` client for users without permission to port-forward to an operator. Each call creates an AdminRequest
+// through their own kubectl, so their credentials are sent only to the API server.
 
 import { randomBytes } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -23,14 +23,14 @@ import {
 } from '../../operator/kube/admin/admin-request.ts';
 import type { Kubectl } from './kubectl.ts';
 
-/** Shorter than the time for which an operator keeps a request. */
+/** The response timeout, which is shorter than the operator's retention time for requests. */
 const WAIT_MS = 50_000;
 const MAX_PAUSE_MS = 1_000;
 const MAX_MESSAGE = 1_024;
 
 const ASK_ADMINISTRATOR = 'ask a cluster administrator to';
 
-/** What to do about an error of kubectl. The first match counts. */
+/** Suggested fixes for kubectl errors. The first match wins. */
 const FIXES: readonly (readonly [RegExp, string])[] = [
   [
     /failed calling webhook/,
@@ -40,14 +40,14 @@ const FIXES: readonly (readonly [RegExp, string])[] = [
   [/forbidden/i, `${ASK_ADMINISTRATOR} add your group to the chart's adminRequests.groups`],
 ];
 
-/** `namespace` is the one that all calls are about, if there is one. Methods reject with a Problem that says what to do. */
+/** Creates a client, scoped to `namespace` if set. Methods reject with a Problem that includes the fix. */
 export function requestClient(kubectl: Kubectl, namespace: string | undefined): Admin {
   const call = async <Action extends AdminAction>(
     action: Action,
     input: InputOf<Action>,
   ): Promise<OutputOf<Action>> => {
     const { toPath, isRaw, parseBody } = ROUTES[action];
-    // The action is in the name for the API server's audit log, which often has no bodies.
+    // Include the action in the name, because the API server's audit log often omits request bodies.
     const name = `${action.toLowerCase()}-${randomBytes(16).toString('hex')}`;
     await create(kubectl, name, { path: toPath(input), namespace });
     const status = await untilAnswered(kubectl, name);

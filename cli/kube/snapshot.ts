@@ -37,10 +37,12 @@ const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
 
 const GROUP = '.flyball.dev';
 
-/** `skipped`: one sentence for each group of checks that lacks its input. */
+/** `skipped` has a message for each group of checks whose input could not be read. */
 export type SnapshotReading = { readonly cluster: ClusterSnapshot; readonly skipped: readonly string[] };
 
-/** Rejects with the Problems of kubectl if TYPES or the policies cannot be read. Everything else is optional. */
+/**
+ * Reads the snapshot. Rejects with a Problem if kubectl cannot read TYPES or the policies. Everything else is optional.
+ */
 export async function readSnapshot(kubectl: Kubectl): Promise<SnapshotReading> {
   const skipped = new Set<string>();
   const skip = (checks: string, error: unknown): readonly never[] => {

@@ -1,4 +1,4 @@
-// `kubectl flyball suggest`: limits to start with, from the decisions that the sidecars of a namespace have printed.
+// `kubectl flyball suggest`: suggests initial limits from the decision logs of a namespace's sidecars.
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
 
 const NAME = 'kubectl flyball suggest';
 
-/** Logs that are fetched at the same time. */
+/** The maximum number of logs fetched concurrently. */
 const AT_ONCE = 4;
 
 export const clusterSuggest = clusterCommand({
@@ -92,9 +92,7 @@ async function findLoggingPods(
   return pods;
 }
 
-/**
- * Writes each pod's log to a file, and returns the paths. Rejects with the Problem of kubectl if no log can be read.
- */
+/** Writes each pod's log to a file, and returns the paths. Rejects with the kubectl error if no log can be read. */
 async function fetchLogs(
   kubectl: Kubectl,
   { namespace, pods, folder }: { namespace: string; pods: readonly string[]; folder: string },

@@ -69,7 +69,7 @@ async function showNamespace(
 /** Forwards the health ports of all operators to this machine. */
 class Operators {
   readonly #kubectl: Kubectl;
-  /** By pod. */
+  /** Keyed by pod. */
   #forwards = new Map<string, PortForward>();
   #expected = 0;
 

@@ -12,13 +12,13 @@ import type { Kubectl } from './kubectl.ts';
 const MAX_POLLS = 120;
 const POLL_MS = 1_000;
 
-/** Maximum length of an image name in messages. The creator of the pod chose that name. */
+/** Maximum length of an image name in messages. The name is untrusted input from the pod's creator. */
 export const MAX_IMAGE = 256;
 
 /**
  * Resolves once the sidecar is ready with `image`. If the image cannot be pulled or does not become ready, restores the
- * old image and rejects with a Problem (UNAVAILABLE) that describes the pod's state. Also rejects with the Problems of
- * kubectl. `pollMs` is the interval between two reads of the pod.
+ * old image and rejects with a Problem (UNAVAILABLE) that describes the pod's state. Also rejects if kubectl fails.
+ * `pollMs` is the polling interval.
  */
 export async function upgradePod(
   kubectl: Pick<Kubectl, 'run'>,
@@ -68,7 +68,7 @@ async function rollBack(sidecar: PodSidecar, image: string): Promise<string> {
 
 class PodSidecar {
   readonly #kubectl: Pick<Kubectl, 'run'>;
-  /** The kubectl arguments that name the pod. */
+  /** The kubectl arguments that identify the pod. */
   readonly #pod: readonly string[];
   readonly #pollMs: number;
 
@@ -84,8 +84,8 @@ class PodSidecar {
   }
 
   /**
-   * The pod's warning events that name this image. The text of each changes if the event repeats. Empty if the user may
-   * not list events.
+   * The pod's warning events that mention this image. The text of each changes if the event repeats. Empty if the user
+   * may not list events.
    */
   async warningsAbout(image: string): Promise<readonly string[]> {
     const [, name, ...namespace] = this.#pod;

@@ -1,4 +1,4 @@
-// `kubectl flyball upgrade`: gives running sidecars the image of the installation, without restarting their agents.
+// `kubectl flyball upgrade`: upgrades running sidecars to the installation's image, without restarting their agents.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { toPrintable } from '../../lib/runtime/printable.ts';

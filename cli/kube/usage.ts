@@ -1,4 +1,4 @@
-// `kubectl flyball usage`.
+// The `kubectl flyball usage` command.
 
 import { namespaceFlags } from '../command/namespace-flags.ts';
 import { HISTORY_FLAGS, readHistoryFlags } from '../history/history-flags.ts';

@@ -3,10 +3,10 @@
 
 import { readFileSync } from 'node:fs';
 
-/** In the folder of the bundle. */
+/** Name of the file in the bundle folder that contains the build ID. */
 export const BUILD_ID_FILE = 'build-id';
 
-/** Returns a function that says whether `folder` still holds the build that it holds now. */
+/** Returns a function that reports whether `folder` still contains the current build. */
 export function pinBuild(folder: string): () => boolean {
   const pinned = readBuildId(folder);
   return () => readBuildId(folder) === pinned;

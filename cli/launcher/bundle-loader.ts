@@ -10,8 +10,8 @@ import { pinBuild } from './build-id.ts';
 export const WRAPPER = { start: '(function (exports, require, module, __filename, __dirname) {', end: '})' };
 
 /**
- * The folder of the code cache, inside the bundle. Another Node version or processor finds none, and compiles the files
- * itself.
+ * The code cache folder inside the bundle. With a different Node version or architecture it does not exist, and the
+ * files are compiled from source.
  */
 export const COMPILED_FOLDER = `compiled-${process.version}-${process.platform}-${process.arch}`;
 

@@ -1,4 +1,4 @@
-// The entry point that Node runs. The bundle has this file once for each program. NAME.js runs NAME.cjs.
+// The entry point that Node runs. The bundle has one copy of this file per program. NAME.js runs NAME.cjs.
 
 import { basename } from 'node:path';
 import { createBundleLoader } from './bundle-loader.ts';

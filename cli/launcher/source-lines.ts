@@ -7,10 +7,7 @@ import { readFileSync } from 'node:fs';
 export type SourceLines = {
   /** Paths relative to the root of the repository. */
   readonly sources: readonly string[];
-  /**
-   * Three numbers for each line of the bundled file, which give its origin: the index in `sources` or -1, the line, and
-   * the column.
-   */
+  /** Three numbers per line of the bundled file: the index into `sources` (or -1), the source line, and the column. */
   readonly places: readonly number[];
 };
 
@@ -20,7 +17,8 @@ export const SOURCE_LINES_ENDING = '.lines.json';
 const PLACE = /(?<=^ {4}at (?:.*? \(|async )?)(\/.+):(\d+):\d+(?=\)?$)/gm;
 
 /**
- * From now on, stack frames in the files of `folder` show their source file and line. Unmapped frames stay unchanged.
+ * Installs a stack trace formatter that maps frames in `folder` to their source file and line. Unmapped frames are
+ * unchanged.
  */
 export function nameSourcesInStacks(folder: string): void {
   const tables = new Map<string, SourceLines | undefined>();

@@ -19,7 +19,7 @@ const WITH_POLICIES = ['user', 'labels', 'namespace', 'state'];
 const OF_WRAP: ReadonlySet<string> = new Set(['--policies', '--join', '--agent']);
 
 type FoundSidecars =
-  /** In the order in which they decide. Each may name an agent in its path. */
+  /** Sidecar URLs, in the order in which they check a call. Each may include an agent name in its path. */
   | { readonly kind: 'found'; readonly bases: readonly [URL, ...URL[]]; leave(): Promise<unknown> }
   | { readonly kind: 'none'; readonly problems: readonly string[] };
 
@@ -62,8 +62,8 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
 };
 
 /**
- * Chooses between `--join` and `--policies`. A flag overrides the variable of the other. If both are variables,
- * `--join` wins.
+ * Chooses between `--join` and `--policies`. Flags take precedence over environment variables. If both come from the
+ * environment, `--join` wins.
  */
 function withOneSidecar(invocation: McpInvocation): McpInvocation {
   const { settings, given } = invocation;
@@ -97,7 +97,7 @@ function flagsProblem({ words: [action], given }: McpInvocation): string | undef
   return unused && `${flags.get(unused)} needs --policies; or give it to the sidecar that decides`;
 }
 
-/** A wrapped server could never start with the address of a team server. */
+/** Rejects a team server address, because a server wrapped with it could never start. */
 function teamProblem({ words: [action], settings: { join } }: McpInvocation): string | undefined {
   return action === 'wrap' && join?.protocol === 'https:'
     ? `wrap without --join and FLYBALL_JOIN, and start the client under flyball run --join ${join.origin}`
@@ -125,9 +125,9 @@ async function runServer(invocation: McpInvocation): Promise<number> {
 }
 
 /**
- * Returns the agent's sidecar (of its run or pod), followed by the sidecar that a flag of the server names. So a
- * further policy can only tighten. If the agent has none, returns that of `--join`, a new one with `--policies`, or the
- * one at the default port.
+ * Returns the agent's sidecar (from its run or pod), followed by the sidecar selected by the server's flags, so an
+ * additional policy can only tighten limits. If the agent has no sidecar, returns the one at `--join`, a new one with
+ * `--policies`, or the one on the default port.
  */
 async function findSidecars(invocation: McpInvocation): Promise<FoundSidecars> {
   const { settings, given, terminal } = invocation;

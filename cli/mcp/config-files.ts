@@ -72,7 +72,7 @@ function toWrapper({ policies = [], join, agent }: McpInvocation['settings']): W
   return { command: FLYBALL, flags };
 }
 
-/** Without a wrapper it unwraps. */
+/** Wraps the servers in the file, or unwraps them if `wrapper` is undefined. */
 function editFile(file: string, wrapper: Wrapper | undefined): EditedConfig['servers'] {
   const bytes = readFileSync(file);
   const encoding = encodingOf(bytes);

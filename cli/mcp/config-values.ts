@@ -8,7 +8,7 @@ import { toPlainLines } from '../../lib/runtime/text-file.ts';
 export type ConfigFormat = 'json' | 'toml';
 
 export type ConfigValue = {
-  /** The keys and list indexes that lead to it. */
+  /** The keys and list indexes from the root to this value. */
   readonly path: readonly string[];
   /** Offsets in the text: the start of the key (or of the value, in a list), the start of the value, and its end. */
   readonly keyStart: number;

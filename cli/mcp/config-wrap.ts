@@ -5,7 +5,7 @@
 import { basename } from 'node:path';
 import { type ConfigFormat, type ConfigValue, readConfigValues } from './config-values.ts';
 
-/** The command that a client is to start, and its flags beside `--name`. */
+/** The command that the client should launch, and its flags other than `--name`. */
 export type Wrapper = { readonly command: string; readonly flags: readonly string[] };
 
 /** The new text, and the outcome for each server. */
@@ -35,8 +35,8 @@ const SERVER_FIELD =
 const WRAPPER_IN_LINE = /(?:^|[\s/"'])flyball(?:@\S+)?["']? mcp(?: .*)? -- /;
 
 /**
- * How an `args` list that `wrap` added begins. A list without the space existed before, and `unwrap` keeps it even if
- * empty.
+ * Prefix that marks an `args` list as added by `wrap`. A list without the space already existed, and `unwrap` keeps it
+ * even if empty.
  */
 const ADDED_LIST = '[ ';
 
@@ -78,7 +78,7 @@ export function unwrapConfig(text: string, format: ConfigFormat): EditedConfig {
   });
 }
 
-/** Removes the beginning of a list up to `last`, and the comma behind it. A comment before that comma stays. */
+/** Removes the beginning of a list up to `last`, and the comma after it. A comment before that comma is preserved. */
 function removeWords(text: string, list: ConfigValue, last: ConfigValue): Replacement {
   const rest = text.slice(last.end, list.end);
   const [, gap = '', comma = ''] = /^((?:\s|(?:#|\/\/)[^\r\n]*|\/\*.*?\*\/)*)(, ?)?/s.exec(rest) ?? [];
@@ -126,7 +126,7 @@ function obstacleOf(text: string, server: Server): string | undefined {
   if (WRAPPER_IN_LINE.test([command, ...words].map((word) => word.text).join(' ')))
     return 'already wrapped, by hand';
   if (args !== undefined && text[args.start] !== '[') return 'skipped: args must be a list';
-  // Some clients split such a line themselves.
+  // Some clients accept a full command line in `command` and split it themselves.
   const isLine = (words.length === 0 ? /^[^/\s]*\s|\s[-/]/ : /^[^/\s]*\s/).test(command.text);
   return isLine ? 'skipped: move the arguments from command to args' : undefined;
 }

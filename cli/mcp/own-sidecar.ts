@@ -21,7 +21,7 @@ type BudgetPlace =
   | { readonly kind: 'chosen'; readonly state: string | undefined }
   | Extract<CommandGovernor, { kind: 'none' }>;
 
-/** `ofAgent`: the sidecar that decides each call before this one. */
+/** Starts a dedicated sidecar. `ofAgent` is the agent's sidecar, which checks each call first. */
 export async function startOwnSidecar(
   { settings: given, terminal, version }: McpInvocation,
   ofAgent: URL | undefined,
@@ -53,7 +53,7 @@ export async function startOwnSidecar(
   );
 }
 
-/** Empty if the policies are not valid. The sidecar reports the problems when it starts. */
+/** Reads the policy rules. Returns an empty result for invalid policies, which the sidecar reports at startup. */
 async function readRules(settings: SidecarSettings): Promise<PolicySet> {
   const load = await createPolicyDirectory(settings.policies ?? [], createProcessParser()).load();
   return planPolicySet(load.kind === 'loaded' ? load.policies : [], agentLabels(settings), 1);

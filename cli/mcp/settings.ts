@@ -17,7 +17,7 @@ export const MCP_SETTINGS = {
   join: {
     flag: '--join',
     env: 'FLYBALL_JOIN',
-    // The variable may be that of a run that has joined a team server.
+    // The variable may be inherited from a run that joined a team server.
     parser: { ...joinUrl(), hint: loopbackUrl().hint },
     doc: 'Use the sidecar of this flyball serve.',
   },

@@ -1,9 +1,9 @@
-// Chooses the name of the agent of `flyball run`: that of its script, unless something has that of its interpreter.
+// Chooses the agent name for `flyball run`: the script name, unless the interpreter name is already in use.
 
 import type { ChosenName, NamingSettings } from './former-name.ts';
 import { commandName, scriptName } from './script-name.ts';
 
-/** Never rejects for a file or a sidecar that cannot be read. */
+/** Chooses the agent name. An unreadable file or unreachable sidecar does not cause a rejection. */
 export async function chooseAgentName(
   words: readonly string[],
   settings: NamingSettings,

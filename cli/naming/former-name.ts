@@ -1,4 +1,5 @@
-// Earlier versions named an agent after its interpreter. That name stays while a policy, a stop or saved usage has it.
+// Earlier versions named an agent after its interpreter. That name is kept as long as a policy, a stop or saved usage
+// refers to it.
 
 import { statSync } from 'node:fs';
 import { mapOf } from '../../core/common/plain-value.ts';
@@ -23,32 +24,38 @@ export type NamingSettings = Pick<SidecarSettings, 'agent' | 'policies' | 'contr
 };
 
 export type ChosenName =
-  /** `note`: one line if the old name stays, else ''. */
+  /** `note` is a one-line explanation if the old name is kept, and otherwise ''. */
   | { readonly kind: 'chosen'; readonly agent: string; readonly note: string }
   | { readonly kind: 'none'; readonly problems: readonly string[] };
 
-/** `rule`: something that the user must edit, such as `the policy default/team`. `unknown`: it cannot be found out. */
+/**
+ * What refers to the old name. `rule`: something the user must edit, such as `the policy default/team`. `unknown`:
+ * could not be determined.
+ */
 type NameHolder =
   | { readonly kind: 'rule'; readonly what: string }
   | { readonly kind: 'use' }
   | { readonly kind: 'unknown' };
 
-/** Where a sidecar of this process would look. */
+/** The policy and state locations that a sidecar in this process would use. */
 type NamePlaces = {
   readonly policies: readonly string[];
   readonly stopFolder: string | undefined;
   readonly useFolder: string | undefined;
 };
 
-/** Every field that `namesAgent` reads is below one of these. Other files are not parsed twice. */
+/**
+ * Every field that `namesAgent` reads is nested under one of these keys. Files without a match are skipped, to avoid
+ * parsing them twice.
+ */
 const NAMING_FIELDS = /agents["']?\s*:|stops|when|selector/;
 
 const A_STOP: NameHolder = { kind: 'rule', what: 'a stop (see flyball stops)' };
 
-/** Loaded late: only the first run of a script and a joined run read the history. */
+/** Loaded lazily: only the first run of a script and a joined run read the history. */
 const loadHistory = () => import('../history/history-source.ts');
 
-/** Chooses the new name, unless the former one is in use. Never rejects: if that is unknown, the former name stays. */
+/** Chooses the new name unless the former one is in use. Never rejects: if the check fails, the former name is kept. */
 export async function keepNameInUse(
   change: NameChange,
   settings: NamingSettings,
@@ -67,7 +74,7 @@ export async function keepNameInUse(
   try {
     if (useFolder !== undefined) recordChange(useFolder, change, 'named');
   } catch {
-    // Then no use can be saved there either, which the sidecar reports.
+    // Saving usage to this folder will fail too, and the sidecar reports that error.
   }
   return { kind: 'chosen', agent: to, note: '' };
 }
@@ -78,7 +85,7 @@ async function findHolder(
   folders: { readonly stopFolder: string | undefined; readonly useFolder: string | undefined },
 ): Promise<NameHolder | undefined> {
   if (join !== undefined) return findJoinedHolder(join, change);
-  // A sidecar must start without a replica, so the name cannot depend on what a replica has.
+  // A sidecar must be able to start without a replica, so the name cannot depend on replica state.
   return control === undefined ? findOwnHolder({ policies, ...folders }, change) : { kind: 'unknown' };
 }
 
@@ -103,15 +110,15 @@ function describeSaved(
   return `${start} ${cause} has that name. ${goal} ${steps.join(', ')}\n`;
 }
 
-/** Rejects if a place cannot be read. */
+/** Looks for local references to the old name. Rejects if a location cannot be read. */
 async function findOwnHolder(places: NamePlaces, change: NameChange): Promise<NameHolder | undefined> {
   const { policies, stopFolder, useFolder } = places;
-  // A stop file that cannot be read stops nobody.
+  // An unreadable stop file is treated as empty.
   const actions = stopFolder === undefined ? [] : await new StopFile(stopFolder).read().catch(() => []);
   const stops = replay(actions);
   const isOldStopped = isStopped(stops, change.from);
   const hasOwnName = useFolder !== undefined && isRecorded(useFolder, change, 'named');
-  // The old name would end the script's stop.
+  // Reverting to the old name would let the script escape its stop.
   if (hasOwnName && !isOldStopped && isStopped(stops, change.to)) return undefined;
   const policy = await findPolicy(policies, change.from);
   if (policy !== undefined) return policy;
@@ -124,7 +131,7 @@ async function findOwnHolder(places: NamePlaces, change: NameChange): Promise<Na
   return isUsed ? { kind: 'use' } : undefined;
 }
 
-/** Asks the `flyball serve` at this address. Rejects if it has no history. */
+/** Queries the `flyball serve` at this address. Rejects if it has no history. */
 async function findJoinedHolder(base: URL, { from, to }: NameChange): Promise<NameHolder | undefined> {
   const [old, wanted, stops] = await Promise.all([
     getView(new URL(`/@${from}`, base), '/v1/about'),

@@ -1,14 +1,14 @@
-// Remembers which scripts have a name of their own. Later use under the interpreter's name, as by `python -c`, must not
-// take it away again: the script would get another budget.
+// Records which scripts have their own agent name. Later usage under the interpreter's name (such as `python -c`) must
+// not revert that, or the script would switch to a different budget.
 
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
 
-/** Both are valid names of agents. */
+/** A rename. Both fields are valid agent names. */
 export type NameChange = { readonly from: string; readonly to: string };
 
-/** `named`: the script has its own name. `copied`: it also got what was spent under the old one. */
+/** `named`: the script has its own name. `copied`: usage under the old name was also copied to it. */
 type ChangeStep = 'named' | 'copied';
 
 const FOLDER = 'agent-names';
@@ -18,7 +18,7 @@ export function isRecorded(state: string, change: NameChange, step: ChangeStep):
   return existsSync(fileOf(state, change, step));
 }
 
-/** Throws the system's error. */
+/** Records the step in the state folder. Throws on file system errors. */
 export function recordChange(state: string, change: NameChange, step: ChangeStep): void {
   makeFolderSync(join(state, FOLDER));
   writeFileSync(fileOf(state, change, step), '', { mode: 0o600 });

@@ -1,4 +1,4 @@
-// `flyball rename OLD NEW`: gives an agent another name, without giving it a fresh budget.
+// `flyball rename OLD NEW`: renames an agent without resetting its budget.
 
 import { NAME } from '../../lib/runtime/name-parsers.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -18,7 +18,7 @@ const TABLE = {
   },
 } as const;
 
-/** Copies the saved use of one agent to another name. */
+/** Copies the saved usage of one agent to another name. */
 export const rename: Command<typeof TABLE> = reportingProblems({
   name: 'rename',
   summary: 'give an agent another name, with what it has spent',
@@ -52,7 +52,7 @@ export const rename: Command<typeof TABLE> = reportingProblems({
 });
 
 function copy(folder: string, change: NameChange): number {
-  // After the first time, the new name already has what the old one had then.
+  // On a repeated rename, the new name already includes the usage that was copied earlier.
   const combine = isRecorded(folder, change, 'copied') ? Math.max : (a: number, b: number) => a + b;
   try {
     const count = copyAgentUse(folder, change, combine);

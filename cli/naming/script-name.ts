@@ -1,20 +1,20 @@
-// Finds the script that an interpreter runs, also behind runners such as `uv run` and `npx`.
+// Finds the script that an interpreter runs, including through runners such as `uv run` and `npx`.
 
 import { basename, dirname, resolve } from 'node:path';
 
-/** How a program's command line leads to what it runs. Each list is words with spaces between them. */
+/** Describes how to find the script in a launcher's command line. Each list is a space-separated string. */
 type Launcher = {
   readonly names: RegExp;
-  /** One of these must come first. With `isDirect` it may. */
+  /** The first argument must be one of these, unless `isDirect` is set. */
   readonly subcommands?: string;
   readonly isDirect?: true;
-  /** Options whose value is the next word. */
+  /** Options whose value is the next argument. */
   readonly valued?: string;
   /** Options and subcommands after which no script follows. */
   readonly inline?: string;
   /** Options whose value is the module to run. */
   readonly module?: string;
-  /** What follows is a command, which may be an interpreter. */
+  /** Whether the remaining arguments are a command, which may itself be an interpreter. */
   readonly startsCommand?: true;
 };
 
@@ -95,18 +95,21 @@ const LAUNCHERS: readonly Launcher[] = [
   { names: /^env$/, valued: '-u --unset -C --chdir', inline: '-S --split-string', startsCommand: true },
 ];
 
-/** The text made valid as the name of an agent. */
+/** Sanitizes a string into a valid agent name. */
 export function toAgentName(text: string): string {
   const name = text.replace(/[^A-Za-z0-9._-]/g, '-').slice(0, 63);
   return /^[A-Za-z0-9]/.test(name) ? name : 'agent';
 }
 
-/** A program or script without its path and extension, as the name of an agent. */
+/** Derives an agent name from a program or script path by removing the folder and extension. */
 export function commandName(path: string): string {
   return toAgentName(basename(path).replace(/\.[A-Za-z0-9]+$/, ''));
 }
 
-/** The name of what an interpreter or runner runs. Undefined for any other program, and for code in an argument. */
+/**
+ * Returns the name of the script that an interpreter or runner executes, or undefined for other programs and for inline
+ * code.
+ */
 export function scriptName([program = '', ...args]: readonly string[]): string | undefined {
   const launcher = launcherOf(program);
   const rest = launcher && skipOptions(launcher, args);
@@ -122,7 +125,7 @@ function launcherOf(program: string): Launcher | undefined {
 }
 
 function nameOfFile(path: string): string | undefined {
-  // These change with each start, or name no script.
+  // These paths change on every start, or do not identify a script.
   if (/^\/(?:dev\/(?:fd\/|stdin$)|proc\/)/.test(path)) return undefined;
   const file = basename(path) === '__main__.py' ? dirname(path) : path.replace(/^(?:npm|jsr):/, '');
   return commandName(basename(resolve(file)).replace(/^[._]+/, ''));
@@ -130,7 +133,9 @@ function nameOfFile(path: string): string | undefined {
 
 type Target = { readonly words: readonly string[]; readonly isModule?: true };
 
-/** The words from the script on; undefined if there is none. */
+/**
+ * Skips the launcher's options and returns the arguments starting at the script, or undefined if there is no script.
+ */
 function skipOptions(launcher: Launcher, args: readonly string[]): Target | undefined {
   const [word, ...rest] = args;
   if (word === undefined || word === '-') return undefined;
@@ -148,7 +153,7 @@ function toModule(attached: string, words: readonly string[]): Target | undefine
   return name === undefined ? undefined : { words: [name], isModule: true };
 }
 
-/** In a group such as `-uXdev`, the first option that is not a plain switch, with what is attached to it. */
+/** Returns the first option that is not a plain switch in a group such as `-uXdev`, along with its attached value. */
 function readOption(launcher: Launcher, word: string): { readonly option: string; readonly value: string } {
   if (!/^-[^-]/.test(word)) {
     const [option = '', ...value] = word.split('=');

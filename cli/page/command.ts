@@ -1,4 +1,4 @@
-// `flyball page`: the web UI of a state folder, also after every run has ended.
+// `flyball page`: serves the web UI for a state folder, even when no run is active.
 
 import { createClock } from '../../lib/runtime/clock.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
@@ -41,7 +41,7 @@ export const page: Command<typeof TABLE> = {
     }
     const clock = createClock();
     const source = openSavedSource(folder, terminal.env, clock);
-    // Any free port: the usual one must stay free for a later run or serve.
+    // Use any free port, to leave the default port available for a later run or serve.
     const address = { host: '127.0.0.1', port: 0 };
     const server = await createPageServer({
       ...address,

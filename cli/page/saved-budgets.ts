@@ -1,4 +1,4 @@
-// The budgets of a state folder, as limits of the web UI. Their policies are not saved, so `match` is unknown.
+// Converts the budgets in a state folder to limits for the web UI. Their policies are not saved, so `match` is unknown.
 
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
@@ -11,7 +11,7 @@ import { toProblem } from '../../lib/runtime/problem.ts';
 import { isRunning, readUse } from '../../sidecar/state/use-list.ts';
 import { isOfEndedRun } from '../budgets/run-budgets.ts';
 
-/** The budgets of the current periods. If they cannot be read there are none, and `problem` is a sentence on why. */
+/** Reads the budgets for the current periods. On failure, returns no budgets and sets `problem` to the reason. */
 export function readSavedBudgets(folder: string, wallMs: number): PageLimits & { readonly problem?: string } {
   try {
     const all = readUse(folder)

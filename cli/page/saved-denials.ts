@@ -10,7 +10,7 @@ import { readLogLines } from '../../sidecar/observe/records/log-file.ts';
 import type { DecisionLine, LimitLine } from '../../sidecar/observe/records/log-line.ts';
 import { savedDecisionFiles } from '../serve/saved-decisions.ts';
 
-/** Parses the files again only when they have changed. Their size is bounded, and so is its memory. */
+/** Caches the parsed files until they change. File sizes are bounded, so memory use is too. */
 export class SavedDenials {
   readonly #folder: string;
   #read: { readonly version: string; readonly agents: readonly AgentActivity[] } | undefined;
@@ -19,7 +19,7 @@ export class SavedDenials {
     this.#folder = folder;
   }
 
-  /** The agents with such calls from `fromMs` on. Rejects if a file cannot be read. */
+  /** Returns the agents with denied or held calls since `fromMs`. Rejects if a file cannot be read. */
   async since(fromMs: number): Promise<AgentActivity[]> {
     const files = savedDecisionFiles(this.#folder);
     const version = files.map((file) => statSync(file, { throwIfNoEntry: false })?.size).join();
@@ -68,7 +68,10 @@ function toDecision(line: DecisionLine): LimitedDecision {
   };
 }
 
-/** Undefined for a unit that this version does not know. Sentences about one call do not name the key parts. */
+/**
+ * Converts a logged limit to a violation, or returns undefined for an unknown unit. Key parts are not needed to
+ * describe a single call.
+ */
 function toViolation(line: LimitLine): Violation | undefined {
   const {
     namespace,

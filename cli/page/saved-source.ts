@@ -1,4 +1,4 @@
-// The source of the web UI for a state folder. It only reads, and holds no lock between requests.
+// A read-only web UI data source backed by a state folder. It holds no lock between requests.
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ import { SavedDenials } from './saved-denials.ts';
 
 export const READ_ONLY = 'flyball page is read-only: use flyball stop, resume, approve or budget.';
 
-/** Budgets and history are in `folder`. Stops, answers and denied calls are always in the user's state folder. */
+/** Budgets and history are in `folder`. Stops, verdicts and denied calls are always in the user's state folder. */
 export function openSavedSource(
   folder: string,
   env: NodeJS.ProcessEnv,
@@ -80,7 +80,7 @@ export function openSavedSource(
   };
 }
 
-/** Names the running processes, whose calls may wait unseen; '' if there is none. */
+/** Lists the running processes, which may have waiting calls that this UI cannot show. Returns '' if there are none. */
 function describeRunning(env: NodeJS.ProcessEnv): string {
   const names = findLocalSidecars(env).map(({ name, books }) =>
     books === 'shared' ? name : `${name}, which keeps its usage elsewhere`,

@@ -1,15 +1,18 @@
-// The reply of the process that parses policy files. It is in pieces, so that it can be read in short steps.
+// The reply format of the policy parser process. It is split into pieces so that it can be deserialized incrementally.
 
 import { deserialize, serialize } from 'node:v8';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { ParsedGroup } from '../policy/policy-yaml.ts';
 
-/** A group without its policies, and then those. V8 serialization is used because JSON cannot represent Infinity. */
+/**
+ * A group without its policies, followed by each policy. V8 serialization is used because JSON cannot represent
+ * Infinity.
+ */
 type Pieces = readonly [group: Buffer, ...policies: Buffer[]];
 
 const POLICIES_IN_PIECE = 100;
 
-/** A few milliseconds of work. */
+/** Bytes to deserialize per step, which takes a few milliseconds. */
 const BYTES_AT_ONCE = 128 * 1_024;
 
 /** The bytes to write to standard output. */
@@ -26,7 +29,7 @@ function toPieces(group: ParsedGroup): Pieces {
   return [serialize({ ...group, load: { ...group.load, policies: [] } }), ...pieces];
 }
 
-/** The groups of a reply that the same build has made. */
+/** Deserializes the groups in a reply, which must come from the same build. */
 export function* readParseReply(reply: Buffer): Generator<undefined, ParsedGroup[]> {
   const groups: ParsedGroup[] = [];
   let bytes = 0;

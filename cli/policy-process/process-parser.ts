@@ -17,7 +17,7 @@ export type ParseRequest = { readonly groups: readonly (readonly PolicyFile[])[]
 /** The bundled main.ts of this folder. */
 const PROGRAM = join(import.meta.dirname, 'policy-process.js');
 
-/** A process that takes longer has stalled. */
+/** Timeout after which the child process is considered stalled. */
 const MAX_PARSING_MS = 60_000;
 
 /** If the child cannot start, is killed or stalls, this process parses the files itself from then on. */
@@ -40,7 +40,7 @@ export function createProcessParser(): PolicyParser {
 function parseInChild(request: ParseRequest): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const options = {
-      // The child gets no API keys and no NODE_OPTIONS of the user.
+      // Do not pass the user's API keys or NODE_OPTIONS to the child.
       ...({ env: {}, encoding: 'buffer', maxBuffer: Number.POSITIVE_INFINITY } as const),
       ...({ timeout: MAX_PARSING_MS, killSignal: 'SIGKILL' } as const),
     };

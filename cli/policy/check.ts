@@ -95,7 +95,7 @@ function describe(path: string, load: PolicyLoad, style: OutputStyle): string {
   return `${describeWarnings(load, style)}${describeRates(load.policies)}${path}: ${count(load.policies.length, 'policy', 'policies')} with ${count(limits, 'limit', 'limits')}, ${style.paint('green', 'valid')}\n`;
 }
 
-/** A line for each enforced rate, and how to get a hard cap if one of them is none. */
+/** Returns one line per enforced rate, plus a hint if any rate is not a hard cap. */
 function describeRates(policies: readonly Policy[]): string {
   const rates = policies.flatMap(({ name, limits }) =>
     limits

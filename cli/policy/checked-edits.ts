@@ -1,9 +1,12 @@
-// Rejects an edit of policy files that brings in text which only earlier versions accepted. Only what an edit adds
-// counts, so an old flaw in one file cannot block an urgent stop in another.
+// Rejects policy file edits that introduce syntax which only earlier versions accepted. Only newly added syntax is
+// checked, so an existing flaw in one file cannot block an urgent stop in another.
 
 import type { OutdatedText, PolicyLoad, PolicySource } from '../../core/policy/policy-source.ts';
 
-/** The same source, but a change is broken if it adds such text. What the files had at the start stays a warning. */
+/**
+ * Wraps a source so that a change that adds outdated syntax is reported as broken. Outdated syntax present at startup
+ * remains a warning.
+ */
 export function withCheckedEdits(source: PolicySource): PolicySource {
   let known = new Set<string>();
   const check = (load: PolicyLoad): PolicyLoad => {
@@ -27,7 +30,7 @@ export function withCheckedEdits(source: PolicySource): PolicySource {
   };
 }
 
-/** Without file, line and path, which an edit of something else may change. */
+/** Identifies a problem without its file, line and path, which unrelated edits may change. */
 function keyOf({ value, message }: OutdatedText): string {
   return `${value} ${message}`;
 }

@@ -1,5 +1,5 @@
-// The texts of policy files. A file is read again only if its size or times say that it may have changed. It is polled,
-// because network folders send no file events.
+// Caches the contents of policy files. A file is reread only if its size or timestamps suggest a change. Files are
+// polled, because network file systems do not emit change events.
 
 import { type Stats, stat } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -11,26 +11,32 @@ import type { PolicyFile } from './policy-yaml.ts';
 /** This bound is far above any hand-written policy file. */
 export const MAX_FILE_BYTES = 1_024 * 1_024;
 
-/** Two edits within one tick of a file system's clock get the same times. FAT's tick is 2 s, a kernel's 10 to 16 ms. */
+/**
+ * Two edits within one tick of a file system's clock get the same timestamps. FAT's tick is 2 s, a kernel's 10 to 16
+ * ms.
+ */
 const COARSE_TICK_MS = 2_500;
 const FINE_TICK_MS = 100;
 
-/** A file system without fractions of seconds may have no real times at all. Its files are also read this often. */
+/**
+ * A file system without sub-second timestamps may have no real timestamps at all, so its files are also reread at this
+ * interval.
+ */
 const COARSE_REREAD_MS = 60_000;
 
-/** The files in progress. More would keep other users of Node's four threads waiting, such as DNS lookups. */
+/** Maximum concurrent file reads. More would starve other users of Node's four-thread pool, such as DNS lookups. */
 const AT_ONCE = 16;
 
 type Stamp = Pick<Stats, 'ino' | 'size' | 'mtimeMs' | 'ctimeMs'>;
 
-/** The port to the file system, and a monotonic clock. `stat` follows links. */
+/** File system access and a monotonic clock. `stat` follows symlinks. */
 export type FileSystem = {
   stat(name: string): Promise<Stamp>;
   read(name: string): Promise<Buffer>;
   nowMs(): number;
 };
 
-/** `stat` of node:fs/promises takes more CPU. */
+/** Avoids `stat` from node:fs/promises, which uses more CPU. */
 export const LOCAL_FILE_SYSTEM: FileSystem = {
   stat: promisify(stat),
   read: (name) => readFile(name),
@@ -46,7 +52,7 @@ type Known = {
   readonly readAtMs: number;
 };
 
-/** Remembers the files of the last round. `forgetOthers` ends a round. */
+/** Caches the files read in the last polling round. `forgetOthers` ends a round. */
 export class FileTexts {
   readonly #system: FileSystem;
   #before = new Map<string, Known>();
@@ -66,7 +72,7 @@ export class FileTexts {
     return results;
   }
 
-  /** Forgets the files that were not read since the last call. */
+  /** Evicts the files that were not read since the last call. */
   forgetOthers(): void {
     this.#before = this.#now;
     this.#now = new Map();
@@ -94,7 +100,10 @@ function isSameStamp(a: Stamp, b: Stamp): boolean {
   return a.ino === b.ino && a.size === b.size && a.mtimeMs === b.mtimeMs && a.ctimeMs === b.ctimeMs;
 }
 
-/** A stamp stands for its text only after a read that began when the stamp's tick was over. */
+/**
+ * Whether the file could have changed without changing its stamp. A stamp is reliable only after a read that started
+ * after its clock tick ended.
+ */
 function mayHideEdit({ stamp, seenAtMs, readAtMs }: Known, nowMs: number): boolean {
   // Any program can set mtime, as tar does. Only the file system sets ctime.
   const isCoarse = stamp.ctimeMs % 1_000 === 0;

@@ -31,9 +31,9 @@ export class MergeError extends Error {
   }
 }
 
-/** In go-yaml a merge replaces the keys before it. In the specification and in the library it does not. */
+/** In go-yaml a merge overrides preceding keys, unlike in the YAML specification and the `yaml` library. */
 export class MergeKey extends Scalar<symbol> {
-  /** The keys that it has replaced. Set when the document is converted to data. */
+  /** The keys that this merge overrode. Set when the document is converted to data. */
   replaced: readonly string[] = [];
 
   constructor() {
@@ -44,7 +44,7 @@ export class MergeKey extends Scalar<symbol> {
     const sources: unknown[] = [toJS(value, '', context)].flat().reverse();
     if (!sources.every(isMap)) throw new MergeError(this);
     this.replaced = Object.keys(map).filter((key) => sources.some((source) => Object.hasOwn(source, key)));
-    // An assignment would take the key `__proto__` for the prototype.
+    // Plain assignment of the key `__proto__` would set the prototype.
     for (const source of sources) Object.defineProperties(map, Object.getOwnPropertyDescriptors(source));
   };
 }
@@ -58,7 +58,10 @@ const merge: ScalarTag = {
   resolve: () => new MergeKey(),
 };
 
-/** go-yaml drops the underscores of whatever begins with a digit or a sign. `~` stands for any number of them. */
+/**
+ * go-yaml ignores underscores in any scalar that starts with a digit or a sign. In these patterns, `~` matches any
+ * number of underscores.
+ */
 const WHOLE = /^(?:[-+]~)?(?:0~[xX]~[\da-fA-F][\da-fA-F_]*|0~[bB]~[01][01_]*|0~[oO]~[0-7][0-7_]*|\d[\d_]*)$/;
 const DECIMAL = /^(?:(?:[-+]~)?\d[\d_]*(?:\.[\d_]*)?|[-+]~\.~\d[\d_]*)(?:[eE]~(?:[-+]~)?\d[\d_]*)?$/;
 const FRACTION = /^\.\d+(?:_\d+)*(?:[eE][-+]?\d+(?:_\d+)*)?$/;
@@ -100,7 +103,7 @@ function anyOf(...forms: readonly RegExp[]): RegExp {
   return new RegExp(forms.map(({ source }) => source.replaceAll('~', '_*')).join('|'));
 }
 
-/** Returns a bigint if a number would lose precision. Beyond 64 bits only decimal digits are still a number. */
+/** Returns a bigint if a number would lose precision. Beyond 64 bits only decimal literals are parsed as numbers. */
 function toWholeNumber(text: string): number | bigint | string {
   const digits = text.replaceAll(/^[-+]|_/g, '');
   const size = BigInt(digits.replace(/^0(?=[0-7]+$)/, '0o'));
@@ -110,7 +113,7 @@ function toWholeNumber(text: string): number | bigint | string {
   return Number.isSafeInteger(Number(exact)) ? Number(exact) : exact;
 }
 
-/** A number that is too large for a float stays text. */
+/** A number that is too large for a float remains a string. */
 function toFloat(text: string): number | string {
   if (NOT_FINITE.test(text)) return Number(text.replace(/\.inf/i, 'Infinity'));
   const number = Number(text.replaceAll('_', ''));

@@ -10,14 +10,14 @@ type BrokenLoad = Extract<PolicyLoad, { kind: 'broken' }>;
 /** Maximum length of the line for one problem. */
 export const MAX_LINE = 4_096;
 
-/** Every warning on a line of its own. */
+/** Formats the warnings, one per line. */
 export function describeWarnings({ warnings = [] }: PolicyLoad, { paint }: OutputStyle): string {
   return warnings
     .map((warning) => `${paint('yellow', 'warning:')} ${toPrintable(warning, MAX_LINE)}\n`)
     .join('');
 }
 
-/** Every warning and every problem on a line of its own, and how many problems there are. */
+/** Formats the warnings and problems, one per line, with the problem count. */
 export function describeProblems(load: BrokenLoad, style = PLAIN): string {
   // A policy may come from someone else, and contain terminal control sequences or bidirectional overrides.
   const lines = load.problems.map(
@@ -26,7 +26,7 @@ export function describeProblems(load: BrokenLoad, style = PLAIN): string {
   return `${describeWarnings(load, style)}${lines.join('')}${style.paint('red', count(lines.length, 'problem', 'problems'))}\n`;
 }
 
-/** `1 policy`, `2 policies`. */
+/** Formats a count with its noun, such as `1 policy` or `2 policies`. */
 export function count(number: number, one: string, many: string): string {
   return `${number} ${number === 1 ? one : many}`;
 }

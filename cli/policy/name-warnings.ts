@@ -13,7 +13,10 @@ import { HISTORY_FILE, openHistory } from '../../lib/history/sqlite-history.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 
-/** Labels by which limits are commonly divided. Without a cluster, only these and those of selectors are known. */
+/**
+ * Labels commonly used to partition limits. Outside a cluster, the only known labels are these and the ones in
+ * selectors.
+ */
 const COMMON_LABELS = [
   ...['team', 'tenant', 'project', 'owner', 'department', 'cost-center', 'environment'],
   ...['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/part-of'],
@@ -45,7 +48,7 @@ export async function warnAboutPolicies(
   );
 }
 
-/** A history that is missing or unreadable only makes fewer names known. */
+/** Reads recently used names from the usage history. A missing or unreadable history is ignored. */
 async function readRecentNames(env: NodeJS.ProcessEnv, wallMs: number): Promise<readonly HistoryRow[]> {
   const folder = userStateFolder(env);
   if (folder === undefined || !existsSync(join(folder, HISTORY_FILE))) return [];

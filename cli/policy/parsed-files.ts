@@ -1,4 +1,4 @@
-// What policy files were parsed to. A file is parsed again only if it has changed.
+// Caches parsed policy files, so that a file is reparsed only when it changes.
 
 import type { PolicyAge } from '../../core/policy/parse.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
@@ -10,7 +10,9 @@ export type PolicyParser = (
   age: PolicyAge,
 ) => Promise<ParsedGroup[]>;
 
-/** Knows a file by its object, as `FileTexts` returns it, and forgets it with that object. */
+/**
+ * Caches by the identity of the file objects that `FileTexts` returns. An entry is garbage collected with its object.
+ */
 export class ParsedFiles {
   readonly #parse: PolicyParser;
   readonly #known = new WeakMap<PolicyFile, ParsedGroup>();
@@ -19,12 +21,12 @@ export class ParsedFiles {
     this.#parse = parse;
   }
 
-  /** The stored policies of these files together. Rejects if the parser does. */
+  /** Loads the combined policies of these files, validated as stored policies. Rejects if the parser fails. */
   async load(files: readonly PolicyFile[]): Promise<PolicyLoad> {
     const changed = files.filter((file) => !this.#known.has(file));
     const parsed = await this.#parseAll(changed.map((file) => [file]));
     for (const [at, file] of changed.entries()) this.#known.set(file, parsed[at] as ParsedGroup);
-    // Only the message about a repeated name needs two files.
+    // Files need to be parsed together only to report a duplicate name.
     const clashing = this.#findClashing(files);
     const together = await this.#parseAll(
       clashing.size === 0 ? [] : [files.filter((file) => clashing.has(file))],
@@ -37,7 +39,7 @@ export class ParsedFiles {
     return groups.length === 0 ? [] : this.#parse(groups, 'stored');
   }
 
-  /** The files that have a policy of the same name as another file. */
+  /** Returns the files that define a policy name also defined in another file. */
   #findClashing(files: readonly PolicyFile[]): ReadonlySet<PolicyFile> {
     const firstFiles = new Map<string, PolicyFile>();
     const clashing = new Set<PolicyFile>();
@@ -50,7 +52,7 @@ export class ParsedFiles {
   }
 }
 
-/** One load of all. If any is broken so is the result, and it has only the warnings of the broken ones. */
+/** Merges several loads. If any is broken, the result is broken and includes only the warnings of the broken loads. */
 function joinLoads(loads: readonly PolicyLoad[]): PolicyLoad {
   const documents = loads.flatMap((load) => load.documents ?? []);
   const outdated = loads.flatMap((load) => load.outdated ?? []);

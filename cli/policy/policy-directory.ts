@@ -1,4 +1,4 @@
-// A source of policies that reads and polls files, and the YAML and JSON files of directories.
+// A policy source that reads and polls files and directories of YAML and JSON files.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
@@ -11,7 +11,9 @@ import type { ParsedGroup, PolicyFile } from './policy-yaml.ts';
 /** Changes are polled, which works on every file system and with the symlink swaps of mounted volumes. */
 const POLL_INTERVAL_MS = 250;
 
-/** Large folders are polled less often while nothing changes, so that the CPU at rest does not grow with them. */
+/**
+ * Large folders are polled less often while nothing changes, so that idle CPU usage does not grow with the file count.
+ */
 const REST_PER_FILE_MS = 1;
 
 /** Parses in this process, one group in each turn of the event loop. The parser's libraries then stay in memory. */
@@ -41,9 +43,9 @@ export async function readPolicyFiles(at: PolicyPaths): Promise<PolicyLoad> {
 }
 
 /**
- * The policies at some paths, and their changes. Only changed files are read and parsed. A change is applied only after
- * two polls have seen the same content, because a half-written file may parse as a valid, shorter one. The `fixed`
- * files are active with them, and never change.
+ * Loads the policies at the given paths and watches for changes. Only changed files are read and parsed. A change is
+ * applied only after two polls have seen the same content, because a half-written file may parse as a valid, shorter
+ * one. The `fixed` files are always included and never change.
  */
 export function createPolicyDirectory(
   at: PolicyPaths,
@@ -91,7 +93,7 @@ export function createPolicyDirectory(
   };
 }
 
-/** Cheap for files that were not read again: their texts are the same strings. */
+/** Cheap for files that were not reread, because their contents are the same string instances. */
 function isSame(a: PolicyFiles, b: PolicyFiles): boolean {
   return (
     a.files.length === b.files.length &&

@@ -1,4 +1,4 @@
-// Writes policies for people to read and edit. Whatever a value or a comment holds, it stays one value or comment.
+// Generates human-editable policy YAML. Values and comments are escaped so that they cannot change its structure.
 
 import { stringify } from 'yaml';
 import type { KeyPart } from '../../core/call/call.ts';
@@ -14,7 +14,7 @@ import { KUBECTL_SCHEMA } from './kubectl-schema.ts';
 import { parsePolicyFiles } from './policy-yaml.ts';
 import { describeRate, refillingRates } from './rate-words.ts';
 
-/** A limit as a policy has it. */
+/** A limit as written in a policy. */
 export type DraftLimit = {
   readonly name: string;
   readonly match?: Omit<Match, 'tools' | 'keys'>;
@@ -45,14 +45,14 @@ export type DraftRule = { readonly comments: readonly string[] } & (
     }
 );
 
-/** The most entries of a list in a policy. */
+/** Maximum number of entries in a policy list. */
 export const MAX_ENTRIES = 32;
 const LONG_PROMPT_TOKENS = 100_000;
 const NO_HARD_CAP = 'This is no hard cap: such a rate cannot be strict. flyball check says what it allows.';
 const MAX_NAME = 56;
 const MAX_COMMENT = 400;
 
-/** The rules as a policy, or as several if one cannot hold them. Names are made valid and unique. */
+/** Renders the rules as one policy, or several if they do not fit in one. Names are made valid and unique. */
 export function renderPolicies(name: string, rules: readonly DraftRule[]): string {
   const lists = [...Map.groupBy(withUniqueNames(rules), ({ list }) => list).values()];
   const count = Math.ceil(Math.max(...lists.map(({ length }) => length)) / MAX_ENTRIES);
@@ -71,7 +71,9 @@ export function findRuleProblem(rule: DraftRule): string | undefined {
   return problem && describeProblem({ ...problem, path: problem.path.replace(/^spec\.\w+\[0\]\.?/, '') });
 }
 
-/** The rule with strict rates, and comments on what they allow. A rate that cannot be strict says so. */
+/**
+ * Makes the rule's rates strict and adds comments on what they allow, or a warning comment if a rate cannot be strict.
+ */
 export function toHardCap(rule: DraftRule): DraftRule {
   if (rule.list !== 'limits' || rule.entry.rates === undefined) return rule;
   if (rule.entry.rates.every(({ limit }) => limit === 0)) return rule;
@@ -89,7 +91,10 @@ export function toHardCap(rule: DraftRule): DraftRule {
   return { ...hard, comments: [...rule.comments, ...caps] };
 }
 
-/** A strict rate denies a call above its burst, and refills only the rest. So a long prompt gets up to half of it. */
+/**
+ * A strict rate denies calls larger than its burst, and refills only the remainder of the limit. Allow up to half of
+ * the limit for a long prompt.
+ */
 function burstOf(unit: Unit, limit: number | string): { readonly burst?: number } {
   if (typeof limit !== 'number' || (unit !== 'InputTokens' && unit !== 'TotalTokens')) return {};
   const burst = Math.min(Math.floor(limit / 2), LONG_PROMPT_TOKENS);
@@ -100,7 +105,7 @@ function parseRule(rule: DraftRule): PolicyLoad {
   return parsePolicyFiles([{ name: 'draft.yaml', text: renderPolicies('draft', [rule]) }], 'new');
 }
 
-/** One line of comment for each text. */
+/** Renders each string as a comment line. */
 export function renderComments(texts: readonly string[], indent = ''): string {
   return texts.map((text) => `${indent}# ${toPrintable(text, MAX_COMMENT)}\n`).join('');
 }
@@ -117,7 +122,7 @@ function withUniqueNames(rules: readonly DraftRule[]): DraftRule[] {
   });
 }
 
-/** A long name keeps its end, which tells the limits of one model apart. */
+/** Truncation preserves the end of a long name, which distinguishes the limits of one model. */
 function toName(text: string): string {
   const words = text.toLowerCase().replace(/[^a-z0-9]+/g, '-');
   return words.slice(-MAX_NAME).replace(/^-|-$/g, '') || 'limits';
@@ -144,7 +149,7 @@ function renderRule({ comments, entry }: DraftRule): string {
   return `${renderComments(comments, '  ')}  - ${lines.join('\n    ')}\n`;
 }
 
-/** Empty maps are left out. */
+/** Renders the fields of a map, omitting empty maps. */
 function toFields(map: object): string[] {
   return Object.entries(map)
     .map(([key, value]) => `${key}: ${toFlow(value)}`)

@@ -1,4 +1,4 @@
-// Finds and reads the policy files at the paths that a user gave, and says what it leaves out.
+// Finds and reads the policy files at user-supplied paths, and reports skipped entries.
 
 import type { Dirent } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
@@ -12,34 +12,34 @@ import type { PolicyFile } from './policy-yaml.ts';
 
 const EXTENSIONS = new Set(['.yaml', '.yml', '.json']);
 
-/** A name that was meant to be read: `a.YAML`, or `a.yaml.txt` from Notepad. */
+/** Matches near-miss extensions, such as `a.YAML`, or `a.yaml.txt` from Notepad. */
 const NEAR_EXTENSION = /\.(?:ya?ml|json)(?:\.txt|\s+)?$/i;
 
 /** This bound is far above any hand-written set of policies. */
 const MAX_FILES = 1_000;
-/** Standard input may have all policies of a cluster, with their status. */
+/** Standard input may contain all of a cluster's policies, including their status. */
 const MAX_INPUT_BYTES = 16 * MAX_FILE_BYTES;
 
 const MAX_NAMES_SHOWN = 10;
 const MAX_NAME_LENGTH = 255;
 
-/** How messages name the path `-`. */
+/** Display name for the path `-`. */
 export const STANDARD_INPUT = '<stdin>';
 
-/** What was found at some paths. */
+/** The result of reading a set of policy paths. */
 export type PolicyFiles = {
   readonly files: readonly PolicyFile[];
   /** Paths and files that could not be read. */
   readonly problems: readonly SourceProblem[];
-  /** Sentences about the entries of directories that are not read, but may have been meant. */
+  /** Warnings about skipped directory entries that the user may have intended as policies. */
   readonly leftOut: readonly string[];
 };
 
 type Listing = { readonly names: readonly string[]; readonly leftOut: readonly string[] };
 
 /**
- * Reads files, and the policy files of directories. A file that several paths name counts once. `texts` knows what
- * earlier calls have read. Never rejects.
+ * Reads the given files and the policy files in the given directories, without duplicates. `texts` caches earlier
+ * reads. Never rejects.
  */
 export async function readFiles(paths: readonly string[], texts = new FileTexts()): Promise<PolicyFiles> {
   const files = new Map<string, PolicyFile>();
@@ -77,7 +77,7 @@ export async function readStandardInput(): Promise<PolicyFiles> {
   }
 }
 
-/** A RangeError is a bound of this module, and its message is complete. */
+/** A RangeError comes from this module's size limits, so its message is used as is. */
 function toProblem(path: string, error: unknown): SourceProblem {
   if (error instanceof RangeError) return fileProblem(path, error.message);
   return fileProblem(path, `cannot be read: ${error instanceof Error ? error.message : 'unknown error'}`);

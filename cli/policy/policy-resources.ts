@@ -1,4 +1,4 @@
-// Finds the resources of one policy file that are meant as policies, and says in one line what else the file has.
+// Finds the policy resources in a file, and reports any other content in one line.
 
 import { isDeepStrictEqual } from 'node:util';
 import { Scalar } from 'yaml';
@@ -10,19 +10,19 @@ import { itemsOf } from './resource-list.ts';
 import { isEmpty, parseDocuments, readDocuments } from './yaml-document.ts';
 import { type ExaminedDocument, examineDocument, isCause, lineOf, type YamlFinding } from './yaml-finding.ts';
 
-/** A resource that is meant as a policy. `path` leads to it in its document. */
+/** A resource intended as a policy. `path` is its location in the document. */
 export type FileResource = { readonly data: unknown; readonly path: Path };
 
 export type FileDocument = ExaminedDocument & { readonly resources: readonly FileResource[] };
 
 type FileResources = {
-  /** The documents that have at least one such resource. */
+  /** The documents that contain at least one policy resource. */
   readonly documents: readonly FileDocument[];
   /** Why the other documents cannot be read. */
   readonly errors: readonly YamlFinding[];
 };
 
-/** What every policy has, even with a misspelt `apiVersion` or `kind`. */
+/** Matches any policy, even one with a misspelled `apiVersion` or `kind`. */
 const OF_POLICY = /flyball|rate.?limit/i;
 
 /** A file with more errors and no policy is not YAML at all, but a README or a template. */
@@ -31,7 +31,10 @@ const MAX_ERRORS = 10;
 const MOVE = 'move it away from the policies';
 const BINARY: YamlFinding = { kind: 'error', line: 1, message: `is no policy: it is not text; ${MOVE}` };
 
-/** What changes the structure: a line end CR, a byte order mark inside, or a directive. */
+/**
+ * Matches syntax that can change the parsed structure: a bare CR line ending, an embedded byte order mark, or a
+ * directive.
+ */
 const OTHER_STRUCTURE = /\r(?!\n)|[\s\S]\uFEFF|^\uFEFF?%YAML/m;
 
 /** Reads the text of one file. A file that does not look like a policy at all gets one error. */
@@ -94,10 +97,13 @@ function describe(data: unknown): string {
   return `its kind is ${shortJson(data.kind)}, not RateLimitPolicy or ClusterRateLimitPolicy; ${MOVE}`;
 }
 
-// Earlier versions read policy files as YAML 1.2, where `010` is 10 and `no` is text. A document that was valid so keeps
-// that meaning, with a finding at each place that kubectl reads otherwise.
+// Earlier versions parsed policy files as YAML 1.2, where `010` is 10 and `no` is a string. A document that was valid
+// under those rules keeps its meaning, with a finding wherever kubectl would parse it differently.
 
-/** The documents of a policy file that are not empty: as kubectl reads them, or else with the meaning that they had. */
+/**
+ * Returns the non-empty documents of a policy file, parsed as kubectl does or, for compatibility, as earlier versions
+ * did.
+ */
 function readPolicyDocuments(text: string): readonly ExaminedDocument[] {
   const now = readDocuments(text)
     .filter((document) => !isEmpty(document))
@@ -110,7 +116,7 @@ function readPolicyDocuments(text: string): readonly ExaminedDocument[] {
   return now.flatMap((document, i) => choose([document], earlier.slice(i, i + 1)));
 }
 
-/** False only if both readings of a scalar are the same. It saves most files the second reading. */
+/** Whether the two schemas might parse this scalar differently. This lets most files skip the second parse. */
 function mayDiffer({ type, tag, source = '', value }: Scalar): boolean {
   if (tag !== undefined) return /:(?:int|float|bool)$/.test(tag);
   if (type !== Scalar.PLAIN || value === null) return false;
@@ -133,7 +139,7 @@ function withFindings(document: ExaminedDocument, more: readonly YamlFinding[]):
   return { ...document, findings: [...document.findings, ...more] };
 }
 
-/** Few people mean an octal number in a policy. */
+/** Warns about octal numbers, which are rarely intended in a policy. */
 function octalFindings({ document, scalars }: ExaminedDocument): YamlFinding[] {
   return scalars.flatMap((scalar): YamlFinding[] => {
     const { source = '', value } = scalar;

@@ -14,15 +14,15 @@ import { MAX_PROBLEMS } from '../../core/policy/problem.ts';
 import { type FileDocument, type FileResource, findPolicyResources } from './policy-resources.ts';
 import { isCause, lineOf, type YamlFinding } from './yaml-finding.ts';
 
-/** `name`: its path as the user gave it. `text`: as `decodeText` returns it. */
+/** A policy file. `name` is the user-supplied path, and `text` is the output of `decodeText`. */
 export type PolicyFile = { readonly name: string; readonly text: string };
 
-/** A resource, and where it is. */
+/** A resource and its location. */
 type Source = FileResource & { readonly name: string; readonly document: FileDocument };
 
 type Report = { readonly problems: readonly SourceProblem[]; readonly warnings: readonly string[] };
 
-/** `identities`: of all policies in the files, also the invalid ones. */
+/** `identities` covers all policies in the files, including invalid ones. */
 export type ParsedGroup = { readonly load: PolicyLoad; readonly identities: readonly string[] };
 
 type ReadFile = ReturnType<typeof findPolicyResources> & { readonly name: string };
@@ -32,7 +32,7 @@ export function parsePolicyFiles(files: readonly PolicyFile[], age: PolicyAge): 
   return parseGroup(files, age).load;
 }
 
-/** Like `parsePolicyFiles`, for some of the files that become active together. */
+/** Like `parsePolicyFiles`, for a subset of the files that become active together. */
 export function parseGroup(files: readonly PolicyFile[], age: PolicyAge): ParsedGroup {
   const read = files.map(({ name, text }) => ({ name, ...findPolicyResources(text) }));
   const resources = read.flatMap(({ documents }) => documents).flatMap((document) => document.resources);
@@ -86,7 +86,7 @@ function toLoad(read: readonly ReadFile[], age: PolicyAge): PolicyLoad {
   };
 }
 
-/** The valid documents, without those whose name a different document has too: nobody knows which one is meant. */
+/** Returns the valid documents, excluding ambiguous ones that share a name with a different document. */
 function usableDocuments(data: readonly unknown[], parsed: readonly ParsedPolicy[]): string[] {
   const valid = new Map(
     data.filter((_, i) => parsed[i]?.kind === 'valid').map((one) => [identityOf(one), one]),
@@ -98,7 +98,7 @@ function usableDocuments(data: readonly unknown[], parsed: readonly ParsedPolicy
 
 type Result = { readonly source: Source; readonly parsed: ParsedPolicy };
 
-/** The problems of the resources of one document, and its findings as problems or warnings. */
+/** Collects a document's resource problems, and reports its YAML findings as problems or warnings. */
 function reportDocument(results: readonly Result[], sources: readonly Source[], age: PolicyAge): Report {
   const [first] = results;
   if (first === undefined) return { problems: [], warnings: [] };
@@ -120,14 +120,14 @@ function reportDocument(results: readonly Result[], sources: readonly Source[], 
   return { problems: [...toProblems(name, document.findings.filter(isError)), ...invalid], warnings };
 }
 
-/** Whether the message is only about an invisible character that a finding of the YAML names too. */
+/** Whether the message is only about an invisible character that a YAML finding already reports. */
 function isSaid(message: string, document: FileDocument | undefined): boolean {
   const [, code] = /has an invisible character \((U\+\w+)\)(?! and)/.exec(message) ?? [];
   if (code === undefined || document === undefined) return false;
   return document.findings.some((finding) => finding.kind === 'outdated' && finding.message.includes(code));
 }
 
-/** What only earlier versions accepted in a valid resource. */
+/** Returns the values in a valid resource that only earlier versions accepted. */
 function outdatedOf({ source, parsed }: Result, sources: readonly Source[]): OutdatedText[] {
   if (parsed.kind === 'invalid') return [];
   const ofYaml = source.document.findings.filter(({ kind }) => kind === 'outdated');
@@ -141,7 +141,7 @@ function toProblems(name: string, findings: readonly YamlFinding[]): SourceProbl
   return bounded(findings).map(({ line, message }) => fileProblem(`${name}:${line}`, message));
 }
 
-/** At most MAX_PROBLEMS findings, and one that counts the rest. */
+/** Truncates to MAX_PROBLEMS findings, plus one with the number omitted. */
 function bounded(findings: readonly YamlFinding[]): readonly YamlFinding[] {
   const next = findings[MAX_PROBLEMS];
   if (next === undefined) return findings;
@@ -155,7 +155,7 @@ function locate(problem: PolicyProblem, source: Source, sources: readonly Source
   return { ...problem, message, where: whereOf(source, node) };
 }
 
-/** `name: no` is reported as `name = false`, which the file does not say. */
+/** Returns a hint to quote the value, because reporting `name: no` as `name = false` is confusing on its own. */
 function quoteHint(node: Node | null): string {
   if (!isScalar(node) || typeof node.value !== 'boolean' || /^(?:true|false)$/i.test(node.source ?? ''))
     return '';
@@ -174,7 +174,7 @@ function whereOf({ name, document }: Source, node: Node | null): string {
   return `${name}:${lineOf(document.document, node)}`;
 }
 
-/** The deepest part of the path that the file has. */
+/** Returns the deepest node along the path that exists in the file. */
 function nodeAt({ document, path: start }: Source, path: string): Node | null {
   const { parsed } = document.document;
   const keys = [...start, ...path.split(/[.[\]]+/).filter((key) => key !== '')];

@@ -1,4 +1,4 @@
-// Says in words how much a rate allows in one window, which for most rates is more than their `limit`.
+// Describes how much a rate allows in one window, which for most rates is more than their `limit`.
 
 import { METERED_UNITS, type Unit } from '../../core/call/unit.ts';
 import { toDurationText } from '../../core/common/spelling.ts';
@@ -6,12 +6,12 @@ import { describeAmount } from '../../core/page/sentences.ts';
 import type { Limit, Rate } from '../../core/policy/policy.ts';
 import { isLogged } from '../../core/policy/strict.ts';
 
-/** The rates of a limit that refill. Sessions do not, and neither does a limit of 0. */
+/** Returns the refilling rates of a limit, which excludes session limits and limits of 0. */
 export function refillingRates({ unit, bound }: Limit): readonly Rate[] {
   return bound.kind === 'rates' && unit !== 'Sessions' ? bound.rates.filter(({ limit }) => limit > 0) : [];
 }
 
-/** A sentence without its subject and its full stop: `allows at most 60 requests in any 1m`. */
+/** Describes a rate as a sentence fragment, such as `allows at most 60 requests in any 1m`. */
 export function describeRate(unit: Unit, { limit, burst, windowMs, strict }: Rate): string {
   const amount = (steps: number): string => describeAmount(unit, steps);
   const window = toDurationText(windowMs);

@@ -1,10 +1,10 @@
-// The items of a list of Kubernetes resources, as `kubectl get -o yaml` and the API server write one.
+// Extracts the items from a Kubernetes resource list, as returned by `kubectl get -o yaml` or the API server.
 
 import { isMap } from '../../core/common/plain-value.ts';
 
 /**
- * The resources of a `List` or of a list of one kind; undefined for any other value. As for kubectl, an item of a
- * `PodList` that has neither `apiVersion` nor `kind` is a `Pod`.
+ * Returns the items of a `List` or a typed list; undefined for any other value. As in kubectl, an item of a `PodList`
+ * that has neither `apiVersion` nor `kind` is a `Pod`.
  */
 export function itemsOf(resource: unknown): unknown[] | undefined {
   if (!isMap(resource)) return undefined;

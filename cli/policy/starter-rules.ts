@@ -2,7 +2,7 @@
 
 import { type DraftRule, findRuleProblem, toHardCap } from './policy-draft.ts';
 
-/** The time zone of this machine, or UTC if a policy cannot name it. */
+/** The time zone of this machine, or UTC if it is not valid in a policy. */
 export function localTimeZone(): string {
   const { timeZone = 'UTC' } = new Intl.DateTimeFormat().resolvedOptions();
   const entry = { name: 'day', unit: 'USD', budget: { limit: '1', period: 'Day', timeZone } } as const;

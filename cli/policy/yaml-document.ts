@@ -1,4 +1,4 @@
-// Reads the documents of a text as kubectl does: YAML with `---` between them, or one JSON object after the other.
+// Parses documents as kubectl does: YAML separated by `---`, or concatenated JSON objects.
 
 import {
   type Document,
@@ -17,11 +17,11 @@ import { KUBECTL_SCHEMA } from './kubectl-schema.ts';
 
 export type YamlDocument = {
   readonly parsed: Document.Parsed;
-  /** The text that the ranges of `parsed` refer to. In YAML, all documents of a file have the same. */
+  /** The text that the ranges of `parsed` refer to. In YAML, all documents of a file share the same string. */
   readonly text: string;
   /** The part of `text` from the end of the previous document to the end of this one, or of the text. */
   readonly span: readonly [start: number, end: number];
-  /** The position in the file of an index of `text`. */
+  /** Converts an offset in `text` to a position in the file. */
   positionAt(at: number): { readonly line: number; readonly col: number };
 };
 
@@ -29,7 +29,9 @@ type YamlError = Pick<YAMLError, 'code' | 'message' | 'pos'>;
 
 type ParseOptions = NonNullable<Parameters<typeof parseAllDocuments>[1]>;
 
-/** All documents, also empty ones and those with errors. `text` may have byte order marks and any line ends. */
+/**
+ * Returns all documents, including empty and invalid ones. `text` may contain byte order marks and any line endings.
+ */
 export function readDocuments(text: string, options: ParseOptions = {}): YamlDocument[] {
   const plain = toPlainLines(text);
   let linesBefore = 0;
@@ -40,7 +42,7 @@ export function readDocuments(text: string, options: ParseOptions = {}): YamlDoc
   });
 }
 
-/** The documents of exactly this text, by the rules of the library and of `options`. See `errorsOf`. */
+/** Parses `text` without preprocessing, using the library's rules and `options`. See `errorsOf`. */
 export function parseDocuments(text: string, options: ParseOptions, linesBefore = 0): YamlDocument[] {
   const lineCounter = new LineCounter();
   const positionAt: YamlDocument['positionAt'] = (at) => {
@@ -65,7 +67,7 @@ export function parseDocuments(text: string, options: ParseOptions, linesBefore 
   }
 }
 
-/** The syntax errors and the repeated keys. The library's own check for those is off, because it is quadratic. */
+/** Returns syntax errors and duplicate keys. The library's own duplicate check is disabled because it is quadratic. */
 export function errorsOf({ parsed }: YamlDocument): YamlError[] {
   const errors: YamlError[] = [...parsed.errors];
   visit(parsed, {
@@ -81,7 +83,7 @@ export function errorsOf({ parsed }: YamlDocument): YamlError[] {
   return errors;
 }
 
-/** The keys that a map has had before. */
+/** Returns the duplicate keys in a map. */
 export function repeatedKeys({ items }: YAMLMap): Scalar[] {
   const seen = new Set<unknown>();
   const keys = items.map(({ key }) => key).filter((key) => isScalar(key));
@@ -93,7 +95,7 @@ export function isEmpty({ parsed: { errors, contents } }: YamlDocument): boolean
   return errors.length === 0 && (contents === null || (isScalar(contents) && contents.value === null));
 }
 
-/** One cause for all syntax errors of a document, if it is a usual one. */
+/** Returns the root cause of a document's syntax errors, if it is a common mistake. */
 export function findCause({ parsed, text, span, positionAt }: YamlDocument): ReturnType<typeof findSlip> {
   const slip = parsed.errors.length > 0 ? findSlip(text.slice(...span)) : undefined;
   return slip && { ...slip, line: positionAt(span[0]).line - 1 + slip.line };
@@ -105,18 +107,18 @@ export function describeError({ positionAt }: YamlDocument, { message, pos }: Ya
   return `${message.split('\n', 1)[0]} at line ${line}, column ${col}`;
 }
 
-/** Cuts a text of several JSON objects behind each but the last. Undefined for any other text. */
+/** Splits concatenated JSON objects. Returns undefined for any other input. */
 function splitJsonStream(text: string): string[] | undefined {
   if (!/^\s*\{\s*["}]/.test(text)) return undefined;
   const starts = [0, ...endsOfObjects(text).slice(0, -1)];
   const parts = starts.map((start, i) => text.slice(start, starts[i + 1]));
-  // The last may be cut off, which its own error then says.
+  // The last object may be truncated, which is reported when it is parsed.
   const isJson = (part: string, i: number): boolean =>
     i === parts.length - 1 ? /^\s*\{/.test(part) : parseJsonText(part.trim()) !== undefined;
   return parts.length > 1 && parts.every(isJson) ? parts : undefined;
 }
 
-/** Where each outermost object ends. One that is not closed ends with the text. */
+/** Returns the end offset of each top-level object. An unclosed object extends to the end of the input. */
 function endsOfObjects(text: string): number[] {
   const ends: number[] = [];
   let depth = 0;

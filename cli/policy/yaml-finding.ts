@@ -7,7 +7,7 @@ import { findOddCharacters, NOT_UTF8 } from '../../lib/runtime/odd-character.ts'
 import { MergeError, MergeKey } from './kubectl-schema.ts';
 import { describeError, findCause, repeatedKeys, type YamlDocument } from './yaml-document.ts';
 
-/** Aliases that one YAML document may expand to. */
+/** Maximum alias expansion in one YAML document. */
 const MAX_EXPANSION = 100;
 /** Maximum aliases in one YAML document. The library resolves each alias with a linear search. */
 const MAX_ALIASES = 1_000;
@@ -17,7 +17,7 @@ const MAX_NAME = 64;
  * - `error`: the document cannot be read.
  * - `outdated`: an earlier version accepted it. An error in a new policy; in a stored one a warning that ends in
  *   `meanwhile`. If it `misleads` and the policy is invalid, it is the cause, and the other problems are not shown.
- * - `warning`: valid, but perhaps not meant.
+ * - `warning`: valid, but possibly unintended.
  */
 export type YamlFinding = { readonly line: number; readonly message: string } & (
   | { readonly kind: 'error' | 'warning' }
@@ -26,7 +26,7 @@ export type YamlFinding = { readonly line: number; readonly message: string } & 
 
 export type ExaminedDocument = {
   readonly document: YamlDocument;
-  /** Keys and values, in the order of the text. */
+  /** Keys and values, in source order. */
   readonly scalars: readonly Scalar[];
   /** Plain data; undefined if there is a finding of the kind `error`. */
   readonly data: unknown;
@@ -37,7 +37,7 @@ type Nodes = {
   readonly document: YamlDocument;
   readonly all: readonly Node[];
   readonly scalars: readonly Scalar[];
-  /** The values of fields that are written for people. */
+  /** The values of free-text fields intended for human readers. */
   readonly prose: ReadonlySet<unknown>;
 };
 
@@ -151,7 +151,7 @@ const TAG_HINT = `a text that begins with "!" must be quoted, as in '!has(call.a
 const TAG_MEANWHILE =
   'until then it is read without the "!" and what is joined to it, so a condition may mean its opposite';
 
-/** The tags that name types of YAML: `!!str` and the like. */
+/** Matches the standard YAML type tags, such as `!!str`. */
 const TYPE_TAG = /^tag:yaml\.org,2002:(?:str|int|float|bool|null|map|seq)$/;
 
 /** Unquoted, `!a && b` is the text `b` with a tag in YAML, and `! a` is `a`. A condition would lose its negation. */
@@ -186,7 +186,7 @@ function commaFindings({ document, all }: Nodes): YamlFinding[] {
   });
 }
 
-/** `10.000` is ten thousand in many countries. Only the text of the file tells it from 10. */
+/** `10.000` is ten thousand in many countries. Only the source text distinguishes it from 10. */
 function dotFindings({ document, scalars }: Nodes): YamlFinding[] {
   return scalars.flatMap((scalar): YamlFinding[] => {
     const { source, value } = scalar;
@@ -207,10 +207,12 @@ function mergeFindings({ document, scalars }: Nodes): YamlFinding[] {
   });
 }
 
-/** What kubectl rejects or takes for a line break, and what has lost its meaning. Other characters do no harm. */
+/**
+ * Characters that kubectl rejects or treats as line breaks, and undecodable bytes. Others are harmless in free text.
+ */
 const NOT_IN_PROSE = new RegExp(`[\\p{Cc}\\p{Zl}\\p{Zp}${NOT_UTF8}]`, 'u');
 
-/** One finding for each odd character, however often it occurs. */
+/** Reports each distinct suspicious character once. */
 function characterFindings(nodes: Nodes): YamlFinding[] {
   const { text, span, positionAt } = nodes.document;
   const placeOf = createPlaces(nodes);
@@ -230,10 +232,13 @@ function characterFindings(nodes: Nodes): YamlFinding[] {
   });
 }
 
-/** `prose`: a comment, or a value for people. `bare`: without quotes, where it may have changed the structure. */
+/**
+ * Where a character occurs. `prose`: in a comment or free-text value. `bare`: unquoted, where it may have changed the
+ * structure.
+ */
 type Place = 'prose' | 'quoted' | 'bare';
 
-/** Returns a function from an index to its place. The indexes must not decrease. */
+/** Returns a function that maps an offset to its Place. Call it with non-decreasing offsets. */
 function createPlaces({ document: { text, span }, scalars, prose }: Nodes): (at: number) => Place {
   const scalarAt = createCursor(scalars, ({ range }) => range ?? [0, 0]);
   const comments = [...text.slice(...span).matchAll(/(?<![^ \t\n\uFEFF])#[^\n]*/g)];
@@ -245,7 +250,10 @@ function createPlaces({ document: { text, span }, scalars, prose }: Nodes): (at:
   };
 }
 
-/** Returns a function from an index to the item whose range has it. Items and indexes must be in order. */
+/**
+ * Returns a function that maps an offset to the item whose range contains it. Items and offsets must be in ascending
+ * order.
+ */
 function createCursor<Item>(
   items: readonly Item[],
   rangeOf: (item: Item) => readonly [start: number, end: number, ...number[]],

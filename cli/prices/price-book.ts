@@ -1,4 +1,4 @@
-// The prices that a sidecar of this user would count by, for commands that start none.
+// Loads the prices that this user's sidecars would use, for commands that do not start a sidecar.
 
 import { PriceBook } from '../../core/prices/list/price-book.ts';
 import { BUILT_IN, PriceList } from '../../core/prices/list/price-list.ts';

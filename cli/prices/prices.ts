@@ -121,7 +121,7 @@ function printModel(model: string, book: PriceBook, { settings, terminal, wallMs
   return EXIT.ok;
 }
 
-/** `groq/llama-3.3-70b-versatile` is a model at a seller. */
+/** Looks up a model, optionally prefixed with its provider, as in `groq/llama-3.3-70b-versatile`. */
 function findModel(
   word: string,
   book: PriceBook,
@@ -226,8 +226,8 @@ function lines(head: readonly string[], rows: readonly (readonly string[])[], st
 }
 
 /**
- * Amounts are decimal strings in USD. What a model does not have is left out. A price file has only the input price
- * of a tier, and one step of long context.
+ * Converts a price to JSON, with amounts as decimal USD strings and inapplicable fields omitted. A price file supports
+ * only the input price of a tier, and one long-context threshold.
  */
 function toPriceJson(price: Price): object {
   const { unitMicros, maxInputTokens, maxOutputTokens } = price;
@@ -285,7 +285,7 @@ function sellerIn(word: string): SellingProvider | undefined {
   return SELLERS.find(({ name }) => word.startsWith(`${name}/`));
 }
 
-/** Says how calls are counted for a `MODEL` or `PROVIDER/MODEL` that has no price, and what to do. */
+/** Explains how calls are counted for a `MODEL` or `PROVIDER/MODEL` that has no price, and what to do. */
 function explainMissingPrice(
   word: string,
   book: PriceBook,

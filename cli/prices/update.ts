@@ -1,4 +1,4 @@
-// `flyball prices update [FILE|URL]`: takes new list prices into the state folder.
+// `flyball prices update [FILE|URL]`: saves new list prices to the state folder.
 
 import type { PriceChange } from '../../core/prices/list/draft.ts';
 import { PRICE_SETTINGS, PUBLISHED_PRICES_URL } from '../../lib/prices/price-settings.ts';
@@ -26,7 +26,7 @@ const HEADINGS: Readonly<Record<PriceChange['kind'], string>> = {
   refused: 'Not taken, so these keep the price that they had',
 };
 
-/** The most lines under one heading. `--json` has all. */
+/** Maximum lines per heading. `--json` prints everything. */
 const MAX_LINES = 40;
 
 /** Resolves to the exit code. Throws a Problem if there is no folder to save into. */

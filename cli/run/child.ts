@@ -20,10 +20,12 @@ const FORWARDED: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SI
 /** A terminal sends these signals to the whole foreground group, so the command has already received them. */
 const FROM_TERMINAL: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT']);
 
-/** Time to read what a command wrote before it ended. */
+/** Time allowed for draining the command's output after it exits. */
 const LAST_OUTPUT_MS = 1_000;
 
-/** Starts the command and waits for its end. It shares the terminal, unless `attach` takes its input and output. */
+/**
+ * Starts the command and waits for it to exit. It shares the terminal, unless `attach` takes over its input and output.
+ */
 export async function runChild(
   command: readonly string[],
   env: NodeJS.ProcessEnv,
@@ -38,7 +40,7 @@ export async function runChild(
   // Listen before the command starts. Otherwise an early signal would end this process and orphan the command.
   for (const signal of FORWARDED) process.on(signal, forward);
   try {
-    // It throws some errors, and emits others.
+    // spawn() throws some errors synchronously and emits others.
     child = spawn(file, args, { env, stdio: attach ? ['pipe', 'pipe', 'inherit'] : 'inherit' });
     const { stdin, stdout } = child;
     if (stdin && stdout) {
@@ -57,7 +59,7 @@ export async function runChild(
 
 /**
  * Kills the child if this process is killed. MCP clients end a hanging server with SIGKILL, which cannot be forwarded.
- * So a shell waits for the end of a pipe from this process, and then sends the signal.
+ * So a shell waits for EOF on a pipe from this process, and then sends the signal.
  */
 function killWithUs(child: ChildProcess): void {
   if (child.pid === undefined) return;
@@ -66,7 +68,7 @@ function killWithUs(child: ChildProcess): void {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   });
-  // The server also runs if there is no shell.
+  // Keep the server running even if no shell is available.
   watcher.on('error', () => undefined);
   child.once('exit', () => watcher.kill('SIGKILL'));
 }

@@ -1,4 +1,4 @@
-// Finds the sidecar for the command of `flyball run`: starts one, or joins that of a `flyball serve`.
+// Finds the sidecar for the command of `flyball run`: starts one, or joins a running `flyball serve`.
 
 import { agentUrl, RUN_ID } from '../../lib/agent-env/base-urls.ts';
 import { CALL_PORT, HEALTH_PORT } from '../../lib/agent-env/ports.ts';
@@ -22,7 +22,7 @@ export async function findGovernor(wish: GovernorOptions, agent: string): Promis
   return { ...governor, leave: () => governor.leave().finally(removeAddress) };
 }
 
-/** Like `findGovernor`, for the agent of this command line. Says so if the agent keeps its interpreter's name. */
+/** Like `findGovernor`, for the agent of this command line. Prints a note if the agent keeps its interpreter's name. */
 export async function findGovernorOf(
   wish: GovernorOptions,
   words: readonly string[],
@@ -106,7 +106,7 @@ function workloadOf(settings: SidecarSettings, agent: string): StandaloneOptions
   };
 }
 
-/** What the user may not expect of this run: that it limits nothing, and that other commands need its address. */
+/** Returns startup notes on possible surprises: the run has no limits, or it uses a non-default port. */
 function startNotes({ settings, flagPolicy }: GovernorOptions, actualPort: number): string[] {
   const { policies, control, port } = settings;
   const isUnlimited = (policies ?? control ?? flagPolicy) === undefined;
@@ -124,7 +124,8 @@ function startNotes({ settings, flagPolicy }: GovernorOptions, actualPort: numbe
 }
 
 /**
- * The requested ports first. The second choice replaces default ports with free ones, since other runs may use them.
+ * Returns the ports to try, starting with the requested ones. The second choice replaces default ports with free ones,
+ * since other runs may use them.
  */
 function portChoices({
   port,

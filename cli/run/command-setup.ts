@@ -1,4 +1,4 @@
-// Prepares the command of `flyball run`: first what its sidecar must know, and then its words and environment.
+// Prepares the command for `flyball run`: first the sidecar settings, then the command's arguments and environment.
 
 import type { BaseUrlMode, NamedUpstreams, ProviderAddress } from '../../lib/agent-env/base-urls.ts';
 import { isSidecarAt } from '../../sidecar/upstream/forwarding-loop.ts';
@@ -22,7 +22,7 @@ import { findOwnProxySetting, findPipe, readEnvFiles } from './env-files.ts';
 import type { CommandGovernor } from './governor-types.ts';
 import { describeUncaptured, findOwnAddresses, type OwnAddress, withOwnAddresses } from './own-addresses.ts';
 
-/** In order: Gemini CLI removes a variable that LiteLLM's setup reads. */
+/** Order matters: Gemini CLI removes a variable that LiteLLM's setup reads. */
 const CLIENT_SETUPS: readonly ClientSetup[] = [codex, liteLlm, geminiCli, claudeCode];
 
 /** Under `--capture off` these providers keep their base URLs, unless the user names them. */
@@ -43,13 +43,13 @@ type Governor = Extract<CommandGovernor, { kind: 'found' }>;
 
 export type CommandSetup = {
   readonly plan: CommandPlan;
-  /** A sidecar that captures connects in the agent's place, so it must know the agent's further hosts and its CAs. */
+  /** A capturing sidecar connects on the agent's behalf, so it needs the agent's additional hosts and CAs. */
   readonly settings: Pick<SetupSettings, 'upstreams' | 'podCas'>;
-  /** The command as it is started, and what to tell the user about its base URLs. */
+  /** Returns the final command, with notes and warnings about its base URLs. */
   finish(governor: Governor, capture: CommandCapture): StartedCommand & Remarks;
 };
 
-/** Each is one sentence. */
+/** Notes and warnings for the user, one sentence each. */
 export type Remarks = { readonly notes: readonly string[]; readonly warnings: readonly string[] };
 
 /** Reads the command's files and program. Nothing is started or written. */
@@ -128,7 +128,7 @@ function examine(
   return { addresses, pipe, plan };
 }
 
-/** The setups of all clients as one. Each sees the upstreams that earlier ones have added. */
+/** Combines all client setups. Each sees the upstreams that earlier ones have added. */
 const setUpClients: ClientSetup = (request) => {
   let { upstreams } = request;
   const clients = CLIENT_SETUPS.map((setUp) => {

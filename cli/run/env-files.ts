@@ -1,4 +1,4 @@
-// Reads the files from which a command may load variables. Flyball uses none of their secrets.
+// Reads the files from which a command may load variables. Flyball does not use the secrets in them.
 
 import { statSync } from 'node:fs';
 import { parseEnv } from 'node:util';
@@ -11,17 +11,20 @@ import { readText } from '../command/local-files.ts';
 export type EnvFile = {
   readonly path: string;
   readonly variables: Readonly<Record<string, unknown>>;
-  /** False for a file that is merely in the working directory of an agent that is known to ignore it. */
+  /**
+   * Whether the command may load this file. False if it is merely in the working directory of an agent known to ignore
+   * it.
+   */
   readonly isOfCommand: boolean;
 };
 
 /** dotenv reads the first. Bun, Next.js and Vite read both. */
 const USUAL_FILES = ['.env', '.env.local'];
 
-/** The variables with which a command would replace or lose those of `--capture all`. */
+/** Matches variables that would override or disable the proxy and CA settings of `--capture all`. */
 const OF_PROXY = /^(?:(?:https|all|no)_proxy|NODE_EXTRA_CA_CERTS|SSL_CERT_FILE|REQUESTS_CA_BUNDLE)$/i;
 
-/** The env files of the command of these words. One that does not exist has no variables. */
+/** Reads the env files for this command line. A missing file is treated as empty. */
 export function readEnvFiles(words: readonly string[], env: NodeJS.ProcessEnv): readonly EnvFile[] {
   const agent = findAgent(words);
   const ofAgent = (agent?.envFiles ?? []).map((path) =>
@@ -35,7 +38,10 @@ export function readEnvFiles(words: readonly string[], env: NodeJS.ProcessEnv): 
   });
 }
 
-/** The first env file that is a named pipe, as password managers create it. Only the command may read that. */
+/**
+ * Returns the first env file that is a named pipe, as created by password managers. Only the command itself may read
+ * it.
+ */
 export function findPipe(files: readonly EnvFile[]): string | undefined {
   return files.find(({ path }) => attempt(() => statSync(path))?.isFIFO())?.path;
 }
@@ -58,7 +64,10 @@ export function findOwnProxySetting(words: readonly string[], files: readonly En
   )[0];
 }
 
-/** The values of `--env-file`, which Node, Bun, Deno, uv and aider have. The words may include a shell's script. */
+/**
+ * Returns the values of `--env-file`, as supported by Node, Bun, Deno, uv and aider. The arguments may include an
+ * inline shell script.
+ */
 function namedEnvFiles(words: readonly string[]): readonly string[] {
   const parts = words.flatMap((word) => (/\s--env-file/.test(word) ? word.split(/[\s;]+/) : word));
   return parts.flatMap((word, at) => {

@@ -1,4 +1,4 @@
-// What a command needs to know of the sidecar that governs it, whether that is its own or a joined one.
+// Types that describe the sidecar governing a command, whether dedicated or joined.
 
 import type { Policy } from '../../core/policy/policy.ts';
 import type { ProviderAddress } from '../../lib/agent-env/base-urls.ts';
@@ -15,15 +15,18 @@ export type CommandGovernor =
   | {
       readonly kind: 'found';
       readonly origin: string;
-      /** FLYBALL_URL of the command: it names the agent and this run. */
+      /** The command's FLYBALL_URL, which identifies the agent and this run. */
       readonly url: string;
       /** The address of its gRPC API; undefined if it serves none. */
       readonly grpcTarget: string | undefined;
       /** The URL of its forward proxy; undefined unless the command is to use it. */
       readonly proxy: string | undefined;
-      /** The providers whose base URLs point at it. */
+      /** The providers whose base URLs point at the sidecar. */
       readonly providers: readonly ProviderAddress[];
-      /** Lines about a joined sidecar: where prompts go, and which providers of the command it does not govern. */
+      /**
+       * Warnings about a joined sidecar: where prompts are sent, and which of the command's providers it does not
+       * govern.
+       */
       readonly warnings: string;
       readonly heading: string;
       /** The policies that this process read from files at its start. */

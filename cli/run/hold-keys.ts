@@ -16,7 +16,7 @@ import { ownUpstreams } from '../serve/environment.ts';
 import type { Remarks } from './command-setup.ts';
 import { readEnvFiles } from './env-files.ts';
 
-/** By provider, the variables that some clients read instead of its `keyVariable`. */
+/** Alternative variables that some clients read instead of `keyVariable`, by provider. */
 const OTHER_KEY_VARIABLES: Readonly<Record<string, readonly string[]>> = {
   openai: ['CODEX_API_KEY'],
   anthropic: ['ANTHROPIC_AUTH_TOKEN'],
@@ -34,16 +34,16 @@ export type KeyHolding =
   | {
       readonly kind: 'held';
       readonly keys: readonly HeldKey[];
-      /** The user's environment, with a placeholder wherever it had one of the keys. */
+      /** The user's environment, with the keys replaced by placeholders. */
       readonly env: NodeJS.ProcessEnv;
-      /** Says which keys are held, and which ones the command can still read or cannot use. */
+      /** Reports which keys are held, and which ones the command can still read or cannot use. */
       describe(capture: CaptureMode): Remarks;
     }
   | { readonly kind: 'invalid'; readonly problem: string };
 
 type KeyVariable = { readonly variable: string; readonly providers: readonly Provider[] };
 
-/** Finds the keys in `env`. No message contains a value. */
+/** Finds the API keys in `env`. Messages never include key values. */
 export function holdKeys(
   words: readonly string[],
   env: NodeJS.ProcessEnv,
@@ -102,14 +102,17 @@ function findKeyVariables(): readonly KeyVariable[] {
   }));
 }
 
-/** False for the placeholder of an outer run or of a pod, whose sidecar must still receive it. */
+/**
+ * Whether the value is a real key. A placeholder from an outer run or a pod is not, because that sidecar must still
+ * receive it.
+ */
 function isSecret(value: unknown): boolean {
   return typeof value === 'string' && value !== '' && !value.endsWith(KEY_PLACEHOLDER);
 }
 
 /**
- * It is random because other users of the machine can reach the sidecar's port. Its last 20 characters are constant
- * because Claude Code remembers an approved key by them.
+ * The placeholder is random because other users of the machine can reach the sidecar's port. Its last 20 characters are
+ * constant because Claude Code remembers an approved key by them.
  */
 function createPlaceholder(): string {
   return `${randomBytes(16).toString('hex')}-${KEY_PLACEHOLDER}`;
@@ -154,7 +157,7 @@ function warnIfUnusable(
   return [`calls with ${variable} will be rejected${cause}`];
 }
 
-/** Capture also knows the regional endpoints of AWS, and the hosts that the environment names. */
+/** Capture also covers regional AWS endpoints, and the hosts set in the environment. */
 function isCapturedWithKey(provider: Provider, env: NodeJS.ProcessEnv): boolean {
   const isInEnvironment = provider.catalog?.hostVariables?.every((name) => env[name]);
   return ownOriginsOf(provider).length > 0 || provider.isSigned === true || isInEnvironment === true;

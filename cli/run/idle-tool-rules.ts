@@ -17,14 +17,14 @@ import { ownUpstreams } from '../serve/environment.ts';
 const OWN_MACHINE = new URL('http://localhost');
 const OWN_MACHINES_PAGE = 'docs/guides/agents-and-providers.md#local-models';
 
-/** One warning line for each such rule in the policies of a run with the providers `used`; '' if there is none. */
+/** Returns one warning line per ineffective rule, given the providers in `used`, or '' if there are none. */
 export function describeIdleToolRules(
   policies: readonly Policy[],
   settings: SidecarSettings,
   used: readonly ProviderAddress[] = [],
   env: NodeJS.ProcessEnv = {},
 ): string {
-  // Any host may then be a tool server, and an upstream.
+  // With a forward proxy, any host can be a tool server or an upstream.
   if (settings.forwardProxy) return '';
   const selected = policies.filter((policy) => selects(policy, agentLabels(settings), 'process'));
   const apis = [
@@ -47,7 +47,7 @@ export function describeIdleToolRules(
   return lines.join('');
 }
 
-/** An upstream that may be a model server on this machine, and the flag that would say so. */
+/** An upstream that may be a model server on this machine, and the flag that would declare it as one. */
 type UnnamedServer = { readonly name: string; readonly flag: string };
 
 function findUnnamedServer(
@@ -63,7 +63,7 @@ function findUnnamedServer(
   return undefined;
 }
 
-/** One sentence for each limit on ComputeSeconds that seems meant for this server, and does not count its calls. */
+/** Warns about each ComputeSeconds limit that seems intended for this server but does not count its calls. */
 function warnAboutUntimedModels(
   { limits }: Policy,
   { name, flag }: UnnamedServer,
@@ -78,7 +78,7 @@ function warnAboutUntimedModels(
   });
 }
 
-/** One sentence for each limit on ComputeSeconds that matches the name of an API, and not the upstream that has it. */
+/** Warns about each ComputeSeconds limit that matches an API name instead of the upstream that uses that API. */
 function warnAboutOtherNames({ limits }: Policy, named: SidecarSettings['upstreams']): string[] {
   return limits.flatMap(({ unit, match: { upstreams = [] } }, at) =>
     [...(unit === 'ComputeSeconds' ? (named ?? []) : [])]
@@ -90,7 +90,7 @@ function warnAboutOtherNames({ limits }: Policy, named: SidecarSettings['upstrea
   );
 }
 
-/** The policy, with its limits on ComputeSeconds saying that they also count model calls. */
+/** Returns the policy with its ComputeSeconds limits marked as also counting model calls. */
 function withTimedModels(policy: Policy): Policy {
   const limits = policy.limits.map((limit) =>
     limit.unit === 'ComputeSeconds'
@@ -120,7 +120,7 @@ function toolServersOf(upstreams: SidecarSettings['upstreams']): string[] {
 }
 
 /**
- * Lists the fields that apply to nothing if none of the `given` upstreams is a tool server. `unless` describes how tool
+ * Lists the fields that have no effect if none of the `given` upstreams is a tool server. `unless` describes how tool
  * calls could still arrive, and is undefined if they are expected. Such calls never become tasks.
  */
 export function findIdleFields(

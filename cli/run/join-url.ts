@@ -32,7 +32,7 @@ export function loopbackUrl(): SettingParser<URL> {
   return { ...inner, hint, parse };
 }
 
-/** Like `loopbackUrl`, and also the address of a team server. */
+/** Like `loopbackUrl`, but also accepts the address of a team server. */
 export function joinUrl(): SettingParser<URL> {
   const local = loopbackUrl();
   const parse: SettingParser<URL>['parse'] = (text) => {

@@ -16,14 +16,14 @@ import { joinedProviders, ownUpstreams } from '../serve/environment.ts';
 const MAX_POLLS = 100;
 const POLL_MS = 20;
 
-/** A sidecar that was joined as one agent. */
+/** A sidecar that this process joined under one agent name. */
 export type JoinedSidecar = {
-  /** The providers that it forwards to the same upstreams as before. */
+  /** The providers for which the sidecar uses the same upstream as the command would. */
   readonly providers: readonly ProviderAddress[];
-  /** Where it forwards calls, by the name of the upstream. */
+  /** The sidecar's upstream URLs, by name. */
   readonly upstreams: AboutView['upstreams'];
   readonly catalog: AboutView['catalog'];
-  /** One line for each other provider that the command uses. */
+  /** One warning line for each provider that the command uses but the sidecar does not govern. */
   readonly warnings: string;
   /**
    * The agent's usage since it joined, including other processes of that name. Undefined if the sidecar is unavailable.
@@ -44,13 +44,13 @@ type JoinOptions = {
   readonly server?: URL | undefined;
 };
 
-/** Joins the sidecar at `base` as this agent, with the upstreams that the environment names. */
+/** Joins the sidecar at `base` as this agent, with the upstreams configured in the environment. */
 export async function join(
   base: URL,
   agent: string,
   { env: given, version, needsProxy, server = base }: JoinOptions,
 ): Promise<JoinResult> {
-  // A base URL that `serve` printed already points at this sidecar, and is no upstream.
+  // A base URL that `serve` printed already points at this sidecar, and is not an upstream.
   const isJoined = (variable: string): boolean =>
     isSidecarAt(URL.parse(given[variable] ?? ''), Number(base.port));
   const env = Object.fromEntries(Object.entries(given).filter(([variable]) => !isJoined(variable)));
@@ -119,7 +119,7 @@ function toAbout(body: unknown): AboutView | undefined {
   return body as AboutView; // The rest is read only from a sidecar of the same version.
 }
 
-/** The problem if the joined sidecar would send this provider's calls to a different upstream. */
+/** Returns an error if the joined sidecar would send this provider's calls to a different upstream. */
 function divertedTo(
   there: string | undefined,
   { name, baseUrlVariables: [variable = ''] }: ProviderAddress,
@@ -161,7 +161,7 @@ async function usageSince(
   return subtract(now.usage, before.usage);
 }
 
-/** For an amount that is absent if it is 0. */
+/** Returns the increase in an optional amount, where undefined means 0. */
 function growthOf(now = 0, before = 0): number | undefined {
   return now - before || undefined;
 }

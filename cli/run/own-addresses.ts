@@ -1,7 +1,7 @@
-// The base URLs that a command may find by itself: in env files, and in variables that only one client reads.
+// Base URLs that a command may load itself, from env files or client-specific variables.
 //
-// Invariant: such a URL never becomes a provider's upstream, because a program that does not read it must not have its
-// key sent there. It gets a further address of the provider, and so its host is captured.
+// Invariant: such a URL never becomes the provider's upstream, because a program that does not read it must not have
+// its key sent there. It is registered as an additional provider address instead, so that its host is captured.
 
 import { addressOf, type NamedUpstreams, providersBeside } from '../../lib/agent-env/base-urls.ts';
 import { CLIENTS, type Client } from '../../lib/agent-env/clients.ts';
@@ -27,8 +27,9 @@ const VARIABLES = [
 ];
 
 /**
- * The addresses in these files, and in the agent's own variables of `env`. Left out are a provider that the user has
- * named, and the usual address of a provider that is always overridden: the key goes there in any case.
+ * Finds the base URLs in these files and in the agent-specific variables of `env`. Skips providers that the user
+ * configured explicitly, and the default address of a provider that is always overridden, since the key is sent there
+ * anyway.
  */
 export function findOwnAddresses(
   files: readonly EnvFile[],
@@ -63,8 +64,8 @@ export function findOwnAddresses(
 }
 
 /**
- * `upstreams`, and a further address for each of these URLs. A host that the user has `named` keeps that name, on which
- * policies rely. `isSidecar` tells a URL that must not be forwarded to.
+ * Returns `upstreams` with an additional address for each URL. A host in `named` keeps its name, because policies rely
+ * on it. `isSidecar` identifies URLs that must not be forwarded to.
  */
 export function withOwnAddresses(
   upstreams: NamedUpstreams | undefined,
@@ -83,7 +84,7 @@ export function withOwnAddresses(
   return all.size === 0 ? upstreams : all;
 }
 
-/** The warning for an address that the capture does not reach. A URL may hold a secret, so only its host is shown. */
+/** The warning for an address that is not captured. A URL may contain a secret, so only its host is shown. */
 export function describeUncaptured({ provider, variable, file, url }: OwnAddress, cause: string): string {
   const isOfSdk = PROVIDERS.some(({ baseUrlVariables }) => baseUrlVariables.includes(variable));
   const fix = isOfSdk

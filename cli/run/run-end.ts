@@ -1,4 +1,4 @@
-// The end of `flyball run`: its summary and its exit code.
+// Produces the summary and exit code when `flyball run` finishes.
 
 import { providerAtHost } from '../../core/providers/hosts.ts';
 import type { NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
@@ -25,7 +25,7 @@ type RunRequest = {
     readonly join: URL | undefined;
     readonly forwardProxy: boolean;
   };
-  /** The words of the command. */
+  /** The command and its arguments. */
   readonly rest: readonly string[];
   readonly terminal: Terminal;
 };
@@ -68,7 +68,7 @@ export async function reportEnd(request: RunRequest, run: EndedRun): Promise<num
   return exitCode;
 }
 
-/** The lines below the table, on what was not governed. */
+/** Describes ungoverned traffic, for display below the usage table. */
 function describeGaps(
   { settings, rest, terminal }: RunRequest,
   { usage, capture }: EndedRun,

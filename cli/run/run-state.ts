@@ -19,11 +19,11 @@ type RunState = {
   readonly topUps: TopUpRoute | undefined;
   /** Deletes the budgets that end with this run. Call it after the sidecar has closed. */
   forgetBudgets(): Promise<void>;
-  /** One sentence for each `flyball serve` whose spending the budgets of these policies do not count. */
+  /** Returns a warning for each `flyball serve` whose spending does not count toward these policies' budgets. */
   describeSeparate(policies: readonly Policy[]): string[];
 };
 
-/** Chooses the place of a run's budgets. Touches no file. */
+/** Chooses where a run's budgets are stored, without accessing the file system. */
 export function runStateOf(
   { state, control, pod, confirmation }: StandaloneOptions['settings'],
   terminal: Terminal,

@@ -29,7 +29,7 @@ const CAPTURE_LEADS = {
 const AWS_VARIABLE =
   /^AWS_(?:(?:DEFAULT_)?REGION|PROFILE|ACCESS_KEY_ID|ROLE_ARN|CONFIG_FILE|SHARED_CREDENTIALS_FILE|CONTAINER_CREDENTIALS_\w+)$/;
 
-/** What `flyball run` was given. */
+/** The inputs of `flyball run`. */
 type EndedCommand = {
   readonly words: readonly string[];
   readonly env: NodeJS.ProcessEnv;
@@ -38,20 +38,23 @@ type EndedCommand = {
   readonly capture: CaptureMode;
 };
 
-/** Says how to point the agent at the sidecar; '' if any call arrived. */
+/** Returns a hint on how to point the agent at the sidecar; '' if any call arrived. */
 export function describeUngoverned(command: EndedCommand, usage: readonly UsageRow[]): string {
   if (countGovernedCalls(usage) > 0) return '';
   const { words, env, upstreams, isJoined, capture } = command;
   const fix = mayCallAws(env) ? findBedrockFix(env, upstreams, isJoined) : undefined;
   const ofBedrock = fix === undefined ? '' : `flyball: if it makes calls to Amazon Bedrock, ${fix}\n`;
-  // Under `all` no agent needs to be given an address.
+  // With `--capture all`, agents do not need a base URL.
   const lead = capture === 'all' ? undefined : setupHintOf(words);
   const ofOllama =
     lead === undefined && isOllamaLeftOut(command) ? OLLAMA_HINTS[capture === 'off' ? 'off' : 'on'] : '';
   return `flyball: nothing was governed: ${lead ?? (capture === 'off' ? usualLead() : CAPTURE_LEADS[capture])}\n${ofOllama}${ofBedrock}`;
 }
 
-/** Whether clients of Ollama were left to call its default address. A variable that is set has its own warning. */
+/**
+ * Whether Ollama clients were not redirected from the default address. If a variable is set, a separate warning
+ * applies.
+ */
 function isOllamaLeftOut({ env, upstreams }: EndedCommand): boolean {
   return PROVIDERS.some(
     (provider) => provider.name === 'ollama' && !isUsed(provider, env) && !upstreams?.has('ollama'),

@@ -35,8 +35,8 @@ export type OwnUpstreams =
   | { readonly kind: 'invalid'; readonly problems: readonly string[] };
 
 /**
- * Where the SDKs of each provider go in this environment. These URLs stay the upstreams, so that prompts and keys go to
- * the same hosts as before. An optional provider is left out if its URL is not certain.
+ * Returns the URL that each provider's SDKs would use in this environment. These become the upstreams, so that prompts
+ * and keys go to the same hosts as before. An optional provider is omitted if its URL is uncertain.
  */
 export function ownUpstreams(env: NodeJS.ProcessEnv): OwnUpstreams {
   const urls = new Map<string, URL>();
@@ -59,15 +59,15 @@ export function overriddenProviders(env: NodeJS.ProcessEnv, named?: NamedUpstrea
   );
 }
 
-/** The same for a command that joins a sidecar, which may lack the command's keys for AWS. */
+/** Like `overriddenProviders`, for a command that joins a sidecar, which may not have the command's AWS keys. */
 export function joinedProviders(env: NodeJS.ProcessEnv): ProviderAddress[] {
   return overriddenProviders(withoutAwsKeys(env));
 }
 
-/** How the sidecar of a command comes by the calls that ignore the base URLs. */
+/** How the sidecar intercepts calls that ignore the base URLs. */
 type Reach = 'joined' | 'off' | 'hooks' | 'all';
 
-/** One warning line for each provider that the command uses, but whose calls will not be read. */
+/** One warning line for each provider that the command uses, but whose calls will not be governed. */
 export function describeUnclearProviders(
   env: NodeJS.ProcessEnv,
   named?: NamedUpstreams,
@@ -78,7 +78,7 @@ export function describeUnclearProviders(
     ({ name, keyVariable, baseUrlVariables }) =>
       keyVariable === BEDROCK_KEY && (named?.has(name) || baseUrlVariables.some((each) => env[each])),
   );
-  // All endpoints of Bedrock take the same API key, so it shows no use of a further one.
+  // All Bedrock endpoints accept the same API key, so the key does not imply that an additional endpoint is used.
   const shown = unnamed.filter(
     (provider) => !(provider.isSigned && hasAwsEndpoint) || isUsed(provider, { ...env, [BEDROCK_KEY]: '' }),
   );
@@ -94,7 +94,7 @@ export function describePlainUpstreams(named: NamedUpstreams | undefined): strin
   const plain = PROVIDERS.filter(({ name, usedIfSet, catalog }) => {
     const url = named?.get(name);
     if (!usedIfSet || url === undefined || url.api) return false;
-    // The catalog has names such as `echo`, which at any other host are a coincidence.
+    // The catalog has generic names such as `echo`, so a name match on a different host is a coincidence.
     return catalog === undefined || catalogApisAt(url.hostname).length > 0;
   });
   const hints = plain.map(
@@ -108,7 +108,7 @@ function withoutAwsKeys(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return { ...env, AWS_SECRET_ACCESS_KEY: undefined };
 }
 
-/** What else the user needs beside `--upstream`. */
+/** Additional steps that the user needs besides `--upstream`. */
 const AWS_FIXES: Readonly<Record<AwsDoubt, string>> = {
   endpoint: '',
   credentials: '; with a role or SSO, add --aws-signing any',
@@ -143,7 +143,10 @@ function joinedFix({ name, baseUrlVariables }: ProviderAddress, url: string): st
   return `give flyball serve --upstream ${name}=${name}+${url}, and set ${baseUrlVariables.join(' or ')} in the command: see docs/guides/agents-and-providers.md#amazon-bedrock`;
 }
 
-/** How to govern the calls of a command to Bedrock. Undefined if its variables or flags already mention Bedrock. */
+/**
+ * Returns a hint on governing the command's Bedrock calls, or undefined if its variables or flags already mention
+ * Bedrock.
+ */
 export function findBedrockFix(
   env: NodeJS.ProcessEnv,
   named: NamedUpstreams | undefined,
@@ -162,7 +165,7 @@ export function findBedrockFix(
 /** For a hint only: the agent's code may choose another region. */
 function likelyUrl({ name }: ProviderAddress, env: NodeJS.ProcessEnv): string {
   if (name !== 'bedrock') return 'URL';
-  // AWS SDKs prefer this endpoint to that of the region.
+  // AWS SDKs prefer this endpoint to the regional one.
   if (env.AWS_ENDPOINT_URL) {
     const parsed = parseUpstreamUrl(env.AWS_ENDPOINT_URL);
     return parsed.kind === 'valid' ? trimmed(parsed.url.href) : 'URL';
@@ -172,7 +175,7 @@ function likelyUrl({ name }: ProviderAddress, env: NodeJS.ProcessEnv): string {
   return isPublic ? `https://bedrock-runtime.${region}.amazonaws.com` : 'URL';
 }
 
-/** The upstream that this value of a base URL variable names; undefined if it is not valid. */
+/** Parses the value of a base URL variable into an upstream URL. Returns undefined if it is invalid. */
 export function parseBaseUrl(provider: ProviderAddress, value: string): URL | undefined {
   // Only the program that reads an env file knows how it expands references.
   const found = value.includes('$')
@@ -232,8 +235,8 @@ export function allUpstreams(env: NodeJS.ProcessEnv, containers: number): OwnUps
 }
 
 /**
- * The environment for the command. It has base URLs below `base`, has loopback in NO_PROXY, and lacks the secrets for
- * notices.
+ * Builds the command's environment: sets base URLs under `base`, adds loopback to NO_PROXY, and removes the notice
+ * secrets.
  */
 export function governedEnvironment(
   env: NodeJS.ProcessEnv,

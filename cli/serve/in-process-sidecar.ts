@@ -43,8 +43,8 @@ import { probeStateFolder } from './state-probe.ts';
 /** The options of `startStandalone`. */
 export type StandaloneOptions = {
   /**
-   * Without `confirmation`, the user cannot resume or allow more here. `flyball mcp` omits it, since it has no
-   * terminal.
+   * Without `confirmation`, the user cannot lift stops or top up budgets in this process. `flyball mcp` omits it, since
+   * it has no terminal.
    */
   readonly settings: SidecarSettings & { readonly confirmation?: ConfirmationSetting };
   /** The name of the process in messages, such as `flyball serve`. */
@@ -54,14 +54,14 @@ export type StandaloneOptions = {
   readonly ports: readonly Pick<SidecarSettings, 'port' | 'healthPort'>[];
   readonly version: string;
   readonly terminal: Terminal;
-  /** How events of the log reach the terminal: as sentences for a person, or as lines of JSON for a program. */
+  /** The terminal log format: human-readable text or JSON lines. */
   readonly logForm: 'text' | 'json';
   /**
-   * Whether quarantines and what people did here go to the user's state folder. By default they do, unless the state is
+   * Whether to save quarantines and admin actions to the user's state folder. Defaults to true unless the state is
    * `none`.
    */
   readonly savesRecords?: boolean | undefined;
-  /** A policy that is active beside those of the policy files. */
+  /** A policy that applies in addition to the policy files. */
   readonly flagPolicy?: PolicyFile | undefined;
   /** See SidecarParts. */
   readonly budgets?: BudgetFolder | undefined;
@@ -75,12 +75,12 @@ export type StandaloneOptions = {
   readonly heldKeys?: SidecarParts['heldKeys'];
   /** Receives the active policies and every decided call. */
   readonly matches?: PolicyMatches | undefined;
-  /** Takes the event `call-limited`. */
+  /** Handles the `call-limited` event. */
   callLimited?(call: LimitedCall): void;
 };
 
 export type StandaloneStart =
-  /** `policies` are those of the policy files; empty under a control plane. */
+  /** `policies` come from the policy files; empty under a control plane. */
   | { readonly kind: 'started'; readonly sidecar: Sidecar; readonly policies: readonly Policy[] }
   /** One entry for each problem. */
   | { readonly kind: 'failed'; readonly problems: readonly string[] };
@@ -157,7 +157,7 @@ function confirmationOf({
   settings: { confirmation, podState },
   terminal,
 }: StandaloneOptions): Confirmation | undefined {
-  // The container of a sidecar has no user who could type a code.
+  // A sidecar container has no interactive user to enter a confirmation code.
   return confirmation === undefined || podState !== undefined
     ? undefined
     : chooseConfirmation(confirmation, terminal);
@@ -210,14 +210,14 @@ function toParts(standalone: StandaloneOptions, routes: Routes, onEvent: OnEvent
   };
 }
 
-/** `80 % of the limit groups/teams is used for claim:groups team-a`. */
+/** Formats a usage warning, such as `80 % of the limit groups/teams is used for claim:groups team-a`. */
 function describeUsage({ rule, usedPercent }: Standing, call: Call): string {
   const key = rule.per.map((part) => `${part} ${toPrintable(keyValueOf(rule, call, part), MAX_ID_LENGTH)}`);
   const usage = `${usedPercent} % of the limit ${ruleLabel(rule)} is used`;
   return key.length === 0 ? usage : `${usage} for ${key.join(', ')}`;
 }
 
-/** Tells the person at the terminal. */
+/** Reports a sidecar event on the terminal. */
 function report(
   event: Exclude<SidecarEvent, { kind: 'policies-changed' }>,
   { terminal, settings, callLimited }: StandaloneOptions,
@@ -259,7 +259,7 @@ function report(
   }
 }
 
-/** The log of a sidecar in this terminal. */
+/** Creates a sidecar log that writes to this terminal. */
 export function logOf(terminal: Terminal, form: StandaloneOptions['logForm']): SidecarParts['log'] {
   return form === 'text'
     ? createTextLog(terminal)

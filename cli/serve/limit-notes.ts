@@ -26,9 +26,9 @@ const MAX_COMMAND = 1_024;
 
 /** How `flyball budget` reaches the budgets of a run. */
 export type TopUpRoute = {
-  /** The flags with which it finds them. */
+  /** The flags that `flyball budget` needs to find the budgets. */
   readonly flags: string;
-  /** False if the run accepts no confirmation code, so that a top-up must wait for its end. */
+  /** Whether the run accepts a confirmation code. If not, a top-up must wait until the run ends. */
   readonly canConfirm: boolean;
 };
 
@@ -110,7 +110,7 @@ export class LimitNotes {
   }
 }
 
-/** Undefined if the call is not worth reporting. */
+/** Describes a held or denied call, or returns undefined if it is not worth reporting. */
 function describe({ outcome, waitMs, heldMs, reason }: LimitedCall, cause: string): string | undefined {
   if (outcome === 'deny') {
     if (waitMs === 0) return `was denied by ${cause} (${reason})`;

@@ -1,4 +1,4 @@
-// The web page of `serve` and `run --open`: its settings, its port, and opening the browser.
+// The web UI of `serve` and `run --open`: its settings, its port, and opening the browser.
 
 import { spawn } from 'node:child_process';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
@@ -33,8 +33,8 @@ export const OPEN = {
 } as const;
 
 /**
- * The error if a page is requested together with --control; otherwise undefined. `origin` is the flag or variable that
- * requests the page.
+ * Returns an error if the web UI is requested together with --control. `origin` is the flag or variable that requested
+ * it.
  */
 export function pageProblem(
   origin: string | undefined,
@@ -45,7 +45,7 @@ export function pageProblem(
     : undefined;
 }
 
-/** Serves the page and resolves to its URL, or to a Problem if the requested port is not available. */
+/** Serves the web UI and resolves to its URL, or to a Problem if the requested port is not available. */
 export function servePage(
   { servePage }: Pick<Sidecar, 'servePage'>,
   wanted?: number,
@@ -57,7 +57,7 @@ export function servePage(
   );
 }
 
-/** Serves the page and starts a browser. A failure is only reported, and the command still runs. */
+/** Serves the web UI and starts a browser. A failure is only reported, and the command still runs. */
 export async function openPage(sidecar: Sidecar, terminal: Terminal): Promise<void> {
   const url = await servePage(sidecar);
   if (url instanceof Problem) return terminal.err(`flyball: ${url.message}\n`);

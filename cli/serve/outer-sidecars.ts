@@ -1,12 +1,15 @@
 // Finds the other sidecars of this user that a new sidecar's calls will pass through. That happens in a shell that has
-// the base URLs of `flyball serve`, and in a run inside a run.
+// the base URLs of `flyball serve`, and in a nested run.
 
 import type { NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
 import { isSidecarAt } from '../../sidecar/upstream/forwarding-loop.ts';
 import { findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
 import { SERVE_NAME } from './shared-state.ts';
 
-/** `upstreams` names those that point at it. It is empty for an enclosing run that only captures calls. */
+/**
+ * `upstreams` lists the upstreams that point at this sidecar. It is empty for an enclosing run that only captures
+ * calls.
+ */
 export type OuterSidecar = LocalSidecar & { readonly upstreams: readonly string[] };
 
 /** The registered sidecars that are an upstream, or that govern this process. `named` upstreams replace `builtIn` ones. */
@@ -24,7 +27,7 @@ export function findOuterSidecars(
   });
 }
 
-/** One line that says what passing through this sidecar means. `serve` has only the budgets of policy files. */
+/** Explains in one line the effect of passing through this sidecar. `serve` only has budgets from policy files. */
 export function describeOuter({ name, origin }: OuterSidecar, hasPolicyFiles: boolean): string {
   const twice =
     hasPolicyFiles || !name.startsWith(SERVE_NAME)

@@ -18,10 +18,10 @@ type Matcher = (call: Call) => boolean;
  */
 export class PolicyMatches {
   readonly #matched = new Set<string>();
-  /** By label. A policy is removed at its first match, so later calls do not pay for it. */
+  /** Unmatched policies, by label. A policy is removed on its first match, so it adds no overhead to later calls. */
   #unmatched = new Map<string, Matcher>();
 
-  /** Sets the active policies. Those of a control plane that are for other agents are ignored. */
+  /** Sets the active policies. Control plane policies that select other agents are ignored. */
   loaded(policies: readonly Policy[], agent: Selectable, reach: Reach): void {
     this.#unmatched = new Map(
       policies

@@ -21,7 +21,7 @@ type PolicyNotesOptions = {
 
 /**
  * Returns the callback that reports each load of policies. A second start attempt reads revision 1 again, which is
- * reported only once. `agent` has the labels from a control plane, if they replace those of the settings.
+ * reported only once. `agent` has the labels from a control plane, if they replace the configured labels.
  */
 export function announcePolicies({
   settings,
@@ -65,7 +65,7 @@ function describeBroken(load: Extract<PolicyLoad, { kind: 'broken' }>, revision:
   return `flyball: ${what}:\n${describeProblems(load)}`;
 }
 
-/** Warnings, and policies that select nothing, at each change. Calls wait while a terminal is written to. */
+/** Maximum number of warnings and non-matching policies printed on each change, because terminal writes block calls. */
 const MAX_LINES_AGAIN = 100;
 
 const MAX_WARNING = 1_024;
@@ -83,7 +83,10 @@ function describeUnread(problems: readonly SourceProblem[]): string {
   return `flyball: ${what}:\n${describeProblems({ kind: 'broken', problems })}`;
 }
 
-/** Counts, and new warnings about its own policies. Most policies of a control plane are for other sidecars. */
+/**
+ * Describes the policies received from a control plane: counts, plus new warnings for those that apply to this sidecar.
+ * Most apply to other sidecars.
+ */
 function describeReceived(
   { policies, warnings }: Extract<PolicyLoad, { kind: 'loaded' }>,
   revision: number,

@@ -18,7 +18,7 @@ export function publishRunAddress(url: string, temp?: string): () => void {
     writeFileSync(file, url);
     return () => rmSync(file, { force: true });
   } catch {
-    // Without a writable /tmp the run goes on, and `flyball mcp` needs FLYBALL_URL.
+    // Without a writable /tmp the run continues, and `flyball mcp` needs FLYBALL_URL.
     return () => undefined;
   }
 }
@@ -45,7 +45,7 @@ function nameOf(pid: number, { started }: ProcessFacts): string {
 
 function readProcess(pid: number): ProcessFacts {
   if (process.platform === 'linux') {
-    // Fields 4 and 22 of proc_pid_stat(5). The name before them may hold any character.
+    // Fields 4 and 22 of proc_pid_stat(5). The preceding process name may contain any character.
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
     return { parent: Number(fields[1]), started: fields[19] ?? '' };

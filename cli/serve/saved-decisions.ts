@@ -9,7 +9,7 @@ import type { LogEntry } from '../../sidecar/observe/records/decision-log.ts';
 import { readLogFile } from '../../sidecar/observe/records/log-file.ts';
 import type { LogLine } from '../../sidecar/observe/records/log-line.ts';
 
-/** The newer file first. */
+/** File names, newest first. */
 const FILES = ['decisions.jsonl', 'decisions.1.jsonl'] as const;
 const MAX_FILE_BYTES = 4 * 2 ** 20;
 

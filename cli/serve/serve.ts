@@ -28,7 +28,7 @@ const TABLE = {
   summary: SUMMARY,
 } as const;
 
-/** Governs every agent that calls. */
+/** Runs a standalone sidecar that governs every agent that calls it. */
 export const serve: Command<typeof TABLE> = {
   name: 'serve',
   summary: 'a standalone sidecar: one set of limits for many agents',
@@ -86,11 +86,14 @@ export const serve: Command<typeof TABLE> = {
   },
 };
 
-/** `lines` are about the port for other machines. */
+/** `lines` are startup messages about the team server port. */
 type Started = { readonly kind: 'started'; readonly sidecar: Sidecar; readonly lines?: string };
 type Start = Started | Extract<StandaloneStart, { kind: 'failed' }>;
 
-/** Starts the sidecar, and with --listen the team server around it. Throws the Problems of the latter. */
+/**
+ * Starts the sidecar and, with --listen, the team server in front of it. Throws a Problem if the team server fails to
+ * start.
+ */
 async function start({
   settings,
   version,
@@ -114,7 +117,7 @@ async function start({
       pod: podName(settings),
     },
     ports: [{ port: settings.port, healthPort: settings.healthPort }],
-    // A pipe or a file of a server goes to a log collector.
+    // A server's piped or redirected output usually goes to a log collector.
     logForm:
       settings.summary !== 'json' && settings.podState === undefined && terminal.isErrOnScreen()
         ? 'text'
@@ -161,7 +164,10 @@ async function serveUntilStopped(
   return EXIT.ok;
 }
 
-/** Says so if a `flyball run` on this machine has other budgets. Nobody expects that of a control plane or a team. */
+/**
+ * Returns a note if budgets are not shared with `flyball run` on this machine. It is omitted for a control plane or
+ * team server, where sharing is not expected.
+ */
 function describeState({ sharedState, control, listen }: SettingsOf<typeof TABLE>): string {
   return sharedState || control !== undefined || listen !== undefined
     ? ''

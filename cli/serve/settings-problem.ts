@@ -1,4 +1,4 @@
-// Finds sidecar settings that are valid one by one, but conflict or are incomplete together.
+// Finds sidecar settings that are valid individually, but conflict or are incomplete together.
 
 /** Settings that have no effect without --user-keys. */
 const FOR_TOKENS: ReadonlySet<string> = new Set([
@@ -14,7 +14,7 @@ const FOR_CONTROL: ReadonlySet<string> = new Set(['controlCa', 'controlCert', 'c
 
 /**
  * The problem and its fix in one sentence; undefined if there is none. `given` maps each setting that the user set to
- * its flag or variable. Without `needsPolicies`, neither policies nor a control plane must be given.
+ * its flag or variable. Without `needsPolicies`, policies and a control plane are both optional.
  */
 export function settingsProblem(
   given: ReadonlyMap<string, string>,

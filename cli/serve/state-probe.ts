@@ -1,5 +1,5 @@
-// Looks at the state folder before a sidecar opens it. The sidecar reads it synchronously, so a folder that hangs would
-// hang the process without a word.
+// Probes the state folder before a sidecar opens it. The sidecar reads it synchronously, so an unresponsive folder
+// would silently hang the process.
 
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,8 +12,8 @@ const ANSWER_MS = 10_000;
 const FIX = 'give another folder as --state DIR, or --state none';
 
 /**
- * Resolves to one sentence if using the folder would hang. A folder that is missing or unreadable has no such problem.
- * If the folder does not answer, the process exits with `EXIT.failed` once the caller has printed the sentence.
+ * Resolves to an error message if using the folder would hang. A missing or unreadable folder is not an error here. If
+ * the folder is unresponsive, the process exits with `EXIT.failed` after the caller prints the message.
  */
 export async function probeStateFolder(folder: string | undefined): Promise<string | undefined> {
   if (folder === undefined) return undefined;
@@ -27,7 +27,7 @@ export async function probeStateFolder(folder: string | undefined): Promise<stri
   return pipe && `${join(folder, pipe.name)} is a pipe, not a file; remove it, or ${FIX}`;
 }
 
-/** Node's own exit would wait for the thread that waits for the folder. */
+/** A normal Node exit would wait for the thread that is blocked on the folder. */
 function exitPastBlockedThread(): void {
   process.execve?.(process.execPath, [process.execPath, '--eval', `process.exit(${EXIT.failed})`], {});
 }

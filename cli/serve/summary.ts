@@ -1,11 +1,11 @@
-// The usage summary that `run` and `serve` print at their end.
+// The usage summary that `run` and `serve` print on exit.
 
 import { oneOf } from '../../lib/runtime/setting-parsers.ts';
 import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import type { OutputStyle } from '../command/output-style.ts';
 import { renderUsageTable } from '../terminal/usage-table.ts';
 
-/** The setting that chooses the form. */
+/** The setting that selects the summary format. */
 export const SUMMARY = {
   flag: '--summary',
   parser: oneOf(['text', 'json', 'none']),
@@ -13,17 +13,17 @@ export const SUMMARY = {
   doc: 'What to print to standard error at the end: a table, one line of JSON, or nothing. With json, the log is JSON too.',
 } as const;
 
-/** `run` has one more form. */
+/** `run` also supports the `github` format. */
 export const RUN_SUMMARY = {
   ...SUMMARY,
   parser: oneOf(['text', 'json', 'none', 'github']),
   doc: `${SUMMARY.doc} With github, the table is also appended as Markdown to the file that GITHUB_STEP_SUMMARY names.`,
 } as const;
 
-/** What is printed to standard error. */
+/** The format of the summary on standard error. */
 export type SummaryForm = 'text' | 'json' | 'none';
 
-/** The form that a value of `--summary` prints. */
+/** Maps a `--summary` value to the format printed on standard error. */
 export function toSummaryForm(setting: SummaryForm | 'github'): SummaryForm {
   return setting === 'github' ? 'text' : setting;
 }

@@ -7,12 +7,12 @@ import type { RepeatableCall } from '../../sidecar/call/denied-callers.ts';
 import { holdOf } from '../../sidecar/front-ends/http/caller.ts';
 import { MCP_HOLD } from '../../sidecar/mcp/protocol.ts';
 
-/** The default timeout that the SDKs of OpenAI and Anthropic announce. */
+/** The default timeout that the OpenAI and Anthropic SDKs declare. */
 export const SDK_TIMEOUT_MS = 600_000;
 
 /**
- * Returns the hold of each call. Model clients announce `timeoutMs` (0 for none). Tool calls are held as for the MCP
- * SDKs.
+ * Returns a function that gives each call's hold policy. Model clients declare `timeoutMs` (0 for none). Tool calls use
+ * the hold policy of the MCP SDKs.
  */
 export function createClientHolds(timeoutMs: number): (call: Call) => HoldPolicy {
   const ofModels = holdOf({ timeoutHeaders: ['timeout'] }, new Map([['timeout', String(timeoutMs / 1_000)]]));
@@ -21,7 +21,7 @@ export function createClientHolds(timeoutMs: number): (call: Call) => HoldPolicy
     isFromModel ? ofToolCalls : toolNames.length > 0 ? MCP_HOLD : ofModels;
 }
 
-/** A call of the client with this number. A later one with the same number counts as its retry. */
+/** Identifies a call by its client number. A later call with the same number counts as a retry. */
 export function toRepeatable(client: number): RepeatableCall {
   return { digest: client, connection: { id: client, isOpen: true }, repeats: undefined };
 }

@@ -29,7 +29,7 @@ export type LogCounts = {
   brokenLines: number;
   /** Calls that were denied, or aborted while held. They are skipped, because their usage is unknown. */
   neverSent: number;
-  /** Calls that are logged long after later calls. They are skipped. */
+  /** Calls skipped because they were logged far out of order. */
   outOfOrder: number;
   /** Calls without a settle line. They count only as requests. */
   withoutEnd: number;
@@ -42,7 +42,7 @@ export type LogCounts = {
 export type Replay = {
   readonly sums: OutcomeSums;
   readonly counts: LogCounts;
-  /** The first and the last arrival, by the wall clock. */
+  /** Wall-clock times of the first and last arrival. */
   readonly firstMs: number;
   readonly lastMs: number;
   /**
@@ -51,14 +51,17 @@ export type Replay = {
   readonly reach: Reach;
 };
 
-/** A call that is logged at most this much too late is replayed late. A call beyond that is skipped as out of order. */
+/** Tolerance for out-of-order calls. A call within it is replayed late, and any other is skipped. */
 const MAX_LATE_MS = 60_000;
 
 const NO_ARGUMENTS = {};
 
 const NO_USE: SimulatedUse = { usage: undefined, costMicros: 0, durationMs: 0, isSent: true };
 
-/** Undefined if the logs have no allowed call. Throws a Problem (NOT_FOUND) for a file that cannot be read. */
+/**
+ * Replays the logs, or returns undefined if they contain no allowed calls. Throws a Problem (NOT_FOUND) for a file that
+ * cannot be read.
+ */
 export async function replayLogs(
   paths: readonly string[],
   options: ReplayOptions,
@@ -97,7 +100,7 @@ export async function replayLogs(
 
 type Reading = { readonly reach: Reach; readonly sidecar: SimulatedSidecar; readonly sums: OutcomeSums };
 
-/** Plays calls in the order of their arrivals. */
+/** Replays calls in arrival order. */
 class Player {
   readonly #counts: LogCounts;
   readonly #first: Arrival;
@@ -137,7 +140,7 @@ class Player {
     if (call.tenant !== this.#first.call.tenant) this.#ofProcess = undefined;
     this.#lastMs = Math.max(this.#lastMs, atMs);
     const given = { call, use: use ?? NO_USE };
-    // A log does not say which calls are retries, so each has a caller of its own.
+    // Logs do not record which calls are retries, so each call gets its own caller.
     const number = this.#callers++;
     const caller = { hold: this.#holdOf(call), toRepeatable: () => toRepeatable(number) };
     for (const { sidecar, sums } of this.#ofProcess

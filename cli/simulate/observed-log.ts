@@ -6,10 +6,10 @@ import type { ObservedCall, ObservedUse } from '../../core/suggest/observed-call
 import { UseProfile } from '../../core/suggest/use-profile.ts';
 import type { DecisionLine, LogLine, SettleLine } from '../../sidecar/observe/records/log-line.ts';
 
-/** A log, read to its end. */
+/** The result of reading an entire log. */
 export type ObservedLog = {
   readonly profiles: ReadonlyMap<string, UseProfile>;
-  /** Wall clock of the first and the last line; 0 without lines. */
+  /** Wall-clock times of the first and last line; 0 for an empty log. */
   readonly firstMs: number;
   readonly lastMs: number;
   /** Denied calls. They used nothing, and are not in the profiles. */
@@ -26,12 +26,12 @@ const JOIN_BOUNDS = { maxCalls: 65_536, maxMs: 30 * 60_000 };
 
 const MAX_TENANTS = 16;
 
-/** False for a damaged line whose timestamp is out of range. */
+/** Whether the line's timestamp is in range. It may not be in a corrupt line. */
 export function hasTime({ ts }: LogLine): boolean {
   return ts >= 0 && ts < Date.UTC(9000, 0);
 }
 
-/** Reads every line. Memory stays bounded whatever their number. */
+/** Reads the entire log in bounded memory. */
 export async function observeLog(lines: AsyncIterable<LogLine>): Promise<ObservedLog> {
   const profiles = new Map<string, UseProfile>();
   const log = { profiles, firstMs: 0, lastMs: 0, denied: 0, tenantsLeftOut: 0 };

@@ -32,7 +32,7 @@ export function toName(cause: OutcomeCause): string {
   return quoted(toLabel(cause));
 }
 
-/** A cause without a policy has only its reason. */
+/** Formats a cause. One without a policy is labeled by its reason. */
 export function toLabel({ policy, limit }: OutcomeCause): string {
   return policy === '' ? limit : limitLabel(policy, limit);
 }

@@ -61,7 +61,7 @@ export function toReplayJson(replay: Replay, options: ReplayOptions): object {
   };
 }
 
-/** `Of 120 calls, 3 would have been denied and 7 held`. */
+/** Formats the headline, such as `Of 120 calls, 3 would have been denied and 7 held`. */
 function toVerdict({ calls, denied, held, changed }: Figures): string {
   const others =
     changed === 0 ? ` and ${toCount(held)} held` : `, ${toCount(held)} held and ${toCount(changed)} changed`;

@@ -1,4 +1,4 @@
-// Simulates an agent that never ends. It calls a model again as soon as it has a response, and retries after every
+// Simulates an agent that loops forever. It calls a model again as soon as it has a response, and retries after every
 // denial.
 
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
@@ -25,11 +25,11 @@ import { createClientHolds, toRepeatable } from './client-holds.ts';
 import { SimulatedSidecar, type SimulationOptions } from './simulated-sidecar.ts';
 
 export type Runaway = {
-  /** Must have a price. */
+  /** The model to call, which must have a price. */
   readonly model: string;
   readonly inputTokens: number;
   readonly outputTokens: number;
-  /** How long the model takes for each answer. */
+  /** How long the model takes for each response. */
   readonly callMs: number;
   /** See `createClientHolds`. */
   readonly clientTimeoutMs: number;
@@ -49,21 +49,21 @@ export type RunawayEvent = RunawaySpend & OutcomeCause;
 /** The first time of each event in the simulated month; undefined if the event never happens. */
 export type RunawayCourse = {
   readonly loop: Loop;
-  /** `anomaly` sends its first alert. */
+  /** The first alert from `anomaly`. */
   readonly noticed: RunawayEvent | undefined;
   readonly held: RunawayEvent | undefined;
   readonly changed: RunawayEvent | undefined;
   readonly denied: RunawayEvent | undefined;
   /**
-   * The denial after which no call is allowed within the month. `resumesAfterMs` is set if the denial names a later
-   * time.
+   * The denial after which no call is allowed within the month. `resumesAfterMs` is set if the denial includes a later
+   * retry time.
    */
   readonly stopped: (RunawayEvent & { readonly resumesAfterMs: number | undefined }) | undefined;
   /** If the agent is not stopped: the first long-term budget that it would exhaust at its rate so far. */
   readonly outlook: (OutcomeCause & { readonly afterMs: number }) | undefined;
-  /** At each of HORIZONS_MS. */
+  /** Cumulative spend at each of HORIZONS_MS. */
   readonly spent: readonly RunawaySpend[];
-  /** The limits that count its calls. */
+  /** The limits that apply to the agent's calls. */
   readonly limits: readonly OutcomeCause[];
 };
 
@@ -143,7 +143,7 @@ type Behaviour = { readonly given: SimulatedCall; readonly hold: HoldPolicy; rea
 
 type Firsts = { -readonly [Name in 'noticed' | 'held' | 'changed' | 'denied']: RunawayCourse[Name] };
 
-/** The turn of a conversation after so many calls. Each call has added a tool call and its result. */
+/** Builds the conversation turn after `calls` calls, each of which added a tool call and its result. */
 function turnAfter(calls: number, loop: Loop): ConversationTurn {
   const result = loop === 'repeats' ? 1 : calls;
   const news = [{ call: result, same: result, alike: result, failure: 0, wording: 0, lines: 0 }];
@@ -208,7 +208,7 @@ class RunawayAgent {
   #outlook(): RunawayCourse['outlook'] {
     const ends = [...this.#limits.values()].flatMap((rule) => {
       const { calendar } = rule.shape;
-      // A pace spreads its budget to the end of the period.
+      // A paced budget lasts until the end of its period.
       if (
         calendar === undefined ||
         rule.headStartPercent !== undefined ||
@@ -243,7 +243,7 @@ class RunawayAgent {
     if (heldBy !== undefined && heldMs > 0) this.#firsts.held ??= this.#moment(heldBy, this.#nowMs - heldMs);
     if (outcome.kind === 'denied') {
       const { denial } = outcome;
-      // A quarantine's denial has no `policy`, unlike that of a policy's stop.
+      // A quarantine's denial has no `policy`, unlike a denial from a stop defined in a policy.
       if (denial.reason === 'STOPPED' && denial.policy === undefined && this.#anomaly !== undefined)
         this.#denied(this.#moment(this.#anomaly), undefined, QUARANTINE_MS);
       else

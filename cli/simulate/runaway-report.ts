@@ -22,7 +22,7 @@ export type PlayedRunaway = {
   readonly policies: readonly Policy[];
   readonly runaway: Runaway;
   readonly callMicros: number;
-  /** Set if the model has no price, and costs as much as this one. */
+  /** The model whose price is used, if the simulated model has none. */
   readonly guessedFrom?: string | undefined;
   readonly courses: readonly RunawayCourse[];
 };

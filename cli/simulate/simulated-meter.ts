@@ -18,7 +18,7 @@ import { createModelMeter } from '../../sidecar/protocol/meter/model-meter.ts';
 import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
 import { ToolMeter } from '../../sidecar/protocol/meter/tool-meter.ts';
 
-/** A call before its decision. */
+/** A metered call that has not been decided yet. */
 export type SimulatedCharge = Pick<DecideRequest, 'call' | 'cost' | 'metering' | 'output'> & {
   /** The cost of the call with at most `cap` output tokens. */
   costMicros(cap: number | undefined): number;
@@ -106,7 +106,7 @@ function toActual(usage: Usage, spendMicros: number): CostVector {
   return actualOf({ kind: 'used', tokens: countedTokens(usage), spendMicros });
 }
 
-/** A dollar for a million tokens of any kind. It is scaled before use, so only its proportions matter. */
+/** $1 per million tokens of any kind. It is scaled before use, so only the ratios matter. */
 const FLAT_PRICE: Price = {
   ...FREE,
   inputMicrosPerMTok: 1e6,
@@ -117,8 +117,7 @@ const FLAT_PRICE: Price = {
 };
 
 /**
- * Scales the price so that the call costs what the log says. Its sidecar may have had other prices, or the call another
- * tier.
+ * Scales the price to match the logged cost. The original sidecar may have used different prices or a different tier.
  */
 function priceAsLogged(listed: Price | undefined, { usage, costMicros }: SimulatedUse): Price | undefined {
   if (usage === undefined || costMicros === 0) return listed;

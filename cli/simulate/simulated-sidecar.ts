@@ -1,5 +1,5 @@
 // Runs a sidecar's governor and admission steps in virtual time. This file only takes the place of the HTTP front end:
-// it submits calls, and tops up and settles the allowed ones. It decides nothing.
+// it submits calls, and tops up and settles the allowed ones. It makes no decisions itself.
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import { actualOf } from '../../core/decide/settlement.ts';
@@ -55,10 +55,10 @@ const BOUNDS = { ...DECIDER_BOUNDS, sweptAtOnce: 512 };
 
 const ignore = (): void => undefined;
 
-/** A metric that nobody reads. */
+/** A placeholder metric that is never read. */
 const UNCOUNTED = { at: () => new CounterSeries() };
 
-/** A simulation's policies have no rule that asks a person. */
+/** Simulated policies never have rules that require approval. */
 const askNobody = (): Promise<never> => Promise.reject(new Error('a simulation cannot request approvals'));
 
 export class SimulatedSidecar {
@@ -114,7 +114,7 @@ export class SimulatedSidecar {
       throw new Error('a call was held past its deadline: a step waits for a real timer or promise');
   }
 
-  /** A call arrives now. `decided` is called once, now or when time has advanced. */
+  /** Submits a call at the current time. `decided` is called once, immediately or after time advances. */
   offer({ call, use }: SimulatedCall, caller: Caller, decided: (outcome: SimulatedOutcome) => void): void {
     const given = { call: this.#options.plan.withKeys(call), use };
     const { turn, ...client } = caller;
@@ -211,7 +211,10 @@ export class SimulatedSidecar {
   }
 }
 
-/** Its quarantines are kept in memory. One is enough, because a simulation has at most one runaway. */
+/**
+ * Creates a runaway detector with in-memory quarantines. One entry is enough, because a simulation has at most one
+ * runaway.
+ */
 function createRunawayWatch({ active }: Governor, clock: VirtualTime, onEvent: () => void): RunawayWatch {
   return new RunawayWatch({
     clock,

@@ -8,7 +8,10 @@ import { readPriceBook } from '../prices/price-book.ts';
 const ignore = (): void => undefined;
 const NO_LOG: Log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
-/** Today's prices of a sidecar with this `--prices`. Throws a Problem (INVALID) if the file is not a price table. */
+/**
+ * Reads the prices that a sidecar would use today with this `--prices`. Throws a Problem (INVALID) if the file is not a
+ * price table.
+ */
 export async function readSimulationPrices(file: string | undefined, env = process.env): Promise<Prices> {
   return new Prices(
     { book: await readPriceBook({ prices: file }, env), unpriced: 'newest' },

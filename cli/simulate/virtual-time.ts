@@ -18,8 +18,8 @@ export class VirtualTime implements Clock, Timers {
   #nowMs = 0;
 
   /**
-   * The wall clock begins at `startMs`. A month has millions of ticks, so between two other events an interval ticks only
-   * the first and the last time, unless `needsEveryTick`.
+   * The wall clock begins at `startMs`. A month has millions of ticks, so between two other events an interval fires
+   * only its first and last tick, unless `needsEveryTick`.
    */
   constructor(startMs: number, needsEveryTick: () => boolean) {
     this.#startMs = startMs;
@@ -59,7 +59,7 @@ export class VirtualTime implements Clock, Timers {
     this.#responses.add(this.#nowMs + delayMs, action);
   }
 
-  /** Runs all timers that are due until `wallMs`. Time never goes back. */
+  /** Runs all timers that are due by `wallMs`. Time never moves backwards. */
   runUntil(wallMs: number): void {
     const untilMs = wallMs - this.#startMs;
     while (this.#runNext(untilMs));
@@ -71,7 +71,7 @@ export class VirtualTime implements Clock, Timers {
     while (condition() && this.#runNext(wallMs - this.#startMs));
   }
 
-  /** Runs the earliest timer or response. False if none is due until `untilMs`. */
+  /** Runs the earliest timer or response. Returns false if none is due by `untilMs`. */
   #runNext(untilMs: number): boolean {
     const eventMs = Math.min(untilMs, this.#timeouts.nextMs, this.#responses.nextMs);
     let first: Interval | undefined;

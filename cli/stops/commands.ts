@@ -1,4 +1,4 @@
-// `stop`, `resume` and `stops`.
+// The `stop`, `resume` and `stops` commands.
 
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import { namespaceOfStop } from '../../core/page/causes.ts';
@@ -84,7 +84,7 @@ export const stop = adminCommand({
   positionals: NO_TARGET_ARGUMENT,
   run: async ({ settings, terminal, program }, at) => {
     checkTyping(settings);
-    // Of two invalid flags, the programs report different ones first.
+    // `flyball` and `kubectl flyball` validate flags in a different order.
     if (at.kind !== 'cluster') readTarget(settings);
     const end = readEnd(settings, Date.now());
     const { target, by } = await readSubject(settings, at);
@@ -212,7 +212,10 @@ export async function applyStop(
   return outcome === 'done';
 }
 
-/** What the flags name, in a cluster by default in the namespace of the context, and who acts on it. */
+/**
+ * Reads the target from the flags, and identifies the acting user. In a cluster, the namespace defaults to the current
+ * context's.
+ */
 async function readSubject(
   flags: SettingsOf<typeof TARGET_FLAGS> & { readonly allNamespaces?: boolean },
   at: Target,

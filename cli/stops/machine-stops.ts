@@ -1,4 +1,4 @@
-// The stops of this user on this machine: the stop file, and the running processes that guard their stops.
+// Manages this user's local stops, in the stop file and in the running processes that enforce them.
 
 import { hasEffect, isSameTarget, parseActions, type StopAction } from '../../core/stops/stop-action.ts';
 import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
@@ -13,7 +13,7 @@ import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/
 
 export type StopAdmin = Pick<Admin, 'stops' | 'stopHistory' | 'stop'>;
 
-/** Throws a Problem if the user has no state folder. Every method rejects with a Problem that says what to do. */
+/** Throws a Problem if the user has no state folder. Every method rejects with a Problem that includes a fix. */
 export function machineStops(terminal: Terminal): StopAdmin {
   const folder = userStateFolder(terminal.env);
   if (folder === undefined)

@@ -1,4 +1,4 @@
-// The flags that name the target and the end of a stop, and their validation.
+// The flags that set the target and expiry of a stop, and their validation.
 
 import { MAX_ID_LENGTH } from '../../core/call/call.ts';
 import { findOddity, toBareText } from '../../core/common/plain-text.ts';
@@ -66,7 +66,7 @@ export const NO_TARGET_ARGUMENT: Positionals<typeof TARGET_FLAGS> = {
       : 'Put a value with spaces or * in quotes',
 };
 
-/** Throws a Problem (INVALID) unless the flags name one target. */
+/** Throws a Problem (INVALID) unless the flags specify a valid target. */
 export function readTarget(flags: SettingsOf<typeof TARGET_FLAGS>): StopTarget {
   const named = TARGET_PARTS.filter((part) => flags[part] !== undefined);
   if (flags.everything && named.length > 0)
@@ -83,7 +83,7 @@ export function readTarget(flags: SettingsOf<typeof TARGET_FLAGS>): StopTarget {
   return Object.fromEntries(texts);
 }
 
-/** Sorted, so that the order of the flags makes no other stop. */
+/** Sorts the key parts, so that flag order does not affect the identity of a stop. */
 function readKey(globs: Iterable<readonly [string, string]> = []): string {
   const given = Array.from(globs, (pair) => pair.join('='));
   const key = given.toSorted().join();
@@ -96,8 +96,9 @@ function readKey(globs: Iterable<readonly [string, string]> = []): string {
 }
 
 /**
- * Throws a Problem (INVALID) for pasted typography, with which a stop would stop nothing. Only for a new stop: one that
- * an earlier version made must still be lifted. Users and sessions may have any character.
+ * Throws a Problem (INVALID) for pasted typographic characters, which would make the stop match nothing. Applies only
+ * to new stops, so that those created by earlier versions can still be lifted. Users and sessions may contain any
+ * character.
  */
 export function checkTyping(flags: SettingsOf<typeof TARGET_FLAGS>): void {
   for (const part of ['namespace', 'agent', 'tool'] as const) {
@@ -130,7 +131,7 @@ function readGlob(part: string, glob = ''): string {
   return glob;
 }
 
-/** Throws a Problem (INVALID) for an end that is not in the future, and for a reason that is too long. */
+/** Throws a Problem (INVALID) for an expiry that is not in the future, and for a reason that is too long. */
 export function readEnd(
   flags: SettingsOf<typeof END_FLAGS>,
   wallMs: number,

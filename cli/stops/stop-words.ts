@@ -8,17 +8,17 @@ import { toPrintable } from '../../lib/runtime/printable.ts';
 
 const MAX_LINE = 2_048;
 
-/** `agent coder, tool Bash`, or `everything`. */
+/** Formats a target, such as `agent coder, tool Bash` or `everything`. */
 export function describeTarget(target: StopTarget): string {
   return toPrintable(targetInWords(target), MAX_LINE);
 }
 
-/** The flags that name this target, for a POSIX shell. */
+/** Returns the flags that select this target, quoted for a POSIX shell. */
 export function toTargetFlags(target: StopTarget): string {
   return toPrintable(targetAsFlags(target), MAX_LINE);
 }
 
-/** `agent coder is stopped by ann until 2027-01-31T18:00:00Z: it loops`. */
+/** Formats a stop, such as `agent coder is stopped by ann until 2027-01-31T18:00:00Z: it loops`. */
 export function describeStop({ target, by, untilMs, reason }: StopAction): string {
   const until = Number.isFinite(untilMs) ? ` until ${toTimestamp(untilMs)}` : '';
   const line = `${describeTarget(target)} is stopped by ${by}${until}${reason === '' ? '' : `: ${reason}`}`;

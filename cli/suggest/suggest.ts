@@ -1,4 +1,4 @@
-// `flyball suggest FILE...`: limits to start with, from the decision log of a run.
+// `flyball suggest FILE...`: suggests initial limits from the decision log of a run.
 
 import { stat } from 'node:fs/promises';
 import { parse } from 'yaml';
@@ -101,7 +101,10 @@ type SuggestionSource = {
 /** Keeps the YAML and the report below GitHub's limit of 65,536 characters for a comment. */
 const MAX_YAML = 30_000;
 
-/** The effect of the policies, for people and for programs. `json` is null if it is unknown; the report says why. */
+/**
+ * The predicted effect of the policies, as a report and as JSON. If prediction failed, `json` is null and the report
+ * gives the reason.
+ */
 type Prediction = { readonly report: PrintedReport; readonly json: object | null };
 
 const READ_ONCE = unpredicted('The log could not be read a second time. Give it as a file, not as a pipe.');
@@ -129,7 +132,7 @@ export async function suggestFrom(
     observed.push(...toObservedJson(tenant, limits));
     warnings.push(...warningsOf(profile, limits));
   }
-  // Beside a suggestion, the prediction counts the damaged lines.
+  // When there is a suggestion, its prediction already reports the corrupt lines.
   warnings.push(...(documents.size > 0 ? logWarnings(log) : damageWarnings(damaged)));
   for (const warning of warnings) terminal.err(`${command}: warning: ${warning}\n`);
   if (documents.size === 0) {
@@ -201,7 +204,7 @@ function lossWarnings({ unsettled, keysLeftOut }: ProfileCounts): string[] {
   ];
 }
 
-/** In seconds, this is the year 2001; and ten times as much is beyond any log. */
+/** As a Unix time in seconds this is in 2001, and ten times this value is later than any real log. */
 const LEAST_SECONDS = 1e9;
 
 function timeWarnings({ firstMs, lastMs }: ObservedLog): string[] {
@@ -263,7 +266,7 @@ function units(): SettingParser<readonly Unit[]> {
   };
 }
 
-/** The usage behind each suggested number of one namespace. `windowSeconds` is null for calls at once. */
+/** The usage behind each suggested number of one namespace. `windowSeconds` is null for concurrency limits. */
 function toObservedJson(namespace: string, limits: readonly SuggestedLimit[]): object[] {
   return limits.flatMap(({ name, unit, bound }) => {
     const windows = bound.kind === 'max' ? [{ windowMs: undefined, seen: bound.seen }] : bound.rates;
@@ -303,7 +306,7 @@ async function predictSuggested(
   return { report: toReplayReport(replay, options), json: toReplayJson(replay, options) };
 }
 
-/** The policies, followed by the prediction as YAML comments that fit these columns. */
+/** The policies, followed by the prediction as YAML comments wrapped to `columns`. */
 function withPrediction(yaml: string, prediction: PrintedReport, columns: number): string {
   const lines = toText(prediction, { ...PLAIN, columns: columns - '# '.length })
     .trimEnd()

@@ -54,7 +54,7 @@ export function isThin({ windows }: UseDistribution): boolean {
 function limitLines({ name, kind, kinds, unit, bound }: SuggestedLimit): string[] {
   const lines = [`  - name: ${name}`, `    per: ${PER[kind]}`, `    unit: ${unit}`];
   if (kinds.length > 0) lines.push(`    match: {kinds: [${kinds.join(', ')}]}`);
-  // The log records what calls used. Strict reserves their output caps, which the log lacks.
+  // The log records actual usage. Strict reserves output caps, which the log does not record.
   if (unit === 'USD') lines.push('    reserve: Learned');
   if (bound.kind === 'max')
     return [...lines, `    # at once: ${seenText(unit, bound.seen)}`, `    max: ${bound.max}`];

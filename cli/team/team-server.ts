@@ -1,4 +1,4 @@
-// `flyball serve --listen`: puts a gate for other machines in front of the sidecar.
+// `flyball serve --listen`: puts a gateway for remote clients in front of the sidecar.
 
 import { hostname } from 'node:os';
 import { UNKNOWN } from '../../core/call/call.ts';
@@ -26,11 +26,11 @@ import type { Terminal } from '../command/command.ts';
 type Settings = SidecarSettings & ServerSettings;
 
 export type TeamServer = {
-  /** The sidecar must be started with this. */
+  /** Pass this to the sidecar when starting it. */
   readonly parts: NonNullable<SidecarParts['team']>;
   /**
-   * Serves other machines, until the returned sidecar is closed. `lines` say where prompts go. Closes the sidecar and
-   * throws a Problem if the address is not available.
+   * Serves other machines, until the returned sidecar is closed. `lines` describe where prompts are sent. Closes the
+   * sidecar and throws a Problem if the address is not available.
    */
   open(sidecar: Sidecar): Promise<{ readonly sidecar: Sidecar; readonly lines: string }>;
 };
@@ -43,7 +43,7 @@ export async function prepareTeamServer(
   terminal: Terminal,
 ): Promise<TeamServer> {
   let running: { readonly gate: TeamGate; readonly sidecar: Sidecar } | undefined;
-  // It stays to the end: a rotation during the drain must not end the process.
+  // Never remove this handler: a log rotation during graceful shutdown must not kill the process.
   process.on('SIGHUP', () => running?.sidecar.reopenLog());
   const stopped = new AbortController();
   const say = (sentence: string): void => {

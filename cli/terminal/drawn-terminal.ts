@@ -3,7 +3,7 @@
 
 import { spawnSync } from 'node:child_process';
 
-/** Messages that are buffered while the command draws. Later ones are dropped and counted. */
+/** Maximum messages buffered while the command draws. Later ones are dropped and counted. */
 const MAX_KEPT = 100;
 
 /**
@@ -15,7 +15,7 @@ const REUSE_MS = 200;
 /** A desktop notification (OSC 9) and the bell. Terminals without OSC 9 ignore it. Neither changes the screen. */
 const RING = '\x1b]9;flyball: a call waits for you. In another terminal: flyball approvals\x07\x07';
 
-/** Writes messages at once, or buffers them while the command draws. */
+/** Writes messages immediately, or buffers them while the command draws. */
 export class DrawnTerminal {
   readonly #write: (text: string) => void;
   readonly #isDrawnNow: () => boolean;
@@ -29,7 +29,7 @@ export class DrawnTerminal {
     this.#isDrawnNow = isDrawnNow;
   }
 
-  /** Writes one or more whole lines. */
+  /** Writes one or more complete lines. */
   say(text: string): void {
     if (!this.#isDrawn || performance.now() - this.#askedAtMs > REUSE_MS) {
       this.#isDrawn = this.#isDrawnNow();
@@ -42,7 +42,7 @@ export class DrawnTerminal {
     else this.#dropped += 1;
   }
 
-  /** Like `say`, for a call that waits for the user. If the text is buffered, the terminal rings. */
+  /** Like `say`, for a call that waits for the user. If the text is buffered, rings the terminal bell. */
   alert(text: string): void {
     this.say(text);
     if (this.#isDrawn) this.#write(RING);

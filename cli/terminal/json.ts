@@ -1,9 +1,9 @@
 // Renders the result of a command as JSON.
 
-/** JSON.stringify leaves these as they are, and a terminal would obey them. */
+/** Characters that JSON.stringify does not escape but a terminal would interpret. */
 const UNPRINTABLE = /[\x7f-\x9f\p{Cf}\p{Zl}\p{Zp}]/gu;
 
-/** One indented document and a line break. Unprintable characters are escaped, so no value changes. */
+/** Returns indented JSON with a trailing newline. Unprintable characters are escaped, so values are preserved. */
 export function toJsonText(value: object): string {
   const escaped = (text: string): string =>
     text.replace(/[\s\S]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);

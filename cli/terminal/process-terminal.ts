@@ -18,7 +18,7 @@ const PREFIX = /(?<=^\n?)(?:kubectl )?flyball(?: [a-z-]+)?:(?: warning:)?/;
  */
 export function createProcessTerminal(packageRoot?: URL): Terminal {
   let isOutBroken = false;
-  // Lines of JSON are for programs, and stay the same on every machine.
+  // JSON lines are machine-readable, so they must not contain machine-specific links.
   const link = (text: string): string =>
     packageRoot === undefined || text.startsWith('{') ? text : linkPages(text, packageRoot);
   const err: Terminal['err'] = (text, level) =>
@@ -60,7 +60,7 @@ function errColumns(): number | undefined {
   return process.stderr.isTTY ? process.stderr.columns : undefined;
 }
 
-/** Only the start of a message is Flyball's own for sure. */
+/** Colors only the start of a message, since the rest may not come from Flyball. */
 function paintMessage(text: string, level: LogLevel | undefined): string {
   return text.replace(PREFIX, (prefix) => {
     const isWarning = level === 'warn' || prefix.endsWith('warning:');

@@ -20,7 +20,7 @@ export type PrintedReport = {
   /** The result in one sentence. */
   readonly headline: string;
   readonly blocks: readonly ReportBlock[];
-  /** Where the rows are that a long table or list omits. By default, in the JSON of `simulate`. */
+  /** Where to find the rows omitted from a long table or list. Defaults to the JSON output of `simulate`. */
   readonly allRows?: string;
 };
 
@@ -31,7 +31,7 @@ const MAX_CODE_LINE = 1_000;
 
 /** Formats a client-supplied name as a code span, in which Markdown renders no mention, link or HTML. */
 export function quoted(name: string): string {
-  // These would end the span or the cell of a table.
+  // These characters would terminate the code span or table cell.
   return `\`${
     toPrintable(name, MAX_NAME)
       .replaceAll(/[`|\\]/g, '?')
@@ -98,12 +98,12 @@ function toParagraphs(parts: readonly (readonly string[])[]): string {
     .join('\n');
 }
 
-/** `12,345`. */
+/** Formats a count, such as `12,345`. */
 export function toCount(count: number): string {
   return count.toLocaleString('en-US');
 }
 
-/** `1 call`, `12,345 calls`. */
+/** Formats a count with its noun, such as `1 call` or `12,345 calls`. */
 export function counted(count: number, noun: string): string {
   return `${toCount(count)} ${noun}${count === 1 ? '' : 's'}`;
 }

@@ -11,7 +11,7 @@ const HOME = '\x1b[H';
 const CLEAR_LINE = '\x1b[K';
 const CLEAR_BELOW = '\x1b[J';
 
-/** Draws whole pages. */
+/** A full-screen display. */
 export type Screen = {
   /** Shows as many of these lines as fit the screen. Long ones are wrapped. */
   show(lines: readonly string[]): void;

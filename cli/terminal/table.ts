@@ -1,20 +1,20 @@
 // Renders text tables. Cells may contain client-supplied names, so every cell is made printable. A table that is too
-// wide is rearranged, and no cell is cut.
+// wide is rearranged, and no cell is truncated.
 
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { type OutputStyle, PLAIN } from '../command/output-style.ts';
 import { fillLines, wrapLine } from '../command/wrap.ts';
 
-/** Longest text of a cell. */
+/** Maximum cell length. */
 const MAX_CELL = 256;
 
 const GAP = '  ';
 
-/** The first column is not made narrower than this to keep other columns in the grid. */
+/** Minimum width to which the first column shrinks to make room for other columns. */
 const MIN_FIRST_WIDTH = 24;
 
 /**
- * The column heads of a table. The first `words` and the last `lastWords` columns hold text and are left-aligned. The
+ * The column headers of a table. The first `words` and the last `lastWords` columns hold text and are left-aligned. The
  * others hold numbers and are right-aligned.
  */
 export type TableShape = {
@@ -24,7 +24,7 @@ export type TableShape = {
 };
 
 type Column = {
-  /** Its place in a row. */
+  /** The column's index in a row. */
   readonly at: number;
   readonly title: string;
   readonly kind: 'word' | 'number' | 'lastWord';
@@ -34,8 +34,8 @@ type Column = {
 type Row = readonly string[];
 
 /**
- * The lines of a table: head, rule and rows, without trailing spaces. If it is wider than the style allows, heads take
- * several lines; then columns move below their row, as `title: value`; and a long first cell gets its own line.
+ * Renders the header, separator and rows, without trailing spaces. If the table is too wide, headers wrap first, then
+ * columns move below their row as `title: value`, and a long first cell gets its own line.
  */
 export function tableLines(shape: TableShape, written: readonly Row[], style: OutputStyle = PLAIN): string[] {
   const rows = written.map((row) => row.map((text) => toPrintable(text, MAX_CELL)));
@@ -81,7 +81,10 @@ function fitColumns(grid: readonly Column[], rows: readonly Row[], columns: numb
   return fitColumns(staying, rows, columns);
 }
 
-/** Figures are compared down their column, so they move last. */
+/**
+ * Picks the next column to move out of the grid. Numeric columns move last, because alignment makes them easy to
+ * compare.
+ */
 function nextToMove(columns: readonly Column[]): Column | undefined {
   const [widestWord] = columns.filter(({ kind }) => kind === 'word').toSorted((a, b) => b.width - a.width);
   return columns.findLast(({ kind }) => kind === 'lastWord') ?? widestWord ?? columns.at(-1);
@@ -98,7 +101,7 @@ function gridLine(grid: readonly Column[], textOf: (column: Column) => string): 
   return cells.join(GAP).trimEnd();
 }
 
-/** Titles end on the line above the rule. */
+/** Renders the header lines, with titles bottom-aligned. */
 function headLines(grid: readonly Column[]): string[] {
   const linesOf = ({ title, width }: Column): string[] => wrapLine(title, width);
   const height = Math.max(...grid.map((column) => linesOf(column).length));
@@ -115,7 +118,7 @@ function rowLines(grid: readonly Column[], row: Row, columns: number): string[] 
 }
 
 function linesBelow(below: readonly Column[], row: Row, columns: number): string[] {
-  // With the space between two items, the trailing one makes a gap.
+  // The trailing space plus the separator leaves a wider gap between items.
   const items = below.flatMap(({ at, title }) => (row[at] ? [`${title}: ${row[at]} `] : []));
   if (items.length === 0) return [];
   return fillLines(items, columns, GAP).flatMap((line) => wrapLine(line.trimStart(), columns, GAP));

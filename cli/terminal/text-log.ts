@@ -1,4 +1,4 @@
-// The log as sentences, for a person at a terminal.
+// A human-readable log for the terminal.
 
 import { type ErrorDescription, type Log, toLog } from '../../lib/runtime/log.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
@@ -19,7 +19,7 @@ export function createTextLog({ err }: Pick<Terminal, 'err'>): Log {
   });
 }
 
-/** An error without a message that may be shown is told by its name and the place that made it. */
+/** If an error's message is not safe to show, describes it by its name and source location. */
 function describeCause({ name, code, message, frames, cause }: ErrorDescription): string {
   const own = message ?? [name, code, frames?.split(' at ')[0]].filter(Boolean).join(' ');
   return cause === undefined ? own : `${own}: ${describeCause(cause)}`;

@@ -37,7 +37,7 @@ const WORDS = ['agent', 'upstream', 'model or tool'];
 /** Columns about the last call that was denied, or that a Shadow policy would have denied. */
 const LAST_WORDS = ['last reason', 'flyball explain'];
 
-/** The most models that a footnote names. */
+/** Maximum number of models listed in a footnote. */
 const MAX_NAMED = 3;
 
 const TOTAL_NOTE = 'The total of calls leaves out tools "asked by model"; the other totals include them.';
@@ -46,7 +46,10 @@ function markEstimate({ estimatedCalls }: UsageSum, amount: string): string {
   return estimatedCalls ? `~${amount}` : amount;
 }
 
-/** The dollars, after `~` if they include an estimate or a guess. A model that costs nothing does so for certain. */
+/**
+ * Formats the spend, prefixed with `~` if it includes an estimate or a guessed price. The zero cost of a free model is
+ * always exact.
+ */
 export function spendText(sum: UsageSum): string {
   const usd = toUsd(sum.spendMicros);
   return sum.estimatedCalls && sum.spendMicros > 0
@@ -60,7 +63,7 @@ function describeGuesses(rows: readonly UsageRow[], { guessedMicros }: UsageSum)
   return [toGuessNote(`$${toUsd(guessedMicros)}`, nameModels(models))];
 }
 
-/** The footnote for the dollars of calls that a subscription pays for; none if there are no such dollars. */
+/** Returns the footnote for spend covered by a subscription, if any. */
 export function describeSubscriptions(
   rows: readonly { readonly upstream?: string; readonly spendMicros: number }[],
 ): string[] {
@@ -72,7 +75,7 @@ export function describeSubscriptions(
   });
 }
 
-/** The footnote for the dollars that repeated cache misses cost; none if there are no such dollars. */
+/** Returns the footnote for the cost of repeated cache misses, if any. */
 export function describeCacheLoss({ cacheLostMicros }: CacheAmounts): string[] {
   if (!cacheLostMicros) return [];
   return [

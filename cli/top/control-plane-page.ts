@@ -142,7 +142,7 @@ function sharedLimitCells(limit: ControlPlaneView['limits'][number]): string[] {
   return [...limitCells(limit).toSpliced(3, 0, limit.owner), rateOf(limit)];
 }
 
-/** A concurrency limit has no rate of use. */
+/** A concurrency limit has no usage rate. */
 function rateOf({ windowSeconds, period, usedPerSecond = 0 }: KeyView): string {
   return windowSeconds === 0 && period === undefined ? '-' : String(usedPerSecond);
 }
@@ -172,7 +172,10 @@ function holderRows({ shares, leases }: ControlPlaneView): string[][] {
   return [...leaseRows, ...callRows];
 }
 
-/** A restarted sidecar keeps its name, and only the time since its last report tells it from its dead predecessor. */
+/**
+ * A restarted sidecar keeps its name, and only the time since its last report distinguishes it from its dead
+ * predecessor.
+ */
 function holderOf(held: LeaseView | ShareView): string {
   return JSON.stringify([...nameCells(held), held.silentMs < DISCONNECTED_MS.calls]);
 }
@@ -190,7 +193,7 @@ function callCells(calls: ShareView | undefined): string[] {
   return calls === undefined ? ['', ''] : [String(calls.running), String(calls.waiting)];
 }
 
-/** Owners count in steps, such as millionths of a dollar. The cells have the unit of the limit. */
+/** Converts from the owner's internal steps (such as microdollars) to the limit's unit. */
 function amountCell({ bound }: Pick<LeaseView, 'bound'>, steps: number): string {
   return String(toAmountOf(UNITS.find((each) => each === bound?.unit) ?? 'Requests', Math.round(steps)));
 }

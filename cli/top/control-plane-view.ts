@@ -12,7 +12,7 @@ type ReplicaViews = { readonly control: ControlView; readonly shares: SharesView
 
 /** One row of the table of replicas. */
 export type ReplicaRow = ControlView['replicas'][number] & {
-  /** If false, the limits that the replica owns are unknown. */
+  /** Whether the replica responded. If not, the limits that it owns are unknown. */
   readonly answers: boolean;
   /** The number of shards that it serves or, if it is unavailable, that it owns. */
   readonly shards: number;
@@ -26,7 +26,7 @@ export type MissingRow = {
   readonly missingMs: number;
   /** The replicas that report it as missing. */
   readonly replicas: readonly string[];
-  /** It has held shares of a limit for a minute or more. If it is dead, `flyball forget` frees them. */
+  /** Whether it has kept shares of a limit for a minute or more. If it is dead, `flyball forget` frees them. */
   readonly isHolding: boolean;
 };
 
@@ -39,7 +39,7 @@ export type ControlPlaneView = Pick<SharesView, 'clusters' | 'omittedClusters' |
   /** The number of shards that no replica serves. */
   readonly ownerless: number;
   readonly missing: readonly MissingRow[];
-  /** The most used first. */
+  /** Sorted by usage, highest first. */
   readonly limits: readonly (KeyView & { readonly owner: string })[];
   readonly omittedKeys: number;
   readonly shares: readonly ShareView[];
@@ -50,7 +50,7 @@ export type ControlPlaneView = Pick<SharesView, 'clusters' | 'omittedClusters' |
 
 /**
  * Queries the replicas at these addresses, and then their peers on this machine. A replica serves its views only on its
- * own machine. Undefined if no replica answers. Never rejects.
+ * own machine. Resolves to undefined if no replica responds. Never rejects.
  */
 export async function fetchControlPlane(given: readonly URL[]): Promise<ControlPlaneView | undefined> {
   const first = await fetchAll(given);

@@ -50,7 +50,7 @@ const TABLE = {
 
 const REFRESH_MS = 1_000;
 
-/** Shows the use of every limit and agent. */
+/** Shows the usage of every limit and agent. */
 export const top: Command<typeof TABLE> = {
   name: 'top',
   summary: 'live use: limits, keys and agents',
@@ -78,7 +78,7 @@ export const top: Command<typeof TABLE> = {
 /** The settings that `flyball top` and `kubectl flyball top` have in common. */
 export const SHOWN_SETTINGS = { once: TABLE.once, json: TABLE.json } as const;
 
-/** Shows the page once, or until a stop signal arrives. Resolves to false if the first poll gets no answer. */
+/** Shows the page once, or until a stop signal arrives. Resolves to false if the first poll gets no response. */
 export async function showTop(
   watch: TopWatch,
   { once, json }: SettingsOf<typeof SHOWN_SETTINGS>,
@@ -126,7 +126,7 @@ export function watchSidecar(base: URL, asJson: boolean): TopWatch {
   };
 }
 
-/** Fetches the view of a sidecar; undefined if no sidecar answers. */
+/** Fetches the view of a sidecar; undefined if no sidecar responds. */
 export async function fetchTopView(root: URL): Promise<TopView | undefined> {
   const fetched = await getView(root, '/v1/top');
   return fetched.kind === 'answered' && isTopView(fetched.body) ? fetched.body : undefined;

@@ -23,8 +23,8 @@ export class UseRates {
   }
 
   /**
-   * The rates of this agent over the last minute, including denied calls. An earlier sidecar does not count that
-   * minute; then they have only what was used since the oldest view, which is never scaled up.
+   * Returns the agent's rates over the last minute, including denied calls. Older sidecars do not report these, so the
+   * fallback is the usage since the oldest view, without extrapolation.
    */
   of(agent: string): AgentRate {
     const newest = this.#views.at(-1);

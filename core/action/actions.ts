@@ -1,17 +1,18 @@
 // The predefined actions of `restrictedActions`, and the tool names and shell commands by which each is recognized.
-// They are code, because a `when` expression searches only short texts and cannot tell `rm a` from `echo "rm a"`.
+// They are implemented in code, because a `when` expression searches only short strings and cannot tell `rm a` from
+// `echo "rm a"`.
 
 export const ACTIONS = ['DeleteFiles', 'SendMail', 'MakePayments', 'ForcePush'] as const;
 export type RestrictedAction = (typeof ACTIONS)[number];
 
 type ActionSet = {
-  /** Completes "does not allow". */
+  /** The phrase that follows "does not allow" in a denial. */
   readonly what: string;
   /** Tools that perform the action with any arguments, in lower case with underscores. */
   readonly tools: readonly string[];
   /** Programs that perform the action with any arguments. */
   readonly programs: readonly string[];
-  /** What else is recognized, for the reference. */
+  /** Other recognized commands, listed in the reference documentation. */
   readonly more: string;
   /** True if another program performs the action with these arguments. */
   isDoneBy(program: string, args: readonly string[]): boolean;
@@ -68,7 +69,7 @@ export function isNameOf(action: RestrictedAction, name: string): boolean {
   return ENDINGS.get(action)?.test(`_${toSnakeCase(name)}`) === true;
 }
 
-/** The words of a name in lower case, with one underscore between them. */
+/** Converts a name to snake case. */
 export function toSnakeCase(name: string): string {
   return name.replaceAll(/[-._]+|(?<=[a-z])(?=[A-Z])/g, '_').toLowerCase();
 }
@@ -89,7 +90,7 @@ function deletesFiles(program: string, args: readonly string[]): boolean {
   if (program === 'find') return args.includes('-delete');
   if (program === 'tar') return args.includes('--remove-files');
   if (program === 'gio') return args[0] === 'trash' || args[0] === 'remove';
-  // Their `rm` and `unlink` are about packages.
+  // In these programs, `rm` and `unlink` remove packages, not files.
   if (program === 'pnpm' || program === 'yarn') return args[0] === 'rimraf';
   if (program === 'rsync')
     return !isDryRun(args) && args.some((arg) => /^--(del$|delete|remove-source-files)/.test(arg));

@@ -6,16 +6,16 @@ import { actionsOfCommand, actionsOfLine, actionsOfPatch } from './shell-actions
 
 type Arguments = NonNullable<Call['args']>;
 
-/** Reads the arguments of some tools. */
+/** Extracts actions from the arguments of matching tools. */
 type ArgumentReader = {
   /** Globs of tool names. */
   readonly tools: readonly string[];
-  /** What such tools can do. */
+  /** The actions that these tools can perform. */
   readonly actions: readonly RestrictedAction[];
   actionsOf(args: Arguments): readonly RestrictedAction[];
 };
 
-/** Most characters of one call's commands that are parsed. A longer call counts as all actions. */
+/** Maximum total command length that is parsed per call. A longer call is assumed to perform every action. */
 export const MAX_SHELL_LENGTH = 131_072;
 
 /** Tools that run commands. */
@@ -52,7 +52,7 @@ export const ARGUMENT_READERS: readonly ArgumentReader[] = [
   },
 ];
 
-/** A list under `command`, `cmd` or `args` has the words of one command; one under `commands` has lines. */
+/** A list in `command`, `cmd` or `args` is the argv of one command. A list in `commands` contains command lines. */
 function actionsOfShell({
   command,
   cmd,
@@ -69,7 +69,7 @@ function actionsOfShell({
   return actionsOfCommands([{ lines, words }]);
 }
 
-/** Shell lines, and the words of one more command. */
+/** Shell command lines, plus the argv of one additional command. */
 export type Commands = { readonly lines: readonly string[]; readonly words: string[] };
 
 /** The actions of all commands of one call, with duplicates. */

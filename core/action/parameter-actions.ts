@@ -9,7 +9,7 @@ import { ARGUMENT_LIST, DELETION, OTHER_LANGUAGE } from './tool-schema.ts';
 
 type Arguments = Readonly<Record<string, unknown>>;
 
-/** Each action of each policy checks the same arguments. */
+/** Cached, because every action of every policy checks the same arguments. */
 const known = new WeakMap<
   Arguments,
   { parameters: readonly ActionParameter[]; actions: readonly RestrictedAction[] }

@@ -3,9 +3,9 @@
 import { isMap, listOf, mapOf } from '../common/plain-value.ts';
 import { toSnakeCase } from './actions.ts';
 
-/** The most steps for one schema. */
+/** Maximum number of traversal steps per schema. */
 const MAX_VISITS = 2_048;
-/** References can make a small schema expand without end, so each part of its text pays for only this many steps. */
+/** References can make a small schema expand indefinitely, so the step budget is proportional to its size. */
 const VISITS_PER_PART = 8;
 export const MAX_NAME_LENGTH = 64;
 export const MAX_DESCRIPTION_LENGTH = 200;
@@ -14,7 +14,7 @@ type Schema = Readonly<Record<string, unknown>>;
 
 /** One object of a schema. It is parsed once, however many references lead to it. */
 export type Form = {
-  /** The start of the description, or the empty string. */
+  /** A prefix of the description, or the empty string. */
   readonly description: string;
   /** The strings in `enum` and `const`. */
   readonly choices: readonly string[];
@@ -40,7 +40,7 @@ export class SchemaReader {
     this.#definitions = mapOf(root.$defs ?? root.definitions);
   }
 
-  /** False once a part of the schema was skipped. */
+  /** Whether the schema was read without skipping any part. */
   get isComplete(): boolean {
     return this.#isComplete;
   }
@@ -92,7 +92,7 @@ export class SchemaReader {
   }
 }
 
-/** Gemini writes types in upper case. A schema that says nothing about its value accepts a string too. */
+/** Gemini writes types in upper case. A schema without constraints accepts a string too. */
 function isFreeText(form: Schema): boolean {
   if (form.enum !== undefined || form.const !== undefined) return false;
   if (form.type !== undefined)

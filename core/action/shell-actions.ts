@@ -4,12 +4,12 @@
 import { ACTION_SETS, ACTIONS, type RestrictedAction } from './actions.ts';
 import { readShellLine, type ShellCommand } from './shell-line.ts';
 
-/** The deepest nesting of commands that start each other, as in `sudo env sh -c`. */
+/** Maximum nesting depth of wrapper commands, as in `sudo env sh -c`. */
 const MAX_DEPTH = 8;
 
 const SHELLS = ['sh', 'bash', 'zsh', 'dash', 'ksh', 'ash', 'fish', 'su', 'pwsh', 'powershell'];
 
-/** What may precede a program: a keyword, or a variable assignment. */
+/** Matches a keyword or variable assignment before the program name. */
 const PRELUDE = /^(?:(?:[!{]|if|then|elif|else|while|until|do)$|\w+=)/;
 
 /**

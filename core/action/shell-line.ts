@@ -2,21 +2,21 @@
 
 /** A simple command. */
 export type ShellCommand = {
-  /** Without quotes and redirections. */
+  /** The command's words, with quotes and redirections removed. */
   readonly words: string[];
   /** Its here-documents and here-strings. */
   readonly inputs: string[];
 };
 
-/** The deepest nesting of parentheses and substitutions. */
+/** Maximum nesting depth of parentheses and substitutions. */
 const MAX_DEPTH = 16;
 
 const REDIRECTION = /\d{0,2}(<<<|<<-?|[<>]&|>\||&?>>?|<)(?!\()[ \t]*/y;
 /** Plain patterns of a `case`, up to their parenthesis. */
 const PATTERNS = /\s*(?![\s|]|esac\b)(?:[\w*?./=| -]|"[\w. -]{0,64}"|'[\w. -]{0,64}'){1,200}\)/y;
-/** The pattern after `=~`, as far as it has no quotes and runs nothing. */
+/** Matches the pattern after `=~`, up to the first quote or command substitution. */
 const REGULAR_EXPRESSION = /[ \t]+(?:[^\s'"`$;&<>\\]|\\[^\s]|\$(?!\()){1,200}/y;
-/** Arithmetic that runs nothing. */
+/** Matches an arithmetic expansion without command substitutions. */
 const ARITHMETIC = /\$\(\((?:[\w +*/%<>=-]|\$\w){0,200}\)\)/y;
 const WORD_ENDS = ' \t\r\n;&|()<>';
 
@@ -105,7 +105,7 @@ class ShellReader {
     if (word === 'in' && words[0] === 'case' && this.#skipPatterns()) words.length = 0;
   }
 
-  /** The words of `tools=(rm ls)` are no command. */
+  /** Reads an array literal such as `tools=(rm ls)`, whose elements are not a command. */
   #readArray(): void {
     if (!this.#skip('(')) return;
     while (this.#next !== '' && !this.#skip(')')) {
@@ -132,7 +132,7 @@ class ShellReader {
     const isArithmetic = this.#next === '(';
     const awaited = this.#documents.length;
     this.#readCommands(')');
-    // In `((1 << 2))` no here-document begins.
+    // The `<<` in `((1 << 2))` does not start a here-document.
     if (isArithmetic) this.#documents.splice(awaited);
   }
 
@@ -152,7 +152,7 @@ class ShellReader {
     const lines: string[] = [];
     while (this.#next !== '') {
       while (isIndented && this.#next === '\t') this.#at += 1;
-      // Bash lets the parenthesis of a substitution follow at once.
+      // Bash allows the closing parenthesis of a substitution directly after the delimiter.
       if (this.#depth > 1 && this.#line.startsWith(')', this.#at + end.length) && this.#skip(end)) break;
       const line = this.#readThrough('\n');
       if (line === end || line === `${end}\r`) break;

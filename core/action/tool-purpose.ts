@@ -1,4 +1,4 @@
-// What the name and the description of a tool say about its use of its arguments.
+// Infers from a tool's name and description how it uses its arguments.
 
 import { toSnakeCase } from './actions.ts';
 import { MAX_DESCRIPTION_LENGTH, MAX_NAME_LENGTH } from './schema-reader.ts';
@@ -7,7 +7,7 @@ import { MAX_DESCRIPTION_LENGTH, MAX_NAME_LENGTH } from './schema-reader.ts';
  * - runsShell: it runs shell commands, like `run_bash`.
  * - feedsShell: it writes to a shell or a process, like `write_bash`.
  * - reads: its arguments select what it returns, like `list_events`. It may run a command to do so.
- * - analyzes: its arguments are only text to it, like those of `explain_command`.
+ * - analyzes: it treats its arguments as plain text, like `explain_command`.
  */
 export type Purpose = 'runsShell' | 'feedsShell' | 'reads' | 'analyzes' | 'unknown';
 
@@ -29,12 +29,12 @@ const READS = anyWord('list|search|find|get|count|filter|query|read|show|view|fe
 const ANALYZES = anyWord(
   'explain|review|analy[sz]e|describe|summari[sz]e|classify|lint|validate|parse|preview',
 );
-/** Such a word outweighs one that says that the tool changes nothing. */
+/** These words take precedence over words that suggest a read-only tool. */
 const ACTS = anyWord(`${RUNS}|and|or|apply|edit|replace|write|manager?|send|delete|remove`);
 
 export function purposeOf(name: string, description: unknown): Purpose {
   const full = name.slice(-MAX_NAME_LENGTH);
-  // The name of an MCP server, as in `mcp__search__send`, does not say that each of its tools only reads.
+  // The name of an MCP server, as in `mcp__search__send`, does not imply that all of its tools are read-only.
   const [words, own] = [toSnakeCase(full), toSnakeCase(full.split('__').at(-1) ?? '')];
   if (typeof description === 'string' && SAYS_RUNS_SHELL.test(description.slice(0, MAX_DESCRIPTION_LENGTH)))
     return 'runsShell';

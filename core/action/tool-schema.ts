@@ -11,20 +11,20 @@ import { type Purpose, purposeOf } from './tool-purpose.ts';
 const MAX_DEPTH = 3;
 const MAX_PARAMETERS = 16;
 
-// All patterns of names are for snake case.
+// All name patterns expect snake case.
 const COMMAND =
   /^(?:(?:shell|bash|terminal|cli|full|raw)_?)?(?:command|cmd)(?:_?(?:line|string|text|to_run))?$|^argv$|^(?:shell|bash)_(?:script|code)$/;
 const COMMANDS = /^(?:(?:shell|bash|terminal)_)?(?:commands|cmds)$/;
 const PROGRAM = /^(?:program|executable|binary)$/;
-/** The words that follow a command or a program. */
+/** Matches parameters that contain a command's arguments. */
 export const ARGUMENT_LIST = /^(?:args|arguments|argv)$/;
 /** These are commands only if the tool's purpose or their description says so. */
 const ANY_INPUT = /^(?:input|stdin|script|code|line|chars|keys|keystrokes|data|text|literal)$/;
 const SHELL_DESCRIPTION = /^[^.]*\b(?:shell|bash|zsh|powershell|terminal) (?:command|script|code)/i;
-/** A description that makes a parameter of any name a command. */
+/** Matches a description that marks a parameter as a command, regardless of its name. */
 const IS_COMMAND =
   /^(?:(?:the|an?|exact|full|complete|single|raw) )*(?:shell|bash|zsh|powershell|terminal) (?:command|script|code)(?: line| string)?(?: to | that | which |\s*(?:[.,:;(]|$))/i;
-/** What a shell tool takes beside its command. */
+/** Matches the usual parameters of a shell tool other than its command. */
 const SETTING =
   /(?:^|_)(?:cwd|workdir|dir|directory|path|description|explanation|reason|justification|timeout|id|name|session|user|host|shell|env)$/;
 /** The parameter that names the language of a script. */
@@ -56,11 +56,11 @@ export type DeclaredTool = {
 
 export type FoundParameters = {
   readonly parameters: readonly ActionParameter[];
-  /** False if the schema is too large, so that parameters may be missing. */
+  /** Whether all parameters were found. False if the schema is too large. */
   readonly isComplete: boolean;
 };
 
-/** The parameters of a tool that can perform an action, after those that are `known`. */
+/** Returns the `known` parameters, followed by the tool's other parameters that can perform an action. */
 export function findActionParameters(
   { name: toolName, description, schema }: DeclaredTool,
   known: readonly ActionParameter[] = [],
@@ -91,7 +91,7 @@ export function findActionParameters(
   };
 }
 
-/** What the tool and the parameters of one object say about each of them. */
+/** Context for classifying a parameter, derived from the tool and the sibling parameters. */
 type Scope = {
   readonly tool: string;
   readonly purpose: Purpose;
@@ -173,7 +173,10 @@ const offersOtherLanguage = anyChoice((choice) => OTHER_LANGUAGE.test(choice));
 const offersDeletion = anyChoice((choice) => DELETION.test(choice));
 const offersAction = anyChoice((choice) => ACTIONS.some((action) => isNameOf(action, choice)));
 
-/** Tests whether a parameter has such a choice. Memoized by form, because many parameters may refer to one long enum. */
+/**
+ * Tests whether a parameter has an enum value that passes `test`. Memoized by form, because many parameters may refer
+ * to one long enum.
+ */
 function anyChoice(test: (choice: string) => boolean): (parameter: Parameter) => boolean {
   const known = new WeakMap<Form, boolean>();
   return ({ forms }) =>

@@ -1,5 +1,5 @@
-// The adaptive limits of one process. Watches targets, and gives the decider the written rules plus rules that shrink
-// or pause them.
+// The adaptive limits of one process. Watches targets, and gives the decider the configured rules plus rules that
+// shrink or pause them.
 
 import type { Call } from '../call/call.ts';
 import { type CallCost, NO_COST, TYPICAL } from '../call/cost.ts';
@@ -17,17 +17,19 @@ import { WatchedCall } from './watched-call.ts';
 /** The interval at which `step` should be called. */
 export const STEP_MS = 100;
 
-/** The longest pause, after which calls probe the target again. Clients give up if they must wait a minute. */
+/** Maximum pause, after which calls probe the target again. Clients give up if they must wait a minute. */
 const LONGEST_PAUSE_MS = 30_000;
 
-/** The most upstreams that are watched under one limit. In the gRPC API their names are client-supplied. */
+/** Maximum number of upstreams that are watched under one limit. In the gRPC API their names are client-supplied. */
 const MAX_UPSTREAMS = 64;
 
-/** Times are whole monotonic milliseconds. After `apply` and `step`, the caller must wake the decider's held calls. */
+/**
+ * Times are integer monotonic milliseconds. After `apply` and `step`, the caller must wake the decider's held calls.
+ */
 export class AdaptiveLimits {
   readonly #decider: Decider;
   #written: PolicySet = { revision: 0, rules: [], tools: [] };
-  /** By the id of each adaptive rule, then by upstream. */
+  /** Keyed by adaptive rule id, then by upstream. */
   #watches = new Map<string, Map<string, TargetWatch>>();
   #changed: (adaptation: Adaptation) => void = () => undefined;
 
@@ -68,8 +70,8 @@ export class AdaptiveLimits {
   }
 
   /**
-   * Starts to watch an allowed call that is sent now. Undefined if its target is not watched. The caller must end the
-   * result.
+   * Starts tracking an allowed call as it is sent. Returns undefined if its target is not watched. The caller must call
+   * `end` on the result.
    */
   watch(call: Call, { rules }: Chain, cost: CallCost, nowMs: number): WatchedCall | undefined {
     if (!this.isOn || call.isFromModel === true) return undefined;
@@ -102,7 +104,7 @@ export class AdaptiveLimits {
     if (watches === undefined || known !== undefined) return known;
     const target = targetOf(rule, upstream);
     if (target === undefined || watches.size >= MAX_UPSTREAMS || hasWildcard(upstream)) return undefined;
-    // `rule` has the amount of one caller's key.
+    // Look up the configured rule, because the amount in `rule` is specific to the caller's key.
     const written = this.#written.rules.find(({ id }) => id === rule.id) ?? rule;
     const watch = new TargetWatch(written, upstream, target, nowMs);
     watches.set(upstream, watch);

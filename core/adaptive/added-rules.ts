@@ -1,5 +1,5 @@
-// The rules that are added to a written limit while its target is in trouble. The written limit is never changed, so it
-// applies as usual, even if sidecars share it.
+// The rules that are added to a configured limit while its target is unhealthy. The configured limit is never changed,
+// so it applies as usual, even if sidecars share it.
 
 import { UNIT_INDEX } from '../call/unit.ts';
 import { PAUSED, SHRUNK } from '../denial/violation.ts';
@@ -7,7 +7,7 @@ import type { LimitRule } from '../policy/plan.ts';
 
 /** The window of a shrunk rate. It bounds the wait that callers are given, and allows a pace of 0.1 calls a second. */
 const WINDOW_MS = 10_000;
-/** The burst of a shrunk rate, as the calls of this much time. */
+/** The burst of a reduced rate, expressed as a duration at that rate. */
 const BURST_MS = 250;
 
 /** Whether this is the name of an added limit. */

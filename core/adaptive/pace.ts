@@ -1,8 +1,8 @@
-// The pace of a target in trouble: how many calls it gets, per second or concurrently.
+// The pace of an unhealthy target: the call rate or concurrency that is allowed to it.
 //
-// An overloaded target serves as many calls as it can. So the pace drops to that number at once, and then lower, by the
-// latency gradient, until the target's queue is gone. The pace then returns to that number. It grows faster the longer
-// the target stays healthy.
+// An overloaded target runs at its maximum throughput. The pace therefore drops to that throughput immediately, and
+// then further, by the latency gradient, until the target's queue has drained. It then returns to that throughput, and
+// grows faster the longer the target stays healthy.
 
 /** Why a pace fell: responses were slow, calls failed, or the provider reported that little of its limit is left. */
 export const TROUBLES = ['slow', 'failing', 'ceiling'] as const;
@@ -16,11 +16,11 @@ export type TargetSample = {
   readonly ms: number;
   readonly sent: number;
   readonly served: number;
-  /** `unsure`: too few calls have ended to know whether the trouble is over. */
+  /** `unsure`: too few calls have ended to know whether the target has recovered. */
   readonly verdict: 'well' | 'unsure' | 'slow' | 'failing';
   /** The acceptable latency divided by the measured latency. */
   readonly gradient: number;
-  /** Responses take longer than usual. */
+  /** Whether responses are slower than usual. */
   readonly isQueueing: boolean;
   /** The mean latency of the responses. */
   readonly latencyMs: number;
@@ -28,10 +28,10 @@ export type TargetSample = {
   readonly room: number;
 };
 
-/** What bounds a pace. */
+/** The constraints on a pace. */
 export type PaceBounds = {
   readonly isAtOnce: boolean;
-  /** The limit as it is written, in calls. */
+  /** The configured limit, in calls. */
   readonly written: number;
   /** What `written` applies to: all calls of this process, each key among them, or also the calls of other sidecars. */
   readonly scope: 'these' | 'key' | 'shared';
@@ -50,7 +50,7 @@ const MOST_GRADIENT = 0.9;
 const LEAST_LEFT = 0.2;
 /** The lowest rate, regardless of `minPercent`: only calls can show that a target has recovered. */
 const LEAST_PER_S = 0.1;
-/** After trouble, a rate resumes at this fraction of what was served during the trouble. */
+/** After an overload, a rate resumes at this fraction of the throughput measured during the overload. */
 const RESUMED = 0.95;
 /**
  * Growth per round: initial, added with each round, and maximum. A round is a second, or the latency if that is longer.
@@ -58,44 +58,44 @@ const RESUMED = 0.95;
 const FIRST_GROWTH = 0.005;
 const MORE_GROWTH = 0.015;
 const MOST_GROWTH = 0.25;
-/** A queue shows with a delay, so the growth of this many rounds is undone when it does. */
+/** Queueing is detected with a delay, so this many rounds of growth are reverted on detection. */
 const LATE_ROUNDS = 2;
-/** After this long without trouble, higher latency is no longer a sign of a queue: the target has changed. */
+/** After this long without overload, higher latency is attributed to a change in the target, not to queueing. */
 const LONGEST_QUEUE_MS = 120_000;
-/** A very low pace grows as if it were this fraction of the usage before the trouble. */
+/** A very low pace grows as if it were this fraction of the usage before the overload. */
 const LEAST_BASE = 0.25;
 /** A pace restricts calls while at least this fraction of it is used. */
 const BINDING = 0.9;
-/** A pace of this many times the usage restricts no call. */
+/** A pace this many times higher than the usage no longer restricts calls. */
 const AMPLE = 2;
 
 export class Pace {
   #calls: number | undefined;
   #trouble: Trouble = 'slow';
-  /** The usage when the trouble began. */
+  /** The usage when the target became unhealthy. */
   #before = 0;
   #lastSent = 0;
   #wellRounds = 0;
-  /** How long a pace has been set without new trouble. */
+  /** How long the target has been healthy while paced. */
   #wellMs = 0;
-  /** Sums over the steps of the current trouble. The first step is dropped once there is a second. */
+  /** Sums over the steps of the current overload. The first step is dropped once there is a second. */
   #served:
     | { readonly calls: number; readonly ms: number; readonly steps: number; readonly kept: number }
     | undefined;
 
-  /** Calls per second, or concurrent calls; undefined while only the written limit applies. */
+  /** Calls per second, or concurrent calls; undefined while only the configured limit applies. */
   get calls(): number | undefined {
     return this.#calls;
   }
 
-  /** Why the pace last fell. */
+  /** The reason for the last pace reduction. */
   get trouble(): Trouble {
     return this.#trouble;
   }
 
   /**
-   * The pace that counts as 100 %. That is the written limit if it covers exactly these calls; otherwise it is based on
-   * their usage before the trouble.
+   * The pace that counts as 100 %. That is the configured limit if it covers exactly these calls; otherwise it is based
+   * on their usage before the overload.
    */
   wholeOf({ scope, written }: PaceBounds): number {
     if (scope === 'these') return written;
@@ -111,20 +111,20 @@ export class Pace {
     if (this.#calls === undefined) return;
     const least = bounds.isAtOnce ? 1 : LEAST_PER_S;
     this.#calls = Math.max(this.#calls, least, (this.wholeOf(bounds) * bounds.minPercent) / 100);
-    // Keep the pace while it is in use: held calls would all start at once, with the burst of the written limit.
+    // Keep the pace while it is in use: held calls would all start at once, with the burst of the configured limit.
     const isWhole =
       this.#calls >= this.#mostOf(bounds) && (bounds.isAtOnce || seen.sent < BINDING * this.#calls);
     const isAmple = seen.verdict === 'well' && this.#calls >= AMPLE * Math.max(this.#before, seen.sent);
     if (isWhole || isAmple) this.lift();
   }
 
-  /** Removes the pace, so that only the written limit applies. */
+  /** Removes the pace, so that only the configured limit applies. */
   lift(): void {
     this.#calls = undefined;
     this.#served = undefined;
   }
 
-  /** The pace above which the written limit is the tighter one. */
+  /** The pace above which the configured limit is the tighter one. */
   #mostOf({ scope, written }: PaceBounds): number {
     return scope === 'key' ? Number.POSITIVE_INFINITY : Math.max(written, this.#before);
   }
@@ -169,7 +169,7 @@ export class Pace {
     this.#served = undefined;
     if (this.#calls === undefined) return;
     const growth = rounds * FIRST_GROWTH + (isQueueing ? -LATE_ROUNDS : rounds * Number(!isWhole)) * hurry;
-    // Some of the calls that were served during the trouble took capacity from sidecars with a higher priority.
+    // Some of the calls that were served during the overload took capacity from sidecars with a higher priority.
     const resumed = RESUMED * Math.sqrt(served?.kept ?? 1);
     if (served !== undefined) this.#calls = Math.max(this.#calls, (resumed * served.calls) / served.ms);
     else this.#calls += growth * Math.max(this.#calls, LEAST_BASE * this.#before);

@@ -9,15 +9,18 @@ export type ProviderLimit = {
   readonly remaining: number;
 };
 
-/** More remaining quota than this fraction is ignored: responses arrive out of order, and bursts are legitimate. */
+/**
+ * Reports are ignored while more than this fraction of the quota remains: responses arrive out of order, and bursts are
+ * legitimate.
+ */
 const LOW_SHARE = 0.5;
 /** The fraction that is kept free for calls in flight. */
 const SPARE_SHARE = 0.1;
 /** The time within which the rest of the remaining quota may be used up. */
 const HORIZON_MS = 10_000;
-/** Readings that are closer than this give no usable rate. */
+/** Minimum interval between two readings to compute a usable rate. */
 const LEAST_GAP_MS = 300;
-/** The most limits that are tracked. Each model has its own, and model names are client-supplied. */
+/** Maximum number of limits that are tracked. Each model has its own, and model names are client-supplied. */
 const MAX_LIMITS = 256;
 
 /** Whether so little is left that the limit may become a ceiling. */

@@ -8,7 +8,10 @@ export type SentCall = { readonly kind: string; readonly sentMs: number };
 
 const DEFAULT_ERROR_PERCENT = 5;
 
-/** A step lasts at least LEAST_STEP_MS. It ends on trouble, after STEP_CALLS judged calls, or after LONGEST_STEP_MS. */
+/**
+ * A step lasts at least LEAST_STEP_MS. It ends when the target is found unhealthy, after STEP_CALLS evaluated calls, or
+ * after LONGEST_STEP_MS.
+ */
 const LEAST_STEP_MS = 400;
 const STEP_CALLS = 6;
 const LONGEST_STEP_MS = 5_000;
@@ -16,10 +19,13 @@ const LONGEST_STEP_MS = 5_000;
 /** If the mean latency exceeds the usual one by this factor, beyond what chance explains, calls queue at the target. */
 const QUEUEING_FACTOR = 1.07;
 
-/** The most models and tools whose usual latency is learned. Their names are client-supplied. */
+/** Maximum number of models and tools whose usual latency is learned. Their names are client-supplied. */
 const MAX_KINDS = 64;
 
-/** Beyond this many, the oldest call that is neither served nor slow is dropped unjudged: an objective may be hours. */
+/**
+ * Maximum number of calls awaiting evaluation; the oldest is dropped beyond it. Needed because a latency objective may
+ * be hours.
+ */
 const MAX_UNJUDGED = 10_000;
 
 /**
@@ -32,7 +38,7 @@ const STEADY_ANSWERS = 4;
 
 /**
  * The latencies of one model or tool. `unjudged` has calls in the order in which they were sent, with the latency of
- * the served ones. In the order of their responses, the slow calls of a burst would come in a row.
+ * the served ones. In response order, the slow calls of a burst would appear consecutively.
  */
 type KindLatencies = { readonly usual: UsualLatency; readonly unjudged: Map<SentCall, number | undefined> };
 
@@ -53,12 +59,12 @@ function createCounts(sinceMs: number, mostOpen: number) {
   };
 }
 
-/** Times are whole monotonic milliseconds. */
+/** Measures the health of one target. Times are integer monotonic milliseconds. */
 export class TargetHealth {
   target: AdaptiveTarget;
   /**
-   * True while the limit is shrunk, or this sidecar waits for others to shrink. Latencies are then not learned as
-   * usual.
+   * True while the limit is shrunk, or this sidecar waits for others to shrink. The latency baseline is not updated
+   * during this time.
    */
   isUnusual = false;
   readonly #kinds = new Map<string, KindLatencies>();
@@ -66,7 +72,7 @@ export class TargetHealth {
   readonly #failed = new Evidence();
   #counts: ReturnType<typeof createCounts>;
   #open = 0;
-  /** When trouble was last found. Calls that were sent earlier are no evidence about the new pace. */
+  /** When the target was last found unhealthy. Calls sent before then do not reflect the new pace. */
   #troubledAtMs = Number.NEGATIVE_INFINITY;
   #isTroubled = false;
   #steady: { readonly sinceMs: number; readonly latencyMs: number } | undefined;
@@ -79,7 +85,7 @@ export class TargetHealth {
   /** Records that a call is sent. */
   sent(nowMs: number): void {
     const counts = this.#counts;
-    // Time without calls would make a burst look slow.
+    // Exclude idle time, which would understate the rate of a burst.
     if (counts.mostOpen === 0 && !this.isUnusual) counts.sinceMs = nowMs;
     counts.sent += 1;
     counts.mostOpen = Math.max(counts.mostOpen, ++this.#open);
@@ -162,8 +168,8 @@ export class TargetHealth {
   }
 
   /**
-   * True if a target without an objective stayed equally slow with fewer calls. That latency then becomes the usual
-   * one. Call it after each step.
+   * True if a target without an objective stayed equally slow with fewer calls. That latency then becomes the baseline.
+   * Call it after each step.
    */
   acceptsLatency({ verdict, latencyMs }: Omit<TargetSample, 'room'>, nowMs: number): boolean {
     if (verdict === 'well' || verdict === 'failing' || this.target.latency !== undefined)
@@ -190,7 +196,7 @@ export class TargetHealth {
     return 1 - (this.target.latency?.percentile ?? USUAL_PERCENTILE) / 100;
   }
 
-  /** Trouble is over once the calls that were sent after it was found are healthy. */
+  /** The target has recovered once calls sent after the last detection are healthy. */
   #verdict(): TargetSample['verdict'] {
     if (this.#failed.isCertain) return 'failing';
     if (this.#slow.isCertain) return 'slow';
@@ -227,13 +233,13 @@ export class TargetHealth {
   }
 }
 
-/** The excess that chance explains: this many calls plus this many standard deviations. */
+/** Tolerance for random variation: this many calls plus this many standard deviations. */
 const SPARE_CALLS = 3;
 const DEVIATIONS = 3;
 
 /**
- * Tests whether more calls are bad than chance explains. It uses a cumulative sum, so it needs no window. Five bad
- * calls in a row are enough at any call rate, and a small excess is found if it lasts.
+ * Tests whether the excess of bad calls is statistically significant. It uses a cumulative sum, so it needs no window.
+ * Five bad calls in a row are enough at any call rate, and a small excess is found if it lasts.
  */
 export class Evidence {
   /** Bad calls beyond the acceptable share, and all calls, since the excess was last 0. */
@@ -241,7 +247,7 @@ export class Evidence {
   #calls = 0;
   #isCertain = false;
 
-  /** Whether the excess was more than chance explains at any time since `clear`. */
+  /** Whether the excess was statistically significant at any time since `clear`. */
   get isCertain(): boolean {
     return this.#isCertain;
   }
@@ -273,7 +279,7 @@ const LEAST_DELAY_MS = 50;
 
 /** The percentile is computed over batches of this many responses. */
 const BATCH = 50;
-/** No response is slow before this many batches are known. */
+/** Minimum number of batches before a response can be classified as slow. */
 const FIRST_BATCHES = 2;
 /**
  * The first responses are the fast ones. So a batch counts only after calls have run for this many times its
@@ -284,7 +290,7 @@ const FIRST_LATENCIES = 4;
 const MEMORY_MS = 300_000;
 const MOST_WEIGHT = 0.1;
 
-/** Times are milliseconds. */
+/** The learned baseline latency. Times are in milliseconds. */
 export class UsualLatency {
   /** The latest latencies, as a ring buffer. */
   readonly #recent: number[] = [];
@@ -295,23 +301,23 @@ export class UsualLatency {
   #usualMs = 0;
   #meanMs = 0;
 
-  /** A response that takes longer is slow; Infinity while too few are known. */
+  /** The threshold for a slow response, or Infinity if there are too few samples. */
   get slowMs(): number {
     if (this.#batches < FIRST_BATCHES) return Number.POSITIVE_INFINITY;
     return Math.max(TOLERANCE * this.#usualMs, this.#usualMs + LEAST_DELAY_MS);
   }
 
-  /** The mean of usual latencies; Infinity while too few are known. */
+  /** The mean baseline latency, or Infinity if there are too few samples. */
   get meanMs(): number {
     return this.#batches < FIRST_BATCHES ? Number.POSITIVE_INFINITY : this.#meanMs;
   }
 
-  /** How much longer than the mean the percentile is. */
+  /** The difference between the percentile and the mean. */
   get spreadMs(): number {
     return Math.max(0, this.#usualMs - this.#meanMs);
   }
 
-  /** Records one response. `isUsual`: the target is not known to be in trouble. */
+  /** Records one response. `isUsual`: the target is not known to be unhealthy. */
   add(latencyMs: number, isUsual: boolean, nowMs: number): void {
     this.#firstAtMs = Math.min(this.#firstAtMs, nowMs - latencyMs);
     this.#recent[this.#answers++ % BATCH] = latencyMs;
@@ -327,7 +333,7 @@ export class UsualLatency {
     this.#learnedAtMs = nowMs;
   }
 
-  /** Accepts the latest latencies as usual, because fewer calls have not made the target faster. */
+  /** Accepts the latest latencies as the new baseline, because fewer calls have not made the target faster. */
   accept(): void {
     this.#usualMs = Math.max(this.#usualMs, percentileOf(this.#recent));
     this.#meanMs = Math.max(this.#meanMs, meanOf(this.#recent));

@@ -16,20 +16,20 @@ export type Adaptation = {
   readonly isShadow: boolean;
   /** The remaining fraction of the limit, from 0 to 1; see `Pace.wholeOf`. */
   readonly share: number;
-  /** Undefined if the limit is not shrunk or paused. */
+  /** Why the limit is reduced or paused, or undefined if it is neither. */
   readonly cause: Trouble | 'paused' | undefined;
 };
 
 /** The mean cost is averaged over about this many calls. */
 const COSTED_CALLS = 50;
 
-/** Times are whole monotonic milliseconds. */
+/** Watches one upstream of one limit. Times are integer monotonic milliseconds. */
 export class TargetWatch {
   readonly upstream: string;
   readonly health: TargetHealth;
   readonly room = new ProviderHeadroom();
   readonly keys = new ApiKeys();
-  /** Undefined unless the upstream has requested a pause. */
+  /** When the pause that the upstream requested ends, or undefined if there is none. */
   pausedUntilMs: number | undefined;
   rule: LimitRule;
   readonly #sinceMs: number;
@@ -99,7 +99,8 @@ export class TargetWatch {
     const seen = this.health.step(this.rule.unit === 'Concurrency', nowMs);
     if (seen === undefined) return isResumed;
     this.#backoff.weight = weightUnder(this.rule.shared ? priorities : NORMAL, this.rule);
-    // A sidecar that has already shrunk knows that the others cannot give up enough, so it does not wait again.
+    // If this sidecar has already reduced its pace, the others could not shed enough load, so do not wait for them
+    // again.
     const isWaiting = this.#backoff.waits(seen) && before === undefined;
     if (!isWaiting) this.#adapt(seen, nowMs);
     this.health.isUnusual = isWaiting || this.#pace.calls !== undefined;
@@ -125,13 +126,11 @@ export class TargetWatch {
   }
 }
 
-/**
- * How long a key that had quota left is assumed to have it, and how long a key that was short is assumed to stay so.
- */
+/** How long an API key is assumed to stay in its last observed state: ample quota or low quota. */
 const ROOMY_MS = 300_000;
 const SHORT_MS = 10_000;
 
-/** The two keys that were noted last. */
+/** The two most recently recorded keys. */
 class LastKeys {
   #key: number | undefined;
   #atMs = Number.NEGATIVE_INFINITY;
@@ -143,7 +142,7 @@ class LastKeys {
     this.#atMs = nowMs;
   }
 
-  /** When any other key was last noted. */
+  /** When any other key was last recorded. */
   otherAtMs(key: number): number {
     return key === this.#key ? this.#otherAtMs : this.#atMs;
   }
@@ -152,7 +151,9 @@ class LastKeys {
 // Distinguishes an overloaded target from one exhausted API key. A caller with an exhausted key must not slow down
 // callers with other keys.
 
-/** The API keys with which one target is called, each identified by a hash. Times are whole monotonic milliseconds. */
+/**
+ * The API keys with which one target is called, each identified by a hash. Times are integer monotonic milliseconds.
+ */
 export class ApiKeys {
   readonly #roomy = new LastKeys();
   readonly #short = new LastKeys();
@@ -163,13 +164,13 @@ export class ApiKeys {
   }
 
   /**
-   * Records a 429 or low quota for this key. True if only this key is affected: another has quota, and no other is
-   * short.
+   * Records a 429 or low quota for this key. True if only this key is affected: another has quota, and no other is low
+   * on quota.
    */
   isShortAlone(key: number, nowMs: number): boolean {
     this.#short.note(key, nowMs);
     const roomyAtMs = this.#roomy.otherAtMs(key);
-    // Another key that was short stays so until a later call was served.
+    // Another key counts as low on quota until a later call is served.
     return nowMs - roomyAtMs < ROOMY_MS && this.#short.otherAtMs(key) < Math.min(roomyAtMs, nowMs - SHORT_MS);
   }
 }
@@ -178,13 +179,13 @@ export class ApiKeys {
  * The extra wait for each priority above Normal. In this time lower priorities shrink, and the target's queue drains.
  */
 const TURN_MS = 2_500;
-/** Each healthy second restores this fraction of a second of waiting, so intermittent trouble adds up. */
+/** Each healthy second restores this fraction of a second of waiting, so intermittent overload accumulates. */
 const REGAINED = 0.2;
 
 /**
- * Applies priorities when a target is in trouble. Sidecars do not know each other, but all of them see the trouble.
- * Those below Normal shrink further than their own calls require. Those above Normal shrink only if the trouble
- * continues after the others have shrunk.
+ * Applies priorities when a target is overloaded. Sidecars do not coordinate, but all of them observe the overload.
+ * Those below Normal back off more than their own calls require. Those above Normal back off only if the overload
+ * persists after the others have.
  */
 export class PriorityBackoff {
   /** The weight of this sidecar's priority. */
@@ -196,7 +197,10 @@ export class PriorityBackoff {
     return Math.max(1, WEIGHTS.Normal / this.weight);
   }
 
-  /** Whether there is trouble, and this sidecar still waits for lower priorities to shrink. Call it once per step. */
+  /**
+   * Whether the target is unhealthy, and this sidecar still waits for lower priorities to shrink. Call it once per
+   * step.
+   */
   waits({ verdict, ms }: Pick<TargetSample, 'verdict' | 'ms'>): boolean {
     const longestMs = TURN_MS * Math.log2(this.weight / WEIGHTS.Normal);
     const waitedMs = this.#waitedMs + (verdict === 'well' ? -REGAINED * ms : ms);

@@ -6,10 +6,10 @@ import { isLow, type ProviderLimit } from './provider-headroom.ts';
 import type { SentCall } from './target-health.ts';
 import type { TargetWatch } from './target-watch.ts';
 
-/** The head of a response. */
+/** The status and relevant headers of a response. */
 export type TargetAnswer = {
   readonly status: number;
-  /** Its `Retry-After`; 0 for none. */
+  /** The `Retry-After` delay, or 0 if absent. */
   readonly retryAfterMs: number;
   readonly limits: readonly ProviderLimit[];
 };
@@ -17,7 +17,7 @@ export type TargetAnswer = {
 /** How a call ended for its target. `left`: the caller disconnected, or the call was never sent. */
 export type TargetEnding = 'served' | 'failed' | 'left';
 
-/** Times are whole monotonic milliseconds. */
+/** A call to a watched target. Times are integer monotonic milliseconds. */
 export class WatchedCall implements SentCall {
   readonly kind: string;
   readonly sentMs: number;
@@ -57,7 +57,7 @@ export class WatchedCall implements SentCall {
     const concerned = this.#concernedBy(answer, key, nowMs);
     for (const { room } of concerned) for (const limit of limits) room.record(this.#model, limit, nowMs);
     if (status < 400) return;
-    // The latency of an error response is no evidence of health.
+    // The latency of an error response does not indicate health.
     this.#isTimed = false;
     if (status !== 429 && status < 500) return;
     this.#fail(concerned);

@@ -3,14 +3,14 @@
 import type { Denial, PolicyName } from '../denial/denial.ts';
 import type { ApprovalVerdict } from './approval.ts';
 
-/** Short, because the retry is held again and so continues as soon as there is an answer. */
+/** Kept short, because the retry is held again and continues as soon as there is a verdict. */
 const REPEAT_MS = 1_000;
 
 const FULL_MS = 5_000;
 
 const WAITS = 'waits for a person to answer the approval request';
 
-/** Longer texts are not Flyball's denials. */
+/** Maximum length of a Flyball denial message. */
 const MAX_DENIAL = 4_096;
 
 /**
@@ -49,7 +49,7 @@ export function denyUnasked(policy: PolicyName): Denial {
   };
 }
 
-/** The denial after a person has said no: to a tool call, or to raising the budget that caused `ofBudget`. */
+/** The denial after a person has rejected a tool call, or a top-up of the budget that caused `ofBudget`. */
 export function denyRejected(policy: PolicyName, id: string, ofBudget: Denial | undefined): Denial {
   if (ofBudget === undefined)
     return forbid(policy, `A person has denied this call (approval request ${id}).`);

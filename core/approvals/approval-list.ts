@@ -23,18 +23,21 @@ export type ApprovalStep<Result> = {
   readonly answered?: Approval;
 };
 
-/** The most open requests in a list, and of one agent in it. */
+/** Maximum number of open requests in a list, and of one agent in it. */
 export const MAX_OPEN = 64;
 export const MAX_OPEN_OF_AGENT = 16;
 
-/** The most answered requests that are kept in each state. Beyond it the oldest is evicted, and its call asks again. */
+/**
+ * Maximum number of decided requests kept per state. Beyond it the oldest is evicted, and its call needs approval
+ * again.
+ */
 export const MAX_ANSWERED = 64;
 
-/** For this long after an approval, a budget that still denies is assumed not to have received its extra amount yet. */
+/** For this long after an approval, a budget that still denies is assumed not to have received its top-up yet. */
 export const ARRIVAL_MS = 3_000;
 
 /**
- * `claim` is random, and stays the same if the question is retried because no verdict came. `id` is used for a new
+ * `claim` is random, and stays the same if the request is retried because no verdict arrived. `id` is used for a new
  * request.
  */
 export type Consultation = {
@@ -45,7 +48,8 @@ export type Consultation = {
 };
 
 /**
- * `approval` is the current state. invalid: `problem` completes "--amount". failed: the budget did not take the amount.
+ * `approval` is the current state. invalid: `problem` is the error text that follows "--amount". failed: the top-up was
+ * not applied.
  */
 export type AnswerOutcome =
   | { readonly outcome: 'done' | 'unchanged' | 'used'; readonly approval: Approval }
@@ -108,20 +112,20 @@ function hasRoom(list: ApprovalList, question: Question): boolean {
     MAX_OPEN - open.length,
     isOfCluster ? MAX_OPEN_OF_AGENT - ofNamespace.length : MAX_OPEN,
   );
-  // Members choose their agent names, and many have the same.
+  // Count by user: team members choose their own agent names, which often collide.
   if (question.isOfMember) return freeForMember(free, countSame('user')) > 0;
   return free > 0 && countSame('agent') < MAX_OPEN_OF_AGENT;
 }
 
-/** Returns an approval whose call was never made, so that a retry can use it. */
+/** Releases an approval whose call was never made, so that a retry can use it. */
 export function giveBack(list: ApprovalList, claim: string): ApprovalList {
   const used = list.find((each) => each.state === 'used' && !each.budget && each.claim === claim);
   return used === undefined ? list : withChanged(list, { ...used, state: 'approved', claim: '' });
 }
 
 /**
- * Applies an answer. It replaces an earlier one until an approval is used. A budget approval is used at once: the
- * caller adds its amount.
+ * Applies a verdict, which can replace an earlier one until the approval is used. A budget approval is used
+ * immediately: the caller adds its amount.
  */
 export function answer(
   stored: ApprovalList,

@@ -1,4 +1,4 @@
-// What a person is asked when a budget with `onLimit: {action: Ask}` is used up.
+// Builds the approval request for an exhausted budget with `onLimit: {action: Ask}`.
 
 import type { BudgetAction } from '../budgets/budget-action.ts';
 import { bucketOfCall, partsOfRule } from '../budgets/budget-name.ts';
@@ -17,8 +17,8 @@ import { MAX_WHAT } from './parse-approval.ts';
 const USUAL_SHARE = 0.25;
 
 /**
- * The question for a denied call. Undefined unless an exhausted budget with action Ask denied it, and an approval could
- * help.
+ * The approval request for a denied call. Undefined unless an exhausted budget with action Ask denied it, and an
+ * approval could help.
  */
 export function toBudgetQuestion(
   rules: readonly LimitRule[],
@@ -28,7 +28,7 @@ export function toBudgetQuestion(
 ): Question | undefined {
   // Keys in the overflow bucket have no bucket of their own to raise.
   if (reason !== 'BUDGET_EXHAUSTED' || binding === undefined || detail === OVERFLOW_DETAIL) return undefined;
-  // An extra amount would go to the agent's own bucket. The payer is asked when it calls itself.
+  // A top-up would go to this agent's bucket, not the payer's. The payer gets an approval request on its own next call.
   if (isOfPayer(detail)) return undefined;
   const ruleOf = ({ limit, policy }: Violation): LimitRule | undefined =>
     rules.find((each) => each.limit === limit && policyLabel(policyOf(each)) === policyLabel(policy));
@@ -62,8 +62,8 @@ export function toBudgetQuestion(
 }
 
 /**
- * The default amount. For ArgumentSum it is rounded up to whole shares, because it is printed and recorded, and
- * arguments never are.
+ * The default top-up. For ArgumentSum it is rounded up to a multiple of the usual top-up, because it is printed and
+ * recorded, and must not reveal an argument.
  */
 function amountFor(rule: LimitRule, call: Call, { quota, requested, remaining }: Violation): number {
   const share = quota * USUAL_SHARE;
@@ -74,7 +74,7 @@ function amountFor(rule: LimitRule, call: Call, { quota, requested, remaining }:
   );
 }
 
-/** Describes a budget for people, using only its rule id and key. */
+/** Returns a human-readable description of a budget from its rule id and key. */
 export function describeBudget({
   rule,
   key: [, , ...values],
@@ -85,7 +85,7 @@ export function describeBudget({
   return { policy: policyLabel({ namespace, name: policy }), what: what.slice(0, MAX_WHAT) };
 }
 
-/** The extra amount that an answer grants; undefined unless it approves a budget request. */
+/** The top-up that a verdict grants; undefined unless it approves a budget request. */
 export function toExtraAmount({ id, state, budget, by, answeredMs }: Approval): BudgetAction | undefined {
   if (budget === undefined || state !== 'used') return undefined;
   const { rule: ruleId, key, payer, amount: units } = budget;

@@ -8,7 +8,7 @@ import { APPROVAL_STATES, type Approval, type AskedBudget, MAX_SHOWN, type Quest
 
 type Checks<Of> = Readonly<Record<keyof Of, ValueCheck>>;
 
-/** The most characters of `what`. */
+/** Maximum length of `what`. */
 export const MAX_WHAT = 512;
 
 const BUDGET: Checks<AskedBudget> = {
@@ -43,7 +43,7 @@ const REQUEST: Checks<Omit<Approval, keyof Question>> = {
   isNotified: oneOf([true, false]),
 };
 
-/** Undefined if the data is not a valid question. */
+/** Parses a Question. Returns undefined if the data is invalid. */
 export function parseQuestion(data: unknown): Question | undefined {
   const question = pick(QUESTION, data);
   const { budget: written } = mapOf(data);

@@ -1,5 +1,5 @@
 // Formats a tool call for a person: one line with its arguments as JSON. Invisible characters are escaped, and every
-// cut is marked.
+// truncation is marked.
 
 import { isMap } from '../common/plain-value.ts';
 import { MAX_SHOWN } from './approval.ts';
@@ -7,13 +7,13 @@ import { MAX_SHOWN } from './approval.ts';
 /** Characters that a terminal would hide or interpret. */
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}\p{DI}]/gu;
 
-/** The least characters that are shown of each argument, however many there are. */
+/** Minimum length shown per argument, regardless of the number of arguments. */
 const LEAST_SHOWN = 60;
 
-/** The most characters of method, path and query together. */
+/** Maximum combined length of method, path and query. */
 const MAX_LINE = 400;
 
-/** Room for the mark of a cut. */
+/** Space reserved for the truncation marker. */
 const MARK_LENGTH = 32;
 
 /**
@@ -40,7 +40,7 @@ export function showCall(
   }
 }
 
-/** One argument. `within` first cuts long strings inside a list or object, and only then the whole. */
+/** One argument. `within` first truncates long nested strings, and only then the entire value. */
 type Field = { readonly whole: string; within(most: number): string };
 
 function toField(name: string, value: unknown): Field {
@@ -89,7 +89,7 @@ function cut(text: string, most: number): string {
 function toText(value: unknown, change = (text: string): string => text): string {
   const toShown = (_: string, part: unknown): unknown => {
     if (typeof part === 'string') return change(part);
-    // The tool may read digits that a double has lost.
+    // The tool may parse this number with more precision than a double has.
     if (typeof part === 'number' && Math.abs(part) > Number.MAX_SAFE_INTEGER) return `[ROUNDED: ${part}]`;
     return isMap(part) ? Object.fromEntries(Object.entries(part).sort(([a], [b]) => compare(a, b))) : part;
   };

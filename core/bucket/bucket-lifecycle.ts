@@ -29,7 +29,7 @@ export function allocateBucket(table: BucketTable, shape: BucketShape, level: nu
 export function isForgettable(table: BucketTable, slot: Slot, nowMs: number): boolean {
   if (table.isOpen(slot) || table.shares.has(slot) || extrasOf(table, slot) !== undefined) return false;
   if ((table.chunks.get(slot) ?? table.accounts.get(slot)) !== undefined) return false;
-  // A new budget could hand out a period that this one has handed out.
+  // A recreated budget could grant the same period's amount a second time.
   if (table.isBudget(slot) && table.budgetOf(slot).doubtsClock(nowMs)) return false;
   table.refill(slot, nowMs);
   const isFull = table.levelOf(slot) + table.undrawnOf(slot) >= table.capacityOf(slot);

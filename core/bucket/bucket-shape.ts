@@ -1,9 +1,9 @@
-// What a bucket enforces: its numbers, and its kind (token bucket, gauge, budget, window log or session set).
+// The configuration of a bucket: its parameters, and its kind (token bucket, gauge, budget, window log or session set).
 // Invariant: a shape has one kind. It never has both a `calendar` and a `side`.
 
 import { type Calendar, NOMINAL_SECONDS } from '../common/calendar.ts';
 
-/** Log: each charge is used for one window. Sessions: each active session uses one unit. */
+/** Log: each charge counts for one window. Sessions: each active session uses one unit. */
 export type WindowKind = 'Log' | 'Sessions';
 
 /**
@@ -17,9 +17,9 @@ export type BucketShape = {
   readonly limit: number;
   readonly windowMs: number;
   readonly calendar?: Calendar;
-  /** Makes a window log or a session set. */
+  /** If set, the bucket is a window log or a session set. */
   readonly side?: WindowKind;
-  /** The budget has only the units that its cluster draws from the hub. See chunk-rows.ts. */
+  /** If set, the budget has only the units that its cluster draws from the hub. See chunk-rows.ts. */
   readonly isDrawn?: true;
 };
 
@@ -34,7 +34,7 @@ export function windowSecondsOf({ windowMs, calendar }: BucketShape): number {
   return calendar === undefined ? windowMs / 1_000 : NOMINAL_SECONDS[calendar.period];
 }
 
-/** True if two shapes of one rule enforce the same. The period is part of a rule's identity, so it is not compared. */
+/** True if two shapes of one rule are equivalent. The period is part of a rule's identity, so it is not compared. */
 export function isSameShape(a: BucketShape, b: BucketShape): boolean {
   const isSameKind =
     a.side === b.side && a.isDrawn === b.isDrawn && a.calendar?.timeZone === b.calendar?.timeZone;

@@ -11,9 +11,9 @@
 // the refund is 3.5 and not 5: level 10.
 //
 // Invariants:
-// - Levels are whole numbers, and a partly refilled unit is a whole numerator over the window. So rounding gains and
+// - Levels are integers, and a partly refilled unit is a whole numerator over the window. So rounding gains and
 //   loses nothing, however often a bucket is read.
-// - A refill never moves the time of a bucket back. Time is in whole monotonic milliseconds.
+// - A refill never moves the time of a bucket back. Times are integer monotonic milliseconds.
 // - A refund never leaves a bucket fuller than if the call had reserved only what it used.
 
 import { BUDGET_WINDOW_MS, type BucketShape, type Slot, type WindowKind } from './bucket-shape.ts';
@@ -33,7 +33,7 @@ type ChargedBuckets = { readonly slots: Int32Array; readonly chargeAt: Uint16Arr
 
 /** A token bucket at its owner, while sidecars hold shares or fallback allowances of it. */
 export type LeasedBucket = {
-  /** Units per window: those that still refill here, and those of the whole limit. */
+  /** Refill rates in units per window: the owner's remaining rate, and the rate of the entire limit. */
   readonly limit: number;
   readonly wholeLimit: number;
   /** The bucket stays this many units below its capacity. */
@@ -76,33 +76,33 @@ export class BucketTable {
   /** A token bucket or drawn budget stays this many units below its capacity. */
   withheld = new Float64Array(INITIAL_ROWS);
   readonly forgiven = new ForgivenUse();
-  /** The state beyond the row. Token buckets and gauges have none. */
+  /** Additional state per bucket. Token buckets and gauges have none. */
   readonly sides: (SideBucket | undefined)[] = [];
   readonly #history = new RefundHistory(INITIAL_ROWS);
   readonly #free: Slot[] = [];
   #used = 0;
   #nextMark = 0;
 
-  // The state of budget-rows.ts.
+  // State managed by budget-rows.ts.
   readonly clock = new WallClock();
-  /** The end of a period visits only these rows, however many other buckets there are. */
+  /** The rows that are budgets, so that a period rollover need not scan all buckets. */
   readonly budgetSlots = new Set<Slot>();
   /** No budget resets before this wall-clock time; Infinity without budgets. */
   nextResetWallMs = Number.POSITIVE_INFINITY;
 
-  // The state of lease-rows.ts.
+  // State managed by lease-rows.ts.
   readonly leased = new Map<Slot, LeasedBucket>();
   /** The buckets that hold this sidecar's share of a shared bucket. */
   readonly shares = new Set<Slot>();
   /** How fast the owners of shares are expected to lease more. */
   readonly expected = new Map<Slot, ExpectedUnits>();
 
-  // The state of chunk-rows.ts. Chunks and accounts stay after their period, until they are replaced.
+  // State managed by chunk-rows.ts. Chunks and accounts stay after their period, until they are replaced.
   readonly drawn = new Set<Slot>();
   readonly chunks = new Map<Slot, Chunk>();
   readonly accounts = new Map<Slot, readonly ChunkAccount[]>();
 
-  // The state of bucket-usage.ts.
+  // State managed by bucket-usage.ts.
   /** Units that open calls of other processes may refund to a budget. No entry if they have no call open. */
   readonly heldElsewhere = new Map<Slot, number>();
 
@@ -156,7 +156,7 @@ export class BucketTable {
     return this.isBudget(slot) ? (this.withheld[slot] as number) : 0;
   }
 
-  /** The size of a bucket without extras. */
+  /** The size of a bucket, excluding top-ups. */
   limitOf(slot: Slot): number {
     return this.at(slot, this.isBudget(slot) ? LIMIT : CAPACITY);
   }
@@ -169,7 +169,7 @@ export class BucketTable {
     const level = this.at(slot, LEVEL);
     const missing = this.at(slot, CAPACITY) - (this.withheld[slot] as number) - level;
     if (missing >= 0) return missing;
-    // A share may keep all that its owner has leased.
+    // A share may keep every unit that was leased to it.
     return this.shares.has(slot) ? 0 : Math.max(missing, Math.min(0, -level));
   }
 
@@ -193,39 +193,39 @@ export class BucketTable {
     return this.#open[slot] !== 0;
   }
 
-  /** As `isSpending`, for this process alone. */
+  /** Like `isSpending`, but only considers this process. */
   isSpendingHere(slot: Slot): boolean {
     return this.#open[slot] !== this.at(slot, OPEN_OLD);
   }
 
-  /** The wall clock at a monotonic time, by the last `setWallClock`. */
+  /** Converts a monotonic time to wall-clock time, based on the last `setWallClock`. */
   wallMs(nowMs: number): number {
     return this.clock.at(nowMs);
   }
 
-  /** When the running period of a budget ends, by the wall clock, as a whole number; 0 for other buckets. */
+  /** The wall-clock end of a budget's current period, as an integer; 0 for other buckets. */
   periodEndMs(slot: Slot): number {
     const expected = this.expected.get(slot);
     if (expected !== undefined) return expected.periodEndMs;
     return this.isBudget(slot) ? Math.min(this.budgetOf(slot).endMs, Number.MAX_SAFE_INTEGER) : 0;
   }
 
-  /** Brings a bucket to `nowMs`. Going back in time does nothing. */
+  /** Refills a bucket up to `nowMs`. A no-op if `nowMs` is before the last refill. */
   refill(slot: Slot, nowMs: number): void {
     const row = slot << ROW_SHIFT;
     if (nowMs > (this.#state[row + UPDATED_AT] as number)) this.#advance(slot, nowMs);
   }
 
   /**
-   * The position of the first bucket, from `from` on, that lacks its amount; the number of buckets if none does.
-   * Refills the buckets that it reads, and changes nothing else. An amount of 0 fits any level.
+   * Returns the index of the first bucket at or after `from` with insufficient units, or the bucket count if there is
+   * none. Its only side effect is to refill the buckets that it reads. An amount of 0 always fits.
    */
   firstShort(charged: ChargedBuckets, cost: ArrayLike<number>, nowMs: number, from: number): number {
     const { slots, chargeAt } = charged;
     const state = this.#state;
     const count = slots.length;
     let i = from;
-    // The rare cases leave the loop: with a function call inside, the compiled loop is half as fast.
+    // Rare cases are handled outside the loop, because a function call inside it halves its speed.
     for (; i < count; i++) {
       const row = (slots[i] as number) << ROW_SHIFT;
       if (nowMs > (state[row + UPDATED_AT] as number)) break;
@@ -248,7 +248,7 @@ export class BucketTable {
   }
 
   /**
-   * A new mark: the ascending number under which a reservation is charged and closed. Refill all buckets of the
+   * Returns a new mark: the sequence number under which a reservation is charged and closed. Refill all buckets of the
    * reservation first.
    */
   nextMark(): number {
@@ -261,13 +261,13 @@ export class BucketTable {
     this.#open[slot] = (this.#open[slot] as number) + 1;
   }
 
-  /** Charges `amount` more, into debt if need be. */
+  /** Charges an additional `amount`, going into debt if necessary. */
   chargeMore(slot: Slot, amount: number): void {
     this.#state[(slot << ROW_SHIFT) + LEVEL] = this.at(slot, LEVEL) - amount;
   }
 
   /**
-   * Closes a reservation. Refill the bucket first. Usage beyond the reservation is charged, into debt if need be.
+   * Closes a reservation. Refill the bucket first. Usage beyond the reservation is charged, into debt if necessary.
    *
    * - A token bucket gets back only what it would still hold, had it been charged the actual cost from the start.
    * - A gauge gets back all that was reserved.
@@ -279,7 +279,7 @@ export class BucketTable {
     this.#open[slot] = (this.#open[slot] as number) - 1;
     const unused = state[row + WINDOW] === 0 ? reserved : reserved - used;
     if (mark < (state[row + FRESH_MARK] as number)) this.#closeOld(slot, mark, unused);
-    // The level has not risen since, so the whole refund fits.
+    // The level has not risen since the reservation, so the whole refund fits.
     else state[row + LEVEL] = (state[row + LEVEL] as number) + unused;
   }
 
@@ -293,7 +293,7 @@ export class BucketTable {
     this.#state[(slot << ROW_SHIFT) + field] = value;
   }
 
-  /** A copy of the row, as its side reads it. */
+  /** Returns a copy of the row to pass to its SideBucket. */
   rowOf(slot: Slot): BucketRow {
     return {
       level: this.levelOf(slot),
@@ -305,7 +305,7 @@ export class BucketTable {
     };
   }
 
-  /** The side of a window log or session set; undefined for other buckets. */
+  /** The additional state of a window log or session set; undefined for other buckets. */
   windowOf(slot: Slot): WindowBucket | undefined {
     const side = this.sides[slot];
     return side instanceof WindowBucket ? side : undefined;
@@ -317,14 +317,14 @@ export class BucketTable {
     return side instanceof SessionSet ? side : undefined;
   }
 
-  /** The side of a budget. Throws for other buckets. */
+  /** The additional state of a budget. Throws for other buckets. */
   budgetOf(slot: Slot): Budget {
     const side = this.sides[slot];
     if (side instanceof Budget) return side;
     throw new Error(`bucket ${slot} is not a budget`);
   }
 
-  /** Starts the bucket as this kind. Earlier reservations get no refund. */
+  /** Initializes the bucket for the kind of the given shape. Earlier reservations get no refund. */
   begin(slot: Slot, { side, windowMs }: BucketShape): void {
     const row = slot << ROW_SHIFT;
     const created = side === undefined ? undefined : createWindow(side, windowMs);
@@ -343,7 +343,7 @@ export class BucketTable {
     this.#history.clear(slot);
   }
 
-  /** The slow path of `firstShort`: the bucket at `at` needs a refill, or lacks its amount. */
+  /** The slow path of `firstShort`: the bucket at `at` needs a refill, or has insufficient units. */
   #firstShortFrom(charged: ChargedBuckets, cost: ArrayLike<number>, nowMs: number, at: number): number {
     const { slots, chargeAt } = charged;
     const state = this.#state;
@@ -418,13 +418,13 @@ export class BucketTable {
     if (surplus > 0n) this.forgiven.pay(slot, surplus);
   }
 
-  /** Brings a bucket that has a side to `nowMs`. */
+  /** Advances a bucket with a SideBucket to `nowMs`. */
   advanceSide(slot: Slot, side: SideBucket, nowMs: number): void {
     const state = this.#state;
     const row = slot << ROW_SHIFT;
     const before = this.rowOf(slot);
     state[row + LEVEL] = side.advance(before, nowMs);
-    // The extra amounts of a budget end with its period.
+    // Top-ups expire at the end of the period.
     state[row + CAPACITY] = before.limit;
     state[row + UPDATED_AT] = Math.max(before.atMs, nowMs);
     state[row + FRESH_MARK] = side.freshMark(this.#nextMark);
@@ -479,7 +479,7 @@ export class BucketTable {
   }
 }
 
-/** The side of a new window log or session set. */
+/** Creates the state of a window log or session set. */
 function createWindow(kind: WindowKind, windowMs: number): WindowBucket {
   switch (kind) {
     case 'Log':

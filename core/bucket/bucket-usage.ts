@@ -23,7 +23,7 @@ type ElsewhereUse = {
   readonly held: number | undefined;
 };
 
-/** The usage of a bucket now, as it is saved. Refill it first. */
+/** Returns the bucket's current usage in its persisted form. Refill the bucket first. */
 export function useOf(table: BucketTable, slot: Slot, nowMs: number): SavedUse {
   const capacity = table.capacityOf(slot) - table.undrawnOf(slot);
   const used = capacity - table.levelOf(slot) - (table.leased.get(slot)?.aside ?? 0);
@@ -40,7 +40,7 @@ export function useOf(table: BucketTable, slot: Slot, nowMs: number): SavedUse {
   return { used: used + forgiven, wallMs, mostAllowed: capacity + forgiven, periodEndMs: 0 };
 }
 
-/** The units of saved usage that still count, less those that have come back since by the wall clock. */
+/** Returns the saved usage minus the units regained since it was saved, by wall-clock time. */
 export function usedSince(table: BucketTable, slot: Slot, saved: SavedUse, nowMs: number): number {
   const wallMs = table.wallMs(nowMs);
   return (
@@ -54,7 +54,7 @@ export function isStale(table: BucketTable, slot: Slot, saved: SavedUse, nowMs: 
   return table.sides[slot]?.isStale(saved, table.wallMs(nowMs)) === true;
 }
 
-/** Takes over usage that an earlier run, or another process, has saved. */
+/** Restores usage that an earlier run, or another process, has saved. */
 export function resumeUsage(table: BucketTable, slot: Slot, saved: SavedUse, nowMs: number): void {
   const capacity = table.limitOf(slot);
   // This comes first: after a change of the calendar, the saved period may seem to have ended early.
@@ -94,12 +94,12 @@ export function useElsewhere(
   return used !== 0 || held !== heldBefore || capacity !== table.capacityOf(slot);
 }
 
-/** True if a budget has an open call of its running period, here or in another process. */
+/** True if a budget has an open call of its current period, here or in another process. */
 export function isSpending(table: BucketTable, slot: Slot): boolean {
   return table.isSpendingHere(slot) || table.heldElsewhere.has(slot);
 }
 
-/** Copies the extras, idle end, chunk and accounts of a budget from its saved usage. */
+/** Copies the top-ups, idle expiry, chunk and accounts of a budget from its saved usage. */
 function adoptSaved(table: BucketTable, slot: Slot, saved: SavedUse | undefined, nowMs: number): void {
   const isRunning = saved !== undefined && table.budgetOf(slot).isRunning(saved, table.wallMs(nowMs));
   setExtras(table, slot, isRunning ? saved.extras : undefined);

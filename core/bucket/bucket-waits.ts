@@ -1,4 +1,4 @@
-// How long a call must wait for the units of a bucket. These functions change nothing.
+// How long a call must wait for the units of a bucket. These functions have no side effects.
 
 import type { Slot } from './bucket-shape.ts';
 import { type BucketTable, FIELDS } from './bucket-table.ts';
@@ -20,7 +20,7 @@ export function waitMsFor(table: BucketTable, slot: Slot, amount: number, nowMs:
   if (missing <= 0) return 0;
   const side = table.sides[slot];
   if (side !== undefined) return side.waitMs(table.rowOf(slot), amount, nowMs);
-  // It is a share of a budget.
+  // The bucket is a share of a budget.
   if (table.periodEndMs(slot) > 0) return periodLeftMs(table, slot, nowMs);
   const limit = refillLimit(table, slot);
   if (limit === 0 || amount > table.capacityOf(slot)) return Number.POSITIVE_INFINITY;
@@ -34,8 +34,8 @@ export function refillMsFor(table: BucketTable, slot: Slot, amount: number): num
 }
 
 /**
- * When the bucket would have been empty, had it only refilled since; after `nowMs` if it is in debt. Milliseconds
- * with their fraction; -Infinity at a rate of 0. Refill it first.
+ * The time at which the level was 0, extrapolated from the refill rate; after `nowMs` if the bucket is in debt. In
+ * fractional milliseconds; -Infinity at a rate of 0. Refill the bucket first.
  */
 export function emptyAtMs(table: BucketTable, slot: Slot, nowMs: number): number {
   const held = table.levelOf(slot) * table.at(slot, WINDOW) + table.at(slot, FRACTION);
@@ -43,12 +43,15 @@ export function emptyAtMs(table: BucketTable, slot: Slot, nowMs: number): number
   return limit === 0 ? Number.NEGATIVE_INFINITY : nowMs - held / limit;
 }
 
-/** When the used units of a window log or session set come back, as of the last refill; undefined for other kinds. */
+/**
+ * When the used units of a window log or session set become available again, as of the last refill; undefined for other
+ * kinds.
+ */
 export function roomOf(table: BucketTable, slot: Slot): WindowRoom | undefined {
   return table.windowOf(slot)?.roomOf(table.rowOf(slot));
 }
 
-/** The rate from which waits are computed. A tenth of a leased rate comes back as soon as a call wants it. */
+/** The rate from which waits are computed. A tenth of a leased rate is reclaimed as soon as a call needs it. */
 function refillLimit(table: BucketTable, slot: Slot): number {
   const leased = table.leased.get(slot);
   const tenth = leased === undefined ? 0 : Math.ceil(leased.wholeLimit / 10);

@@ -1,5 +1,5 @@
-// `budget.pace`: a budget becomes available bit by bit over its period. Calls are decided as if the bucket lacked the
-// units that are not due yet. Saved use, views and warnings are about the whole budget.
+// `budget.pace`: a budget becomes available gradually over its period. Calls are decided as if the bucket lacked the
+// units that are not due yet. Saved usage, views and warnings refer to the entire budget.
 // Invariant: the pace has no state, so it is the same after a restart and at another owner.
 
 import { type Calendar, periodAt } from '../common/calendar.ts';
@@ -8,13 +8,15 @@ import type { BucketTable } from './bucket-table.ts';
 import { useOf } from './bucket-usage.ts';
 import { periodLeftMs, waitMsFor } from './bucket-waits.ts';
 
-/** A budget, and how much of it may be spent as soon as its period begins. Without that it has no pace. */
+/**
+ * A budget, and how much of it may be spent as soon as its period begins. A budget without a head start is not paced.
+ */
 type PacedRule = { readonly shape: BucketShape; readonly headStartPercent?: number | undefined };
 
 /** One period of a paced budget. */
 type PacedPeriod = { readonly limit: bigint; readonly headStartPercent: bigint; readonly lengthMs: bigint };
 
-/** Reads buckets and changes nothing. Time is whole monotonic milliseconds. */
+/** Computes budget pacing without modifying buckets. Times are integer monotonic milliseconds. */
 export class BudgetPace {
   readonly #buckets: BucketTable;
 
@@ -22,11 +24,11 @@ export class BudgetPace {
     this.#buckets = buckets;
   }
 
-  /** Units of the running period that may not be spent yet; 0 without a pace. */
+  /** Units of the current period that may not be spent yet; 0 without a pace. */
   notDue(rule: PacedRule, slot: Slot, nowMs: number): number {
     if (rule.headStartPercent === undefined || !this.#buckets.isBudget(slot)) return 0;
     const { limit, headStartPercent, lengthMs } = periodOf(rule, this.#buckets.periodEndMs(slot) - 1);
-    // A clock that was set back, or a change of the time zone, leaves more than a period.
+    // Clamped, because more than one period can remain after a backward clock jump or a time zone change.
     const leftMs = BigInt(Math.min(Number(lengthMs), periodLeftMs(this.#buckets, slot, nowMs)));
     const whole = 100n * lengthMs;
     return Math.max(0, Number((limit * (100n * leftMs - headStartPercent * lengthMs) + whole - 1n) / whole));
@@ -68,7 +70,7 @@ function periodOf({ shape, headStartPercent = 100 }: PacedRule, wallMs: number):
   };
 }
 
-/** How much of the period is left, at most, when no more than `spare` units are not due. */
+/** The remaining time in the period at which at most `spare` units are still withheld by pacing. */
 function leftMsAt({ limit, headStartPercent, lengthMs }: PacedPeriod, spare: number): number {
   return Number((lengthMs * (100n * BigInt(spare) + headStartPercent * limit)) / (100n * limit));
 }

@@ -2,30 +2,31 @@
 //
 // A jump ahead looks like a machine that slept, so it resets a budget. Only the jump back shows that a clock was wrong,
 // and not which of the two times was. So these invariants hold for both:
-// - A jump back frees no use, and the period ends no later than the next one by the clock.
-// - A clock that runs on into the following period always resets the budget, so every announced wait is true.
+// - A jump back clears no usage, and the period ends no later than the next one by the clock.
+// - A clock that advances normally into the following period always resets the budget, so every announced wait is
+//   accurate.
 // - A jump to where the clock came from resets nothing. Nor does any jump ahead, once two were undone in a row.
 
 import { type Calendar, periodAt } from '../common/calendar.ts';
 import { isMap } from '../common/plain-value.ts';
 
-/** The last time that the clock left a period of a budget backwards. */
+/** The most recent backward clock jump across a period boundary. */
 export type SetBack = {
-  /** The end of the period that it left. */
+  /** The end of the period before the jump. */
   readonly fromEndMs: number;
-  /** How many different periods it has left so, in a row. */
+  /** The number of consecutive backward jumps out of distinct periods. */
   readonly times: number;
-  /** The end of the period that it went back to. */
+  /** The end of the period after the jump. */
   readonly toEndMs: number;
 };
 
-/** A period by its end. `setBack` is kept for this period and the one after it. */
+/** A period, identified by its end time. `setBack` is kept for this period and the one after it. */
 export type BudgetPeriod = { readonly periodEndMs: number; readonly setBack?: SetBack | undefined };
 
-/** After this many jumps back, a jump ahead is no longer believed. */
+/** After this many backward jumps, forward jumps are no longer trusted. */
 const MOST_TIMES = 2;
 
-/** The period that a budget of the period `last` is in at `wallMs`. Unless `isReset`, it keeps all of its use. */
+/** Returns the period at `wallMs` of a budget that was in period `last`. Its usage is kept unless `isReset` is true. */
 export function followClock(
   last: BudgetPeriod,
   calendar: Calendar,
@@ -34,7 +35,7 @@ export function followClock(
   const { periodEndMs: lastEndMs, setBack } = last;
   const { startMs, endMs } = periodAt(calendar, wallMs);
   if (wallMs < lastEndMs) {
-    // Just ahead is fine: the budget of the next period was spent early, or the time zone has changed.
+    // Being one period ahead is fine: the budget of the next period was spent early, or the time zone has changed.
     if (lastEndMs <= endMs || lastEndMs <= periodAt(calendar, endMs).endMs)
       return { periodEndMs: lastEndMs, setBack, isReset: false };
     const times = (setBack?.times ?? 0) + (setBack?.fromEndMs === lastEndMs ? 0 : 1);
@@ -42,7 +43,7 @@ export function followClock(
   }
   const recent = setBack?.toEndMs === lastEndMs ? setBack : undefined;
   const isDoubted = endMs === setBack?.fromEndMs || (recent?.times ?? 0) >= MOST_TIMES;
-  // A clock that jumps back and forth must not hand out a period with each jump.
+  // A clock that jumps back and forth must not reset the budget with each jump.
   return { periodEndMs: endMs, setBack: recent, isReset: startMs <= lastEndMs || !isDoubted };
 }
 

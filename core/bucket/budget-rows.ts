@@ -23,12 +23,12 @@ import { JUMP_MS } from './wall-clock.ts';
 
 const { LEVEL, UPDATED_AT, CAPACITY, FRESH_MARK } = FIELDS;
 
-/** Makes the row a budget whose period is the one at `nowMs`. Its level stays. */
+/** Initializes the row as a budget in the period containing `nowMs`. Its level is unchanged. */
 export function beginBudget(table: BucketTable, slot: Slot, calendar: Calendar, nowMs: number): void {
   const budget = new Budget(calendar, table.clock, nowMs);
   table.sides[slot] = budget;
   table.budgetSlots.add(slot);
-  // Only the wall clock advances a budget, so a decision never leaves its loop for one.
+  // Only the wall clock advances a budget, so the decision loop never needs to refill one.
   table.put(slot, UPDATED_AT, Number.POSITIVE_INFINITY);
   expectReset(table, budget);
 }
@@ -40,7 +40,7 @@ export function expectReset(table: BucketTable, { endMs }: Budget): void {
 
 /**
  * Sets the wall clock, and resets each budget whose period has ended. Until the first call, the wall clock equals
- * `nowMs`. Returns the budgets that have kept their usage although their period has another end now.
+ * `nowMs`. Returns the budgets whose period end moved without a reset.
  */
 export function setWallClock(table: BucketTable, nowMs: number, wallMs: number): readonly Slot[] {
   const isSetBack = wallMs < table.wallMs(nowMs) - JUMP_MS;
@@ -74,7 +74,7 @@ export function restartBudget(table: BucketTable, slot: Slot, nowMs: number): vo
   table.forgetReserved(slot);
 }
 
-/** The extra amounts of a budget; undefined for other buckets. */
+/** The top-ups of a budget; undefined for other buckets. */
 export function extrasOf(table: BucketTable, slot: Slot): Extras | undefined {
   return table.isBudget(slot) ? table.budgetOf(slot).extras : undefined;
 }
@@ -88,7 +88,7 @@ export function setExtras(table: BucketTable, slot: Slot, extras: Extras | undef
   withholdUndrawn(table, slot);
 }
 
-/** When a budget resets for lack of calls: see `IdleBudgets`. */
+/** When a budget resets due to inactivity: see `IdleBudgets`. */
 export function idleEndOf(table: BucketTable, slot: Slot): IdleEnd | undefined {
   return table.budgetOf(slot).idleEnd;
 }
@@ -98,7 +98,7 @@ export function setIdleEnd(table: BucketTable, slot: Slot, end: IdleEnd | undefi
   table.budgetOf(slot).idleEnd = end;
 }
 
-/** The start of a budget's running period, by the wall clock. */
+/** The start of a budget's current period, in wall-clock time. */
 export function periodStartMs(table: BucketTable, slot: Slot, nowMs: number): number {
   return periodAt(table.budgetOf(slot).calendar, table.wallMs(nowMs)).startMs;
 }
@@ -113,7 +113,7 @@ export function isPeriodMoved(table: BucketTable, slot: Slot): boolean {
   return table.isBudget(slot) && table.budgetOf(slot).isMoved;
 }
 
-/** False if the bucket is a budget, and the period of this mark has ended. */
+/** Whether the mark belongs to a budget's current period. Always true for other buckets. */
 export function isOfPeriod(table: BucketTable, slot: Slot, mark: number): boolean {
   return !table.isBudget(slot) || mark >= table.at(slot, FRESH_MARK);
 }

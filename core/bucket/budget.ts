@@ -16,20 +16,23 @@ export const MAX_CLOSED = 4;
 /** The longest wait, in periods. A debt that takes longer to pay counts as never paid. */
 const MAX_AHEAD = 400;
 
-/** A period that has ended while calls of it, or of an earlier one, were open. */
+/** An ended period that is kept because calls from it, or from an earlier one, were still open. */
 type ClosedPeriod = {
   /** Reservations are numbered in ascending order. This is the number ("mark") of the period's first one. */
   readonly firstMark: number;
   /** Units left; below 0 if more than the limit was used. */
   level: number;
-  /** Use above the limit that is not carried on as debt: an earlier, higher limit allowed it, or idle periods paid it. */
+  /**
+   * Usage above the limit that is not carried over as debt: an earlier, higher limit allowed it, or idle periods paid
+   * it.
+   */
   readonly cleared: number;
   open: number;
 };
 
-/** The calendar and the ended periods of one budget. The level of the running period is in the bucket's row. */
+/** The calendar and the ended periods of one budget. The level of the current period is in the bucket's row. */
 export class Budget implements SideBucket {
-  /** The extra amounts of the running period. They end with it. */
+  /** The top-ups of the current period, which expire when it ends. */
   extras: Extras | undefined;
   idleEnd: IdleEnd | undefined;
   readonly #clock: WallClock;
@@ -40,7 +43,7 @@ export class Budget implements SideBucket {
   #lowered = 0;
   readonly #closed: ClosedPeriod[] = [];
 
-  /** A budget in the period that runs at `nowMs`. */
+  /** Creates a budget in the period containing `nowMs`. */
   constructor(calendar: Calendar, clock: WallClock, nowMs: number) {
     this.#calendar = calendar;
     this.#clock = clock;
@@ -51,7 +54,7 @@ export class Budget implements SideBucket {
     return this.#calendar;
   }
 
-  /** The end of the running period by the wall clock; Infinity for `Total`. See budget-period.ts. */
+  /** The end of the current period in wall-clock time; Infinity for `Total`. See budget-period.ts. */
   get endMs(): number {
     return this.#endMs;
   }
@@ -60,29 +63,32 @@ export class Budget implements SideBucket {
     return this.#setBack;
   }
 
-  /** True if the last change of `endMs` followed a jump of the clock, and was no reset. */
+  /** Whether `endMs` last changed because of a clock jump, without a reset. */
   get isMoved(): boolean {
     return this.#isMoved;
   }
 
-  /** By how many units the limit was lowered in this period. Use up to the earlier limit is no debt. */
+  /** How much the limit was lowered in this period. Usage up to the previous limit does not count as debt. */
   get lowered(): number {
     return this.#lowered;
   }
 
-  /** Goes on in the period in which the use was saved, unless that has ended. */
+  /** Resumes the period in which the usage was saved, unless it has ended. */
   resume(saved: SavedUse, limit: number, nowMs: number): void {
     const period = followClock(saved, this.#calendar, this.#clock.at(nowMs));
     this.#enter(period);
     if (!period.isReset) this.#lowered = Math.max(0, saved.mostAllowed - limit);
   }
 
-  /** True if the clock may jump again. A new budget would then hand out a period that this one has handed out. */
+  /** Whether the clock may jump again, in which case a recreated budget would grant the same period's amount twice. */
   doubtsClock(nowMs: number): boolean {
     return this.#setBack !== undefined || (Number.isFinite(this.#endMs) && !this.#clock.isSteady(nowMs));
   }
 
-  /** Follows the clock as far as that needs no reset. Returns true if the period has ended: call `advance` then. */
+  /**
+   * Tracks the wall clock without resetting. Returns true if the period has ended, in which case the caller must call
+   * `advance`.
+   */
   follow(nowMs: number): boolean {
     const period = this.#periodAt(nowMs);
     if (period.isReset || period.periodEndMs === this.#endMs) return period.isReset;
@@ -91,7 +97,7 @@ export class Budget implements SideBucket {
     return false;
   }
 
-  /** A new limit applies at once, a new calendar from the end of the running period. */
+  /** A new limit applies immediately, a new calendar from the end of the current period. */
   reshape(calendar: Calendar, limit: { readonly before: number; readonly now: number }): void {
     this.#calendar = calendar;
     this.#lowered = Math.max(0, this.#lowered + limit.before - limit.now);
@@ -129,7 +135,7 @@ export class Budget implements SideBucket {
     return change;
   }
 
-  /** Charges more for an open reservation of an ended period. Returns how the level of the running period changes. */
+  /** Charges more for an open reservation of an ended period. Returns how the level of the current period changes. */
   chargeMore(mark: number, amount: number): number {
     const at = this.#find(mark);
     return at < 0 ? -amount : this.#take(at, amount);
@@ -137,7 +143,7 @@ export class Budget implements SideBucket {
 
   waitMs({ level, capacity, limit }: BucketRow, amount: number, nowMs: number): number {
     if (amount > capacity) return Number.POSITIVE_INFINITY;
-    // The extra amounts end with the period. After that, a call needs the whole limit at most.
+    // Top-ups expire with the period, so in later periods the required amount is capped at the limit.
     const needed = Math.min(amount, limit);
     let endMs = this.#endMs;
     let left = limit + Math.min(0, level + this.#lowered);
@@ -148,7 +154,7 @@ export class Budget implements SideBucket {
     return left < needed ? Number.POSITIVE_INFINITY : Math.max(1, Math.ceil(endMs - this.#clock.at(nowMs)));
   }
 
-  /** All saved use counts while its period runs. After that, only its unpaid debt counts. */
+  /** All saved usage counts while its period runs. After that, only its unpaid debt counts. */
   usedSince(saved: SavedUse, limit: number, wallMs: number): number {
     if (this.isRunning(saved, wallMs)) return saved.used;
     const begun = leastPeriodsSince(this.#calendar.period, Math.max(0, wallMs - saved.periodEndMs));
@@ -156,7 +162,7 @@ export class Budget implements SideBucket {
     return Math.max(0, saved.used - allowed - (begun - 1) * limit);
   }
 
-  /** True if the use was saved in the running period, perhaps before the clock has moved its end. */
+  /** True if the usage was saved in the current period, perhaps before the clock has moved its end. */
   isRunning(saved: SavedUse, wallMs: number): boolean {
     if (saved.periodEndMs >= this.#endMs) return true;
     if (saved.setBack === undefined) return false;

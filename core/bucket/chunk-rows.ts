@@ -1,5 +1,5 @@
-// Budgets over all clusters. A cluster's bucket is "drawn": it keeps its whole capacity, but withholds all that the hub
-// has not leased to it. The hub's bucket is an ordinary one, with an account for each cluster. For a drawn bucket:
+// Multi-cluster budgets. A cluster's bucket is "drawn": it keeps its whole capacity, but withholds all that the hub has
+// not leased to it. The hub's bucket is an ordinary one, with an account for each cluster. For a drawn bucket:
 //
 //   chunk    = leasedTotal - returned, or 0 if the chunk belongs to another period
 //   withheld = capacity - chunk
@@ -7,8 +7,8 @@
 //
 // So its debt is the usage beyond the chunk, whatever amount the cluster's own policy gives.
 //
-// Example: a budget of 1,000 starts with 1,000 withheld and level 0. The hub leases 200: 800 withheld, level 200.
-// Calls use 150: level 50. The cluster returns 30: 830 withheld, level 20.
+// Example: a budget of 1,000 starts with 1,000 withheld and level 0. The hub leases 200: 800 withheld, level 200. Calls
+// use 150: level 50. The cluster returns 30: 830 withheld, level 20.
 
 import type { Slot } from './bucket-shape.ts';
 import type { BucketTable } from './bucket-table.ts';
@@ -38,7 +38,7 @@ export function setDrawn(table: BucketTable, slot: Slot, isDrawn: boolean): void
   withholdUndrawn(table, slot);
 }
 
-/** Restores the equations above after the capacity, the chunk or the period has changed. Usage stays. */
+/** Restores the equations above after the capacity, the chunk or the period has changed. Usage is unchanged. */
 export function withholdUndrawn(table: BucketTable, slot: Slot): void {
   const chunk = table.chunks.get(slot);
   const drawn = chunk?.periodEndMs === table.periodEndMs(slot) ? chunk.leasedTotal - chunk.returned : 0;

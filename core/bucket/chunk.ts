@@ -1,37 +1,40 @@
-// A chunk: the units of a budget over all clusters that the hub has leased to one cluster, for one key and period.
-// Both ends save their totals in the budget's use record, so totals and use are one write.
-// Invariant: a value never changes, so the same object means the same totals.
+// A chunk: the units of a multi-cluster budget that the hub has leased to one cluster, for one key and period. Both
+// sides store their totals in the budget's usage record, so totals and usage are written atomically.
+// Invariant: values are immutable, so they can be compared by identity.
 
 import { isMap } from '../common/plain-value.ts';
 
-/** A chunk at its cluster, which may spend `leasedTotal - returned` units in the period. Both totals only rise. */
+/**
+ * The cluster's view of a chunk. The cluster may spend `leasedTotal - returned` units in the period. Both totals only
+ * increase.
+ */
 export type Chunk = {
-  /** New for each record. So the hub notices a cluster that has lost its record, and two with one name. */
+  /** Unique per record, so the hub can detect a cluster that lost its record, or two clusters with the same name. */
   readonly holder: string;
-  /** By the wall clock; MAX_SAFE_INTEGER for a budget that never resets. */
+  /** Wall-clock time; MAX_SAFE_INTEGER for a budget that never resets. */
   readonly periodEndMs: number;
   readonly leasedTotal: number;
   readonly returned: number;
-  /** The most that the cluster has held unspent in the period. Its sidecars' shares stay within that. */
+  /** The cluster's peak unspent balance in the period, which bounds its sidecars' shares. */
   readonly most: number;
-  /** When an override ends and lowers the amount, by the wall clock. The cluster then returns what it holds. */
+  /** When an override ends and lowers the amount, in wall-clock time. The cluster then returns what it holds. */
   readonly untilMs?: number | undefined;
 };
 
-/** A chunk at the hub. `leasedBefore` of its units went to earlier holders, and count as spent. */
+/** The hub's view of a chunk. `leasedBefore` of its units went to earlier holders, and count as spent. */
 export type ChunkAccount = Chunk & {
   readonly cluster: string;
   readonly leasedBefore: number;
   readonly spent: number;
 };
 
-/** Checks JSON data. */
+/** Validates JSON data as a Chunk. */
 export function isChunk(data: unknown): data is Chunk {
   if (!isMap(data) || typeof data.holder !== 'string') return false;
   return [data.periodEndMs, data.leasedTotal, data.returned, data.most, data.untilMs ?? 0].every(isTotal);
 }
 
-/** Checks JSON data. */
+/** Validates JSON data as a list of ChunkAccount. */
 export function isChunkAccounts(data: unknown): data is readonly ChunkAccount[] {
   const isAccount = (each: unknown): boolean =>
     isMap(each) &&

@@ -1,7 +1,7 @@
-// The extra amounts that people have given to one key of a budget in its running period.
-// Invariant: a value never changes, so the same object means the same extras.
+// The top-ups granted to one key of a budget in its current period.
+// Invariant: values are immutable, so they can be compared by identity.
 
-/** One admin action. `units`: what it added or took back. `kept`: the added units that were not taken back since. */
+/** One admin action. `units`: the amount added or revoked. `kept`: the added units that have not been revoked. */
 export type ExtraEntry = {
   readonly id: string;
   readonly isReset: boolean;
@@ -11,11 +11,11 @@ export type ExtraEntry = {
 };
 
 export type Extras = {
-  /** All units beyond the limit, and those of them that resets gave. */
+  /** The total units above the limit, and the portion granted by resets. */
   readonly units: number;
   readonly resetUnits: number;
-  /** Actions from before this time may have happened without being among the entries. */
+  /** Actions before this time may be missing from `entries`. */
   readonly fromMs: number;
-  /** The oldest first. */
+  /** Ordered oldest first. */
   readonly entries: readonly ExtraEntry[];
 };

@@ -1,14 +1,14 @@
-// Use that was forgiven when a limit was lowered, so that the change put no token bucket into debt.
-// Invariant: lowering and raising a limit gives no units away. Forgiven use counts again if the limit is raised, until
-// a full bucket has paid it off with the refill that it cannot hold.
+// Usage that was forgiven when a limit was lowered, so that the change put no token bucket into debt.
+// Invariant: lowering and raising a limit gives no units away. Forgiven usage counts again if the limit is raised,
+// until a full bucket has paid it off with the refill that it cannot hold.
 
 import type { Slot } from './bucket-shape.ts';
 
-/** The forgiven use of each bucket, as an exact numerator over its window. */
+/** The forgiven usage of each bucket, as an exact numerator over its window. */
 export class ForgivenUse {
   readonly #owed = new Map<Slot, bigint>();
 
-  /** True if all forgiven use is paid off. */
+  /** True if all forgiven usage is paid off. */
   get isNone(): boolean {
     return this.#owed.size === 0;
   }
@@ -30,7 +30,7 @@ export class ForgivenUse {
     return units;
   }
 
-  /** Pays off refill that the bucket did not get, given as a numerator over its window. */
+  /** Pays off forgiven usage with overflowing refill, given as a numerator over the window. */
   pay(slot: Slot, numerator: bigint): void {
     const owed = (this.#owed.get(slot) ?? 0n) - numerator;
     if (owed > 0n) this.#owed.set(slot, owed);

@@ -40,7 +40,7 @@ export function setLeased(table: BucketTable, slot: Slot, leased: LeasedBucket):
   table.put(slot, LEVEL, table.levelOf(slot) + Math.min(0, table.missingOf(slot)));
 }
 
-/** Takes back units that were leased, as far as the bucket has room. */
+/** Returns leased units to the bucket, up to its capacity. */
 export function giveBack(table: BucketTable, slot: Slot, units: number): void {
   table.put(slot, LEVEL, table.levelOf(slot) + Math.min(units, table.missingOf(slot)));
   if (table.missingOf(slot) <= 0) roundDown(table, slot);
@@ -107,7 +107,7 @@ export function endShare(
 export function mirrorLevel(table: BucketTable, slot: Slot, level: number, nowMs: number): void {
   if (table.isOpen(slot)) return;
   table.refill(slot, nowMs);
-  // A side knows only what was charged here.
+  // A window bucket only tracks local charges, so reinitialize it.
   if (table.windowOf(slot) !== undefined) table.begin(slot, shapeOf(table, slot));
   table.put(slot, LEVEL, Math.min(level, table.capacityOf(slot)));
 }

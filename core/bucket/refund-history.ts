@@ -1,28 +1,28 @@
-// How much of a refund a token bucket may still take back.
+// Computes how much of a refund a token bucket can still accept.
 // Invariant: a refund never leaves the bucket fuller than if the call had reserved only what it used.
 //
-// Take a reservation of 100 allowed at time a, settled at t with nothing used. Had the bucket been charged nothing at a,
-// it would have been fuller by 100 since, but never above its capacity: whatever would have overflowed is lost. So the
-// refund is the least headroom (capacity - level) that the bucket had at any moment in (a, t]. Plain "add it back, cap
-// at capacity" lets calls that hang for a window and are then refunded spend the same amount a second time.
+// Consider a reservation of 100 allowed at time a, settled at t with nothing used. Had the bucket been charged nothing
+// at a, it would have been fuller by 100 since, but never above its capacity: whatever would have overflowed is lost.
+// So the refund is the minimum headroom (capacity - level) that the bucket had at any moment in (a, t]. Plain "add it
+// back, cap at capacity" lets calls that hang for a window and are then refunded spend the same amount a second time.
 //
-// Two reservations with the same least headroom since their start stay equal for ever: later moments and later
-// refunds touch both alike. They form one class. A later reservation has seen fewer moments, so headrooms ascend from the
-// oldest class to the newest, and a low headroom (the bucket was nearly full) makes one class of all that came before.
-// Headroom shrinks only when the bucket refills, so it is recorded then. Until it refills for the first time, a reservation
-// needs no class, for the bucket has room for all that it was charged. A refund lowers the headroom of its own and all
-// later classes by what it gave back, because in the corrected past the bucket was that much fuller.
+// Two reservations with the same minimum headroom since their start stay equal forever: later moments and later refunds
+// affect both equally. They form one class. A later reservation has seen fewer moments, so headrooms ascend from the
+// oldest class to the newest, and a low headroom (the bucket was nearly full) merges all earlier classes. Headroom
+// shrinks only when the bucket refills, so it is recorded then. Until it refills for the first time, a reservation
+// needs no class, because the bucket has room for all that it was charged. A refund lowers the headroom of its own and
+// all later classes by the refunded amount, because in the corrected past the bucket was that much fuller.
 //
-// A headroom is exact: `units - part / windowMs`, where `part` is the bucket's partly refilled unit. As
-// 0 <= part < windowMs, the smaller headroom is the one with fewer units, then the one with the larger part.
+// A headroom is exact: `units - part / windowMs`, where `part` is the bucket's partly refilled unit. As 0 <= part <
+// windowMs, the smaller headroom is the one with fewer units, then the one with the larger part.
 
 /**
- * Classes a bucket keeps. When they run out, the two that differ least are merged under the smaller headroom, which can
- * only make refunds smaller: by at most a sixteenth of the bucket over all of them together.
+ * Maximum number of classes per bucket. At the maximum, the two closest classes are merged using the smaller headroom.
+ * This can only reduce refunds, by at most a sixteenth of the bucket in total.
  */
 export const MAX_CLASSES = 32;
 
-// One class is four numbers in a row: units and part of its headroom, its first mark, its open reservations.
+// A class is four consecutive numbers: headroom units, headroom fraction, first mark and open reservation count.
 const PART = 1;
 const MARK = 2;
 const OPEN = 3;
@@ -33,13 +33,13 @@ const INITIAL_ROWS = 16;
 
 /** The classes of open reservations by bucket. Only buckets that may get a refund take memory for them. */
 export class RefundHistory {
-  /** The result of the last `end`: `keptUnits - keptPart / windowMs` units come back. */
+  /** The result of the last `end`: the refund is `refundUnits - refundPart / windowMs` units. */
   refundUnits = 0;
   refundPart = 0;
   #classes = new Float64Array(INITIAL_ROWS * ROW);
   #rows = 0;
   readonly #freeRows: number[] = [];
-  /** Where a bucket's row begins; meaningless while it has no classes. */
+  /** The offset of each bucket's row. Only valid while the bucket has classes. */
   #rowOf: Int32Array;
   #count: Uint8Array;
 
@@ -48,20 +48,20 @@ export class RefundHistory {
     this.#count = new Uint8Array(slots);
   }
 
-  /** Makes room for `slots` buckets; what is recorded stays. */
+  /** Grows the storage to `slots` buckets, preserving existing data. */
   grow(slots: number): void {
     this.#rowOf = copyInto(this.#rowOf, new Int32Array(slots));
     this.#count = copyInto(this.#count, new Uint8Array(slots));
   }
 
-  /** The bucket is full: no open reservation can get a refund any more. */
+  /** Call when the bucket is full, since no open reservation can be refunded after that. */
   clear(slot: number): void {
     if (this.#count[slot] === 0) return;
     this.#count[slot] = 0;
     this.#freeRows.push(this.#rowOf[slot] as number);
   }
 
-  /** Takes over `open` reservations with this mark and later ones. A peak must follow: they have seen none yet. */
+  /** Starts tracking `open` reservations with this mark or later. Must be followed by `recordPeak`. */
   add(slot: number, mark: number, open: number): void {
     if (this.#count[slot] === 0) this.#takeRow(slot);
     else if (this.#count[slot] === MAX_CLASSES) this.#mergeClosest(slot);
@@ -74,7 +74,7 @@ export class RefundHistory {
     this.#count[slot] = count + 1;
   }
 
-  /** The bucket has risen and now has the headroom `units - part / windowMs`, above 0. */
+  /** Records that the level has risen, leaving a positive headroom of `units - part / windowMs`. */
   recordPeak(slot: number, units: number, part: number): void {
     const count = this.#count[slot] as number;
     if (count === 0) return;
@@ -86,8 +86,8 @@ export class RefundHistory {
   }
 
   /**
-   * The reservation with this mark has ended, and the bucket has risen since it was made. Of its `unused` whole units
-   * the bucket takes back what `refundUnits` and `refundPart` say; false when that is nothing.
+   * Ends a reservation that was made before the level last rose. Stores the refundable portion of `unused` in
+   * `refundUnits` and `refundPart`. Returns false if there is no refund.
    */
   end(slot: number, mark: number, unused: number, windowMs: number): boolean {
     const at = this.#find(slot, mark);
@@ -95,7 +95,7 @@ export class RefundHistory {
     if (unused > 0) this.#refund(slot, at, unused, windowMs);
     this.#classes[at + OPEN] = (this.#classes[at + OPEN] as number) - 1;
     const joined = this.#joinEqual(slot, at);
-    // An empty class can go: those before it have a smaller headroom, those after it began later.
+    // An empty class can be removed: earlier classes have less headroom, and later ones started after it.
     if (this.#classes[joined + OPEN] === 0) this.#remove(slot, joined, joined + STRIDE);
     if (this.#count[slot] === 0) this.#freeRows.push(this.#rowOf[slot] as number);
     return unused > 0;
@@ -124,13 +124,15 @@ export class RefundHistory {
     return at < row ? -1 : at;
   }
 
-  /** Is the headroom of this class below `units - part / windowMs`? */
+  /** Whether the headroom of this class is below `units - part / windowMs`. */
   #isBelow(at: number, units: number, part: number): boolean {
     const own = this.#classes[at] as number;
     return own < units || (own === units && (this.#classes[at + PART] as number) > part);
   }
 
-  /** Merges into one class all those up to this one whose headroom is not below its. Where that class stands. */
+  /**
+   * Merges this class with all earlier classes that have at least its headroom. Returns the merged class's position.
+   */
   #joinEqual(slot: number, at: number): number {
     const classes = this.#classes;
     const row = this.#rowOf[slot] as number;
@@ -164,7 +166,7 @@ export class RefundHistory {
     this.#remove(slot, next, next + STRIDE);
   }
 
-  /** Takes the classes in [from, to) out of the row. */
+  /** Removes the classes in [from, to) from the row. */
   #remove(slot: number, from: number, to: number): void {
     const count = this.#count[slot] as number;
     const end = (this.#rowOf[slot] as number) + count * STRIDE;

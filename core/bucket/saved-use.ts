@@ -1,5 +1,5 @@
-// The use of a bucket as it persists across restarts, and how much of it still counts later.
-// Invariant: saved use may be above the true use, but never below. So a restart gives no units away.
+// The persisted usage of a bucket, and how it decays over time.
+// Invariant: saved usage may exceed actual usage but is never lower, so a restart never frees units.
 
 import type { BucketShape } from './bucket-shape.ts';
 import type { SetBack } from './budget-period.ts';
@@ -11,36 +11,38 @@ import { refilledUnits } from './refill.ts';
 export type IdleEnd = {
   readonly afterMs: number;
   readonly atMs: number;
-  /** What `atMs` was before the clock was set back. */
+  /** The value of `atMs` before the clock was set back. */
   readonly formerMs?: number | undefined;
 };
 
-/** The use of one bucket at one time. */
+/** A snapshot of a bucket's usage. */
 export type SavedUse = {
   readonly used: number;
-  /** When `used` units were used, by the wall clock. */
+  /** The wall-clock time at which `used` was measured. */
   readonly wallMs: number;
-  /** The highest limit in the running period, and the wall-clock end of a budget's period (otherwise 0). */
+  /** The highest limit in the current period, and the wall-clock end of a budget's period (otherwise 0). */
   readonly mostAllowed: number;
   readonly periodEndMs: number;
-  /** The extra amounts of a budget in that period. */
+  /** The top-ups of a budget in that period. */
   readonly extras?: Extras | undefined;
   readonly idleEnd?: IdleEnd | undefined;
   readonly setBack?: SetBack | undefined;
-  /** Of a budget over all clusters: the chunk in a cluster, or the clusters' accounts at the hub. */
+  /** For a multi-cluster budget: the cluster's chunk or, at the hub, the accounts of all clusters. */
   readonly chunk?: Chunk | undefined;
   readonly accounts?: readonly ChunkAccount[] | undefined;
 };
 
-/** The saved use of a window bucket may be older than its latest charge by this fraction of the window. */
+/** The saved usage of a window bucket may be older than its latest charge by this fraction of the window. */
 const STALE_FRACTION = 1 / 16;
 
-/** True if the saved use of a window bucket is too old to cover a charge that is made now. */
+/** True if the saved usage of a window bucket is too old to cover a charge that is made now. */
 export function isOutdated({ wallMs }: SavedUse, windowMs: number, nowWallMs: number): boolean {
   return nowWallMs - wallMs > windowMs * STALE_FRACTION;
 }
 
-/** True if all saved use of a window bucket has come back. The time of each unit is not saved, so all last alike. */
+/**
+ * Whether all saved usage of a window bucket has expired. Per-unit times are not saved, so all units expire together.
+ */
 export function hasExpired(
   { wallMs }: Pick<SavedUse, 'wallMs'>,
   windowMs: number,
@@ -49,7 +51,7 @@ export function hasExpired(
   return nowWallMs - wallMs >= windowMs * (1 + STALE_FRACTION);
 }
 
-/** The whole units that a bucket has got back since, and the numerator of the next unit. Not for budgets. */
+/** The whole units refilled since the usage was saved, and the numerator of the partial unit. Not valid for budgets. */
 export function regained(
   saved: Pick<SavedUse, 'wallMs'>,
   shape: BucketShape,

@@ -1,5 +1,6 @@
 // The sessions that are active under one limit: those with an allowed call within the last window. Invariants:
-// - No window, wherever it begins, has more active sessions than the limit: each new one is counted beside all others.
+// - No window, wherever it begins, has more active sessions than the limit: each new one is counted together with all
+//   others.
 // - Denied sessions are not remembered, so the limit also bounds the memory.
 
 import type { BucketRow } from './side-bucket.ts';
@@ -9,7 +10,7 @@ import type { Release } from './window-room.ts';
 /** When each active session last had a call allowed. */
 export class SessionSet extends WindowBucket {
   readonly kind = 'Sessions';
-  /** By name, least recently active first. Sessions whose name is unknown have a number. */
+  /** Keyed by name, least recently active first. Sessions with an unknown name have a numeric key. */
   readonly #activeAtMs = new Map<string | number, number>();
   #unnamed = 0;
 
@@ -24,13 +25,13 @@ export class SessionSet extends WindowBucket {
     return atMs !== undefined && atMs + this.lastsMs > nowMs;
   }
 
-  /** Records an allowed call of this session. If the session is new, this names the unit that was charged for it. */
+  /** Records an allowed call of this session. If the session is new, the unit just charged is attributed to it. */
   add(session: string, nowMs: number): void {
     this.#activeAtMs.delete(session);
     this.#activeAtMs.set(session, nowMs);
   }
 
-  /** Takes over the sessions of the set that this one replaces. */
+  /** Copies the sessions from the set that this one replaces. */
   adopt(replaced: SessionSet | undefined): void {
     if (replaced === undefined) return;
     const all = [...this.#activeAtMs, ...replaced.#activeAtMs].sort(([, a], [, b]) => a - b);

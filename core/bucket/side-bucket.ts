@@ -1,28 +1,31 @@
 // The "side" of a budget, window log or session set: the state that does not fit its row in the table. Invariants:
-// - A decision reads and charges only the row, whatever the kind. The side learns of those charges when time passes.
+// - A decision reads and charges only the row, whatever the kind. The side catches up on those charges when time
+//   advances.
 // - Reservations are numbered in ascending order. That number is a reservation's "mark".
 
 import type { SavedUse } from './saved-use.ts';
 
-/** The row of a bucket, as its side reads it. */
+/** The view of a bucket's row that is passed to its SideBucket. */
 export type BucketRow = {
   /** Units left; below 0 is debt. */
   readonly level: number;
-  /** The size of the bucket, with the extra amounts of a budget and without them. */
+  /** The size of the bucket, with and without top-ups. */
   readonly capacity: number;
   readonly limit: number;
-  /** The time of the charges that the side does not know yet. Infinity for a budget, which needs no such time. */
+  /**
+   * The time of the charges that the SideBucket has not recorded yet. Infinity for a budget, which does not need it.
+   */
   readonly atMs: number;
   /** The first mark of those charges, and how many of their reservations are open. */
   readonly mark: number;
   readonly open: number;
 };
 
-/** The side of one bucket. Times are whole monotonic milliseconds, unless their name says "wall". */
+/** The additional state of one bucket. Times are integer monotonic milliseconds, unless their name contains "wall". */
 export interface SideBucket {
-  /** The first mark whose reservations the table may close without the side, by refunding all that was not used. */
+  /** The first mark whose reservations the table may close on its own, with a full refund of unused units. */
   freshMark(nextMark: number): number;
-  /** Lets time pass, and returns the level at `nowMs`. */
+  /** Advances to `nowMs` and returns the new level. */
   advance(row: BucketRow, nowMs: number): number;
   /**
    * Closes a reservation with a mark below `freshMark`, and returns how much the level rises. `unused` is negative if
@@ -31,7 +34,7 @@ export interface SideBucket {
   close(mark: number, unused: number): number;
   /** Milliseconds until the level reaches `amount`, if nothing else is charged; Infinity for never. */
   waitMs(row: BucketRow, amount: number, nowMs: number): number;
-  /** The units of saved use that still count at `wallMs`. */
+  /** The units of saved usage that still count at `wallMs`. */
   usedSince(saved: SavedUse, limit: number, wallMs: number): number;
   /** True if a process that resumed from `saved` would forget charges that were made since. */
   isStale(saved: SavedUse, wallMs: number): boolean;

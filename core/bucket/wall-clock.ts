@@ -1,10 +1,10 @@
-// The wall clock, by which the periods of budgets end. All else in the engine runs on monotonic time.
+// The wall clock, which determines when budget periods end. Everything else in the engine runs on monotonic time.
 // Invariant: between two calls of `set`, it runs exactly as monotonic time does.
 
-/** A wall clock that differs from monotonic time by more than this has jumped. Less is drift and rounding. */
+/** A larger deviation from monotonic time counts as a clock jump. Smaller ones are drift and rounding. */
 export const JUMP_MS = 1_000;
 
-/** A smaller step back is a usual correction. */
+/** Smaller backward steps are treated as routine clock corrections. */
 const SET_BACK_MS = 60_000;
 
 /** How long a clock that was set back is expected to jump again. */
@@ -25,7 +25,7 @@ export class WallClock {
     return nowMs + this.#offsetMs;
   }
 
-  /** False for a day after the clock was set back. */
+  /** Whether the clock is considered stable. False for a day after it was set back. */
   isSteady(nowMs: number): boolean {
     return nowMs >= this.#unsteadyUntilMs;
   }

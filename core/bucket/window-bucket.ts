@@ -1,15 +1,15 @@
-// What window logs and session sets have in common.
-// Invariant: each used unit comes back after one window, even if only the row knows of its charge yet.
+// The base class of window logs and session sets.
+// Invariant: each used unit is released after one window, even if its charge is so far recorded only in the row.
 
 import type { WindowKind } from './bucket-shape.ts';
 import { hasExpired, isOutdated, type SavedUse } from './saved-use.ts';
 import type { BucketRow, SideBucket } from './side-bucket.ts';
 import { type Release, roomAtMs, type WindowRoom } from './window-room.ts';
 
-/** A side whose units come back one by one. */
+/** A SideBucket whose units are released individually. */
 export abstract class WindowBucket implements SideBucket {
   abstract readonly kind: WindowKind;
-  /** How long each unit is used. */
+  /** How long a charged unit counts as used. */
   readonly lastsMs: number;
 
   constructor(windowMs: number) {
@@ -19,10 +19,10 @@ export abstract class WindowBucket implements SideBucket {
   abstract freshMark(nextMark: number): number;
   abstract advance(row: BucketRow, nowMs: number): number;
   abstract close(mark: number, unused: number): number;
-  /** When the units come back that this side knows of, soonest first. */
+  /** The release times of the recorded units, earliest first. */
   protected abstract releases(): Iterable<Release>;
 
-  /** The used units and when they come back, as of the row's time. */
+  /** The used units and their release times, as of the row's timestamp. */
   roomOf({ level, capacity, atMs }: BucketRow): WindowRoom {
     const used = capacity - level;
     return {
@@ -46,7 +46,7 @@ export abstract class WindowBucket implements SideBucket {
     return isOutdated(saved, this.lastsMs, wallMs);
   }
 
-  /** Adds the units that were charged at `nowMs`, which this side does not know yet. */
+  /** Like `releases`, but includes the units charged at `nowMs`, which are not recorded yet. */
   *#allReleases(used: number, nowMs: number): Iterable<Release> {
     let known = 0;
     for (const release of this.releases()) {

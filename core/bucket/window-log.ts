@@ -1,5 +1,5 @@
 // A sliding window log, for `strict` limits. Invariants:
-// - Each charge is used for exactly one window. So no window, wherever it begins, has more charges than the limit.
+// - Each charge counts for exactly one window. So no window, wherever it begins, has more charges than the limit.
 // - The charges of one millisecond are one entry, and a bucket of `limit` units has at most `limit` entries.
 
 import type { BucketRow } from './side-bucket.ts';
@@ -11,7 +11,7 @@ type Entry = { readonly atMs: number; readonly mark: number; units: number };
 /** The charges of one bucket that are not older than its window. */
 export class WindowLog extends WindowBucket {
   readonly kind = 'Log';
-  /** Ascending by time and by mark. None is empty. */
+  /** Non-empty entries in ascending order of time and mark. */
   readonly #entries: Entry[] = [];
   #used = 0;
 
@@ -37,7 +37,7 @@ export class WindowLog extends WindowBucket {
 
   /** A refund shrinks the entry of its charge. A charge that has left the window gets no refund. */
   close(mark: number, unused: number): number {
-    // What was used beyond the reservation is charged at the time of the row.
+    // Usage beyond the reservation is charged at the row's timestamp.
     if (unused <= 0) return unused;
     const at = this.#entries.findLastIndex((entry) => entry.mark <= mark);
     const entry = this.#entries[at];

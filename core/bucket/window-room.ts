@@ -1,24 +1,27 @@
-// When a window log or session set has room for a call: as soon as enough used and promised units have come back.
-// Invariant: a call that comes at that time takes no unit that was promised to a queued call.
+// Computes when a window log or session set has room for a call, given its used and promised units.
+// Invariant: a call that arrives at that time consumes no unit that was promised to a queued call.
 
-/** Units that come back together, unless something changes before. */
+/** Units that are scheduled to be released at the same time. */
 export type Release = { readonly atMs: number; readonly units: number };
 
-/** A bucket and its use at one moment. */
+/** A bucket and its usage at one moment. */
 export type WindowRoom = {
   readonly nowMs: number;
   readonly capacity: number;
   readonly used: number;
-  /** When the used units come back, soonest first. */
+  /** The release times of the used units, earliest first. */
   releases(): Iterable<Release>;
-  /** How long a charged unit is used. */
+  /** How long a charged unit counts as used. */
   readonly lastsMs: number;
 };
 
 /** A call that is ahead in the queue, and when it is due. */
 export type Ahead = { readonly amount: number; readonly dueMs: number };
 
-/** When the bucket has room for `amount` beside the calls `ahead`, which are ordered by time; Infinity for never. */
+/**
+ * When the bucket has room for `amount` in addition to the calls `ahead`, which are ordered by time; Infinity for
+ * never.
+ */
 export function roomAtMs(room: WindowRoom, ahead: readonly Ahead[], amount: number): number {
   let missing = room.used + amount - room.capacity;
   for (const each of ahead) missing += each.amount;

@@ -1,4 +1,4 @@
-// When a model is told that its budget is nearly spent, and how much a call may reserve until then.
+// Decides when to tell a model that its budget is nearly spent, and how much a call may reserve until then.
 //
 // Invariant under `reserve: Strict`: a call before the note takes at most half of what is left. Its response becomes
 // input of the next call, so the other half pays for that call, unless its tool results are unusually large.
@@ -9,7 +9,7 @@ import { type CappedCall, largestCap, lowerOutput } from '../decide/output-cap.t
 import type { LimitRule } from '../policy/plan.ts';
 import type { Balance } from '../view/standing.ts';
 
-/** A last response is not cut off below this length. */
+/** The final response is never capped below this many tokens. */
 const MIN_LAST_TOKENS = 1_024;
 
 /** A budget with `tellModelAtPercent`, at its position in a call's chain. */
@@ -21,7 +21,7 @@ export type WatchedBudget = {
   readonly balance: Balance | undefined;
 };
 
-/** What a model was told: the id of a budget's rule, and the units that were left. */
+/** The content of a note sent to a model: the id of a budget's rule, and the units that were left. */
 export type ToldBudget = { readonly id: string; readonly left: number };
 
 /**
@@ -42,13 +42,15 @@ export type NoteOutcome =
   | 'not-accepted'
   | 'no-room';
 
-/** What became of a call's note, for the decision log. */
+/** The outcome of a call's note, for the decision log. */
 export type BudgetNote = {
   readonly outcome: NoteOutcome;
   /** The policy as `namespace/name`, and the name of the budget in it. Both are '' if it no longer applies. */
   readonly policy: string;
   readonly limit: string;
-  /** The provider signs the model's reasoning together with the note, so later requests are invalid without it. */
+  /**
+   * Whether the provider signs the model's reasoning together with the note, so that later requests must include it.
+   */
   readonly isSigned: boolean;
 };
 

@@ -1,4 +1,4 @@
-// An action is a person's change to one key of a budget: add, reset or undo. Acts and their results are stored and sent.
+// Manual actions on one key of a budget: add, reset and undo. Actions and results are persisted and sent over the wire.
 
 import { isMap, isWhole } from '../common/plain-value.ts';
 import type { BucketName } from '../key/durable-use.ts';
@@ -12,7 +12,7 @@ export type BudgetChange =
   | { readonly kind: 'add'; readonly units: number }
   /** Adds as much as is needed to make the whole limit available again. */
   | { readonly kind: 'reset' }
-  /** Takes back the unspent part of the action with this id. */
+  /** Revokes the unspent part of the action with this id. */
   | { readonly kind: 'undo'; readonly of: string };
 
 /** Applies to the period that contains `atMs`. Idempotent by `id`. */
@@ -21,11 +21,11 @@ export type BudgetAction = BudgetChange & {
   readonly bucket: BucketName;
   readonly by: string;
   readonly reason: string;
-  /** By the wall clock. */
+  /** Wall-clock time. */
   readonly atMs: number;
 };
 
-/** The status of a budget for one key. `spent` may exceed `limit`. `left` excludes what open calls hold. */
+/** The status of a budget for one key. `spent` may exceed `limit`. `left` excludes open reservations. */
 export type BudgetFigures = {
   readonly limit: number;
   readonly extra: number;
@@ -34,12 +34,12 @@ export type BudgetFigures = {
 };
 
 /**
- * Why an action has changed nothing.
+ * Reasons why an action had no effect.
  *
  * - unknown: no such budget is active.
  * - forbidden: the budget's limit is 0, which no amount overrides.
- * - at-hub: the budget is over all clusters, so only the hub changes it.
- * - overflow: the key found no room for its own bucket.
+ * - at-hub: the budget spans all clusters, so only the hub changes it.
+ * - overflow: there was no room for a separate bucket for the key.
  * - too-large: the total could not be counted exactly.
  * - expired: the action is from an earlier period, or older than the actions that are remembered.
  * - no-such-act: an undo names no action of this period.
@@ -59,12 +59,15 @@ const FAILURES = [
 ] as const;
 export type BudgetFailure = (typeof FAILURES)[number];
 
-/** The action is applied and saved, now or earlier (`repeated`). `units`: the amount that it added or took back. */
+/**
+ * The result of an action that was applied and saved, now or earlier (`repeated`). `units`: the amount added or
+ * revoked.
+ */
 export type BudgetDone = BudgetFigures & { readonly outcome: 'done' | 'repeated'; readonly units: number };
 
 export type BudgetResult = BudgetDone | { readonly outcome: BudgetFailure };
 
-/** One line of the history. */
+/** One entry in the budget history. */
 export type BudgetRecord = { readonly act: BudgetAction; readonly result: BudgetResult };
 
 /** True if the action is applied and saved. */

@@ -1,4 +1,4 @@
-// Applies people's actions (add, reset, undo) and corrections to the budgets of one decider.
+// Applies manual actions (add, reset, undo) and corrections to the budgets of one decider.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -23,11 +23,11 @@ export type BudgetTables = {
   readonly standings: Standings;
   readonly durable: DurableUse | undefined;
   readonly engine: Pick<Engine, 'returnableOf' | 'resume' | 'settle'>;
-  /** The budget has changed, so held calls must be tried again. */
+  /** Called when the budget has changed, so that held calls are retried. */
   changed(slot: Slot, nowMs: number): void;
 };
 
-/** Changes budgets that this process keeps. Time is whole monotonic milliseconds. */
+/** Changes budgets that this process keeps. Times are integer monotonic milliseconds. */
 export class BudgetEditor {
   readonly #tables: BudgetTables;
 
@@ -85,8 +85,8 @@ export class BudgetEditor {
   }
 
   /**
-   * False once the budget was reset, by its period or by a person. The time of a reset for idleness is not saved, so a
-   * budget counts as reset as soon as that was possible.
+   * Whether the charge still counts: false once the budget was reset, by a new period or manually. Idle resets are not
+   * timestamped, so one is assumed to have happened at the earliest possible time.
    */
   #isStillCharged(
     { idleMs = Number.POSITIVE_INFINITY }: LimitRule,

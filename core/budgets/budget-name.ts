@@ -1,4 +1,4 @@
-// Names one key of a budget: from a call, from a rule id, or from JSON data.
+// Builds the name of a budget's bucket from a call, a rule id or JSON data.
 
 import type { Call } from '../call/call.ts';
 import { UNITS, type Unit } from '../call/unit.ts';
@@ -13,7 +13,7 @@ import type { LimitRule } from '../policy/plan.ts';
 export type RuleParts = Pick<LimitRule, 'namespace' | 'policy' | 'limit'> & {
   /** `namespace/policy/limit`, or `/policy/limit` for a ClusterRateLimitPolicy. */
   readonly name: string;
-  /** The name in text for people: see `limitLabel`. */
+  /** The display name. See `limitLabel`. */
   readonly label: string;
   readonly unit: Unit | undefined;
   readonly per: readonly string[];

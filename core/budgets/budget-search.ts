@@ -1,4 +1,4 @@
-// Finds the key of a budget that a person names.
+// Searches for budget keys that match user input.
 
 import { KEY_PARTS } from '../call/call.ts';
 import { isCustomPart } from '../call/custom-parts.ts';
@@ -6,7 +6,7 @@ import type { BucketName } from '../key/durable-use.ts';
 import { quoted } from '../stops/target-words.ts';
 import { partsOfRule } from './budget-name.ts';
 
-/** Most keys that a search returns: enough for a person to choose from. */
+/** Maximum number of keys that a search returns: enough for a person to choose from. */
 const MAX_FOUND = 10;
 
 /**
@@ -25,7 +25,7 @@ export function isNamed(ruleId: string, limit: string): boolean {
   return limit === parts.name || prefixes.some((prefix) => limit === prefix + parts.limit);
 }
 
-/** The labels among these rules if `limit` names no policy and fits several; otherwise none. */
+/** Returns the labels of the matching rules if `limit` omits the policy and is ambiguous; otherwise an empty list. */
 export function ambiguousNames(rules: readonly string[], limit: string): string[] {
   if (/[^/]\/[^/]+$/.test(limit)) return [];
   const names = new Set(rules.filter((id) => isNamed(id, limit)).map((id) => partsOfRule(id).label));
@@ -60,7 +60,7 @@ function* matching(
   }
 }
 
-/** The values of a key by their parts. A session of a verified user has that user too. */
+/** Maps each key part to its value. The session of a verified user also includes the user. */
 export function valuesOf(
   per: readonly string[],
   [, user = '', ...values]: readonly string[],
@@ -71,22 +71,22 @@ export function valuesOf(
   };
 }
 
-/** The namespace whose use this bucket counts; undefined if it counts that of several. */
+/** The namespace whose usage this bucket counts, or undefined if it spans several. */
 export function namespaceOfBucket({ ruleId, key }: BucketName): string | undefined {
   const { namespace, per } = partsOfRule(ruleId);
   return namespace ?? valuesOf(per, key).tenant;
 }
 
 /**
- * The arguments that name a key, for a POSIX shell: `team/day --agent coder`. With `name`, they have the namespace also
- * if it is `default`, and so cannot be ambiguous.
+ * Formats a key as POSIX shell arguments: `team/day --agent coder`. The `name` form always includes the namespace, even
+ * `default`, so it is unambiguous.
  */
 export function toSearchWords({ ruleId, kind, key }: BucketName, form: 'label' | 'name'): string {
   const { [form]: name, per } = partsOfRule(ruleId);
   return name + (kind === 'key' ? toKeyFlags(valuesOf(per, key)) : ' (overflow)');
 }
 
-/** The flags that name these values of a key, each after a space. */
+/** Formats key values as command-line flags, each preceded by a space. */
 export function toKeyFlags(values: BudgetSearch['key']): string {
   return Object.entries(values)
     .map(([part, value]) =>

@@ -1,11 +1,12 @@
-// Computes how an action changes the extra amount of one key of a budget in the current period. The spent amount stays.
+// Computes how an action changes the top-up of one key of a budget in the current period. The spent amount is
+// unchanged.
 
 import type { ExtraEntry, Extras } from '../bucket/extras.ts';
 import { isMap, isWhole } from '../common/plain-value.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
 import type { BudgetAction, BudgetFigures, BudgetResult } from './budget-action.ts';
 
-/** Most actions that are remembered for one key. Older acts can be neither retried nor undone. */
+/** Maximum number of actions kept per key. Older actions can be neither retried nor undone. */
 export const MAX_ENTRIES = 32;
 
 const NO_EXTRAS: Extras = { units: 0, resetUnits: 0, fromMs: 0, entries: [] };
@@ -13,17 +14,20 @@ const NO_EXTRAS: Extras = { units: 0, resetUnits: 0, fromMs: 0, entries: [] };
 /** The state of one key of a budget before an action. */
 export type BudgetState = Omit<BudgetFigures, 'extra' | 'left'> & {
   readonly extras: Extras | undefined;
-  /** Units that are not spent yet: those that open calls hold, and those that were leased to sidecars. */
+  /** Unspent units: those reserved by open calls, and those leased to sidecars. */
   readonly held: number;
   readonly leased: number;
-  /** When its period began, by the wall clock. */
+  /** When its period began, in wall-clock time. */
   readonly startMs: number;
 };
 
-/** `extras`: the new extra amounts; absent if nothing changes. */
+/** `extras`: the new top-ups; absent if nothing changes. */
 export type ExtrasChange = { readonly result: BudgetResult; readonly extras?: Extras };
 
-/** The effect of an action. An undo takes back nothing that is spent, held or leased. Later additions are spent last. */
+/**
+ * Computes the effect of an action. An undo never revokes spent, reserved or leased units. Later additions are spent
+ * last.
+ */
 export function changeExtras(state: BudgetState, action: BudgetAction): ExtrasChange {
   const { extras: before = NO_EXTRAS, limit, spent } = state;
   const known = before.entries.find(({ id }) => id === action.id);
@@ -38,7 +42,7 @@ export function changeExtras(state: BudgetState, action: BudgetAction): ExtrasCh
   return done(state, raise(before, entry, units), entry);
 }
 
-/** True if an undo would take back more after sidecars have returned their shares. */
+/** True if an undo would revoke more after sidecars have returned their shares. */
 export function wantsLeased(state: BudgetState, action: BudgetAction): boolean {
   const takenOf = ({ result }: ExtrasChange): number => (result.outcome === 'done' ? result.units : 0);
   return takenOf(changeExtras({ ...state, leased: 0 }, action)) > takenOf(changeExtras(state, action));
@@ -81,7 +85,7 @@ function done(state: BudgetState, changed: Extras, entry: ExtraEntry): ExtrasCha
   return { extras, result: { outcome: 'done', units: entry.units, ...figuresOf(state, extras) } };
 }
 
-/** The status of a budget with these extra amounts. */
+/** The status of a budget with these top-ups. */
 export function figuresOf({ limit, spent, held }: BudgetState, { units }: Extras = NO_EXTRAS): BudgetFigures {
   return { limit, extra: units, spent, left: Math.max(0, limit + units - spent - held) };
 }

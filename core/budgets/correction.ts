@@ -8,7 +8,7 @@ export type Correction = {
   readonly bucket: BucketName;
   /** In the smallest steps of the limit's unit. A refund is negative. */
   readonly units: number;
-  /** When the call was allowed, by the wall clock. It belongs to that period of a budget. */
+  /** When the call was allowed, in wall-clock time. It belongs to that period of a budget. */
   readonly atMs: number;
 };
 

@@ -23,7 +23,7 @@ export const WRITE_OFF_CAUSES = [
 ] as const;
 export type WriteOffCause = (typeof WRITE_OFF_CAUSES)[number];
 
-/** A line of the history. It has the fields of a person's act, and `result.units` is the amount that was lost. */
+/** A history entry with the same fields as a manual action. `result.units` is the amount written off. */
 export type WriteOff<Cause extends string = WriteOffCause> = {
   readonly act: {
     readonly kind: 'write-off';
@@ -32,7 +32,7 @@ export type WriteOff<Cause extends string = WriteOffCause> = {
     readonly bucket: BucketName;
     readonly by: string;
     readonly reason: string;
-    /** By the wall clock, as is the end of the period in which the amount counts as spent. */
+    /** Wall-clock times of the write-off, and of the end of the period in which it counts as spent. */
     readonly atMs: number;
     readonly periodEndMs: number;
   };
@@ -42,7 +42,7 @@ export type WriteOff<Cause extends string = WriteOffCause> = {
 /** A line of `budget history`. A later version may have written it, with a cause that this one does not know. */
 export type HistoryRecord = BudgetRecord | WriteOff<string>;
 
-/** The reason of a write-off. `holder` is the name of the sidecar or cluster, if the units were those of one. */
+/** Formats the reason for a write-off. `holder` is the sidecar or cluster that had leased the units, if any. */
 export function toWriteOffReason(cause: WriteOffCause, holder: string | undefined): string {
   const sidecar = holder === undefined ? 'a sidecar' : `the sidecar ${holder}`;
   return {
@@ -58,7 +58,7 @@ export function isWriteOff(record: HistoryRecord): record is WriteOff<string> {
   return record.act.kind === 'write-off';
 }
 
-/** Parses a write-off from JSON data; undefined if it is none. */
+/** Parses a write-off from JSON data; undefined if it is invalid. */
 export function parseWriteOff(data: unknown): WriteOff<string> | undefined {
   if (!isMap(data) || !isMap(data.act) || data.act.kind !== 'write-off') return undefined;
   const { periodEndMs, cause: given } = data.act;
@@ -71,14 +71,14 @@ export function parseWriteOff(data: unknown): WriteOff<string> | undefined {
   return { act: { ...common, kind: 'write-off', cause, periodEndMs }, result };
 }
 
-/** The id of the action that gives a write-off back. Because it is fixed, the amount is given back at most once. */
+/** The id of the action that refunds a write-off. It is deterministic, so the amount is refunded at most once. */
 export function giveBackId({ act: action }: WriteOff<string>): string {
   return `back-${action.id}`;
 }
 
 /**
- * The arguments of `flyball budget` that give a write-off back. Undefined if it is less than a second of compute time,
- * of which `budget add` takes whole seconds.
+ * The `flyball budget` arguments that refund a write-off. Undefined for less than a second of compute time, because
+ * `budget add` only accepts whole seconds.
  */
 export function toGiveBackWords(writeOff: WriteOff<string>): string | undefined {
   const { bucket } = writeOff.act;

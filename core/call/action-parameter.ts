@@ -1,12 +1,12 @@
-// What the schema of a tool says about the arguments of its calls. core/action/tool-schema.ts finds it.
+// Tool parameters that can perform an action, as derived from the tool's schema by core/action/tool-schema.ts.
 
 /**
- * What the value of a parameter is.
+ * The meaning of a parameter's value.
  * - command: a shell line, or the words of a command.
  * - commands: a list of shell lines.
  * - patch: a patch, which may delete files.
- * - operation: a choice with a value such as `send_email`.
- * - fileOperation: a choice of a file tool, where `delete` alone deletes a file.
+ * - operation: an enum with a value such as `send_email`.
+ * - fileOperation: an enum of a file tool, where `delete` alone deletes a file.
  * - deletedPath: the path that the tool deletes.
  */
 export type ParameterKind = 'command' | 'commands' | 'patch' | 'operation' | 'fileOperation' | 'deletedPath';
@@ -16,6 +16,6 @@ export type ActionParameter = {
   readonly parents: readonly string[];
   readonly name: string;
   readonly kind: ParameterKind;
-  /** The declared parameter beside it with which a call can choose a language that is not a shell. */
+  /** The sibling parameter, if declared, that selects a non-shell language. */
   readonly language: string | undefined;
 };

@@ -12,14 +12,14 @@ export type CallKind = (typeof CALL_KINDS)[number];
 export const KEY_PARTS = ['tenant', 'agent', 'user', 'session', 'tool', 'model', 'upstream', 'pod'] as const;
 export type FixedPart = (typeof KEY_PARTS)[number];
 
-/** A key part that a policy names itself (custom-parts.ts). */
+/** A policy-defined key part. See custom-parts.ts. */
 export type CustomPart = `${'label' | 'claim' | 'tag'}:${string}`;
 export type CustomValues = Readonly<Record<CustomPart, string>>;
 
 /** The values of custom parts for one call. Only a claim can be a list. */
 export type CallKeys = Readonly<Record<CustomPart, string | ClaimList>>;
 
-/** What `per` may name. The value of a part in a key is a string; a missing one is UNKNOWN. */
+/** A valid entry of `per`. The value of a part in a key is a string; a missing one is UNKNOWN. */
 export type KeyPart = FixedPart | CustomPart;
 
 /** The value of a key part that a call does not carry. It is limited like any other value. */
@@ -31,7 +31,7 @@ export const UNKNOWN = 'unknown';
  */
 export const UNREADABLE_MODEL = 'unreadable';
 
-/** Stands for arguments that were sent but cannot be parsed. Compare by identity. Every rule on arguments applies. */
+/** Sentinel for arguments that were sent but cannot be parsed. Compare by identity. Every rule on arguments applies. */
 export const UNREADABLE_ARGS: NonNullable<Call['args']> = Object.freeze({});
 
 /** The maximum length of an id. Longer client-supplied ids are truncated, and may then share a bucket. */
@@ -44,11 +44,14 @@ export const CLEAN_ID = /^[^\u0000-\u001f\u007f]{1,256}$/;
 /** The maximum length of a path, in characters. */
 export const MAX_PATH_LENGTH = 8_192;
 
-/** An agent started by another agent, as the client names both. `parent` is '' if the client omits the main agent. */
+/**
+ * An agent started by another agent, with both names as reported by the client. `parent` is '' if the client omits the
+ * main agent.
+ */
 export type Subagent = {
   readonly id: string;
   readonly parent: string;
-  /** 1 if the main agent started it. A lower bound if its parent was not seen. */
+  /** Nesting depth: 1 if started by the main agent. A lower bound if the parent was not seen. */
   readonly depth: number;
 };
 
@@ -60,7 +63,7 @@ export type Call = {
   /** Namespace. */
   readonly tenant: string;
   readonly agent: string;
-  /** A second name that stops and policies match: that of one run of the agent. No bucket is keyed by it. */
+  /** The name of this run of the agent, which stops and policies also match. Never used as a bucket key. */
   readonly agentAlias?: string | undefined;
   /** True if the agent is configured for this process. Otherwise its name is client-supplied. */
   readonly agentListed: boolean;
@@ -71,11 +74,14 @@ export type Call = {
   readonly session: string;
   /** The id in the caller's base URL, if it has one. */
   readonly run?: string | undefined;
-  /** Undefined for a main agent, or if the client does not report subagents. */
+  /** The calling subagent. Undefined for a main agent, or if the client does not report subagents. */
   readonly subagent?: Subagent | undefined;
-  /** Set if the agent makes the call for an agent that called it. */
+  /** Set if the call is made on behalf of another agent. */
   readonly delegation?: Delegation | undefined;
-  /** Set if this is a call as it counts for a payer: the only rules that may apply, by `memberIdOf`. Tool rules do not. */
+  /**
+   * Set on the copy of a call that is charged to a payer: the `memberIdOf` ids of the only rules that may apply. Tool
+   * rules never apply.
+   */
   readonly payerRules?: readonly string[] | undefined;
   /** True if the session is the pod of a payer, which need not be `pod`. */
   readonly podSession?: boolean;
@@ -93,7 +99,7 @@ export type Call = {
   readonly pathTool?: string | undefined;
   /** True for a tool call in a model's response. The agent or the provider runs it, so only the request is seen. */
   readonly isFromModel?: boolean;
-  /** True for such a call if it only carries other calls, which are decided too. A rule must name it to apply to it. */
+  /** Whether this tool call only wraps other calls, which are decided separately. Only rules that name it apply. */
   readonly isWrapper?: boolean;
   readonly model: string;
   /** Name of the upstream: openai, anthropic, or the name given by the user. */
@@ -105,7 +111,7 @@ export type Call = {
   readonly method: string;
   /** Path at the upstream, without query; '' for calls that are not HTTP. */
   readonly path: string;
-  /** Its model or service tier has no price of its own, so the dollars that it reserves are a guess. */
+  /** Set if the model or service tier has no listed price, so the reserved cost is a guess. */
   readonly isPriceGuessed?: true;
   /** The estimated input tokens (p90); 0 for calls that are not model calls. */
   readonly inputTokens: number;
@@ -116,8 +122,8 @@ export type Call = {
    * recorded. Expressions bound how much of them they read (`core/policy/when/json.ts`).
    */
   readonly args: Readonly<Record<string, unknown>> | undefined;
-  /** For a tool call in a model's response: what the tool's schema says about `args`; undefined if nothing. */
+  /** For a tool call in a model response: the action parameters found in the tool's schema, if any. */
   readonly actionParameters?: readonly ActionParameter[] | undefined;
-  /** If the call is traced: what observers need for its span. Decisions ignore it. */
+  /** Span data for observers, if the call is traced. Ignored by decisions. */
   readonly trace?: object | undefined;
 };

@@ -10,14 +10,16 @@
  */
 export type ClaimGap = 'unreadable' | 'omitted';
 
-/** The most combinations of members that one limit charges, or one expression is evaluated for, in one call. */
+/**
+ * Maximum number of combinations of members that one limit charges, or one expression is evaluated for, in one call.
+ */
 export const MAX_COMBINATIONS = 256;
 
 export class ClaimList {
   /** Sorted, without duplicates. Each matches CLEAN_ID. */
   readonly members: readonly string[];
   readonly gap: ClaimGap | undefined;
-  /** What logs and the usage history show in place of the list. It matches CLEAN_ID. */
+  /** The value that logs and the usage history show in place of the list. It matches CLEAN_ID. */
   readonly recorded: string;
   #id: string | undefined;
 

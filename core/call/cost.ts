@@ -10,7 +10,8 @@ import { UNIT_INDEX, VECTOR_LENGTH, WITH_CACHE_READS } from './unit.ts';
  * - LEARNED, STRICT: the amounts that are charged.
  * - KNOWN_LEARNED, KNOWN_STRICT: lower bounds. They can make a call too large for any bucket.
  * - TYPICAL: the median of such calls. A budget that has less left is used up.
- * - PROMPT: what the prompt alone plainly costs, at most LEARNED and STRICT. It can make a call too large for a budget.
+ * - PROMPT: a lower bound on the cost of an ordinary prompt, at most LEARNED and STRICT. It can make a call too large
+ *   for a budget.
  */
 export type CallCost = ArrayLike<number>;
 
@@ -43,7 +44,7 @@ const MAX_AMOUNT = 1e15;
 export type ToolTime = {
   /** p95 of the tool's calls. */
   readonly learnedMs: number;
-  /** Their p99, and at least a second. */
+  /** p99 of the tool's calls, and at least one second. */
   readonly strictMs: number;
 };
 
@@ -85,7 +86,7 @@ export type SpendEstimate = {
   readonly prompt?: number | undefined;
 };
 
-/** Units of which every call costs one. */
+/** Units in which every call costs exactly 1. */
 const COUNTED: ReadonlySet<number> = new Set([
   UNIT_INDEX.Requests,
   UNIT_INDEX.Concurrency,
@@ -101,7 +102,7 @@ const REPORT_COST: readonly number[] = REQUEST_COST.map((amount, at) =>
   at % VECTOR_LENGTH === UNIT_INDEX.Concurrency ? 0 : amount,
 );
 
-/** Passes every limit at any level. */
+/** A zero cost, which passes every limit. */
 export const NO_COST: CallCost = REQUEST_COST.map(() => 0);
 
 /** The cost of a call that is only counted: one request, one slot, one session, no tokens. */
@@ -124,7 +125,7 @@ export function createToolCost(time: ToolTime): CallCost {
   return cost;
 }
 
-/** `cost`, and the time of `timed` if there is one: the cost of a call to a model on the user's own machines. */
+/** Returns `cost` plus the compute time of `timed`, if given. Used for calls to self-hosted models. */
 export function withComputeTime(cost: CallCost, timed: CallCost | undefined): CallCost {
   if (timed === undefined) return cost;
   const both = Array.from(cost);

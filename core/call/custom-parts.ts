@@ -1,4 +1,4 @@
-// Key parts that a policy names itself: a label, a claim of the user's token, or a tag that the caller sends.
+// Policy-defined key parts: a label, a claim of the user's token, or a tag that the caller sends.
 
 import { isMap, listOf, mapOf } from '../common/plain-value.ts';
 import {
@@ -13,18 +13,18 @@ import {
 } from './call.ts';
 import { ClaimList } from './claim-list.ts';
 
-/** The most custom parts that one policy may name. */
+/** Maximum number of custom parts that one policy may name. */
 export const MAX_CUSTOM_PARTS = 8;
 
-/** A tag's name is part of a header's, which has no case. */
+/** Tag names are lowercase, because they are part of a case-insensitive header name. */
 export const CUSTOM_PART = /^((label|claim):[A-Za-z0-9][\w./:-]{0,62}|tag:[a-z0-9][a-z0-9-]{0,62})$/;
 
-/** Checks the whole grammar, so it is not for the path of a call. */
+/** Validates the full syntax. Too slow for the request path. */
 export function isCustomPart(text: string): text is CustomPart {
   return CUSTOM_PART.test(text);
 }
 
-/** Tells the two kinds of a valid part apart. */
+/** Distinguishes fixed parts from custom parts. The part must be valid. */
 export function isFixedPart(part: KeyPart): part is FixedPart {
   return !part.includes(':');
 }

@@ -1,8 +1,8 @@
-// The work of an agent for the agents that called it over A2A. They pay for its calls too (docs/adr/0060-a2a.md).
+// Work that an agent does on behalf of its A2A callers, who are also charged for its calls (docs/adr/0060-a2a.md).
 
 import type { ClaimList } from './claim-list.ts';
 
-/** The most agents in a row that may call each other, whatever the policies say. */
+/** Hard limit on the length of a delegation chain, regardless of policies. */
 export const MAX_DELEGATION_DEPTH = 16;
 
 /** A caller whose limits are charged for the calls of the agent that it called. The fields are those of its call. */
@@ -20,9 +20,9 @@ export type Payer = {
   readonly policies?: readonly string[] | undefined;
 };
 
-/** Only the sidecar of the caller creates one. Nothing in it is taken from the called agent. */
+/** A delegation chain. Only the caller's sidecar creates it, and it contains no data from the called agent. */
 export type Delegation = {
-  /** The nearest caller first. */
+  /** Ordered from the nearest caller to the furthest. */
   readonly payers: readonly [Payer, ...Payer[]];
   /** 1 if a main agent called this agent. */
   readonly depth: number;

@@ -21,7 +21,7 @@ export type ModelUsage = {
   readonly requested: string | undefined;
   /** The model's name in the response, if it has one. */
   readonly served: string | undefined;
-  /** False for the model that generated the response. */
+  /** Whether this is an auxiliary model rather than the one that generated the response. */
   readonly isBeside: boolean;
   readonly usage: Usage;
   readonly tokens: CountedTokens;

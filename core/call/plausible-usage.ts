@@ -1,5 +1,5 @@
-// Tells a report that a faulty server has made up, such as the largest integer for "unknown". Charged as reported, it
-// would put a budget into a debt that is never paid off.
+// Detects bogus usage reports from faulty servers, such as the maximum integer for "unknown". Charging such a report
+// would put a budget into permanent debt.
 
 import { MEDIA, type MediaTokens, type Usage } from './usage.ts';
 
@@ -9,7 +9,7 @@ const MAX_SEARCHES = 100_000;
 /** $10,000. */
 const MAX_MICROS = 1e10;
 
-/** False if any amount in the report is more than one call can use. */
+/** Whether every amount in the report is possible for a single call. */
 export function isPlausible(usage: Usage): boolean {
   const { media, sold, imageTool, parts, reportedMicros = 0 } = usage;
   return (

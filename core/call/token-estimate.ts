@@ -3,7 +3,7 @@
 import type { CountedTokens, InputTokens } from './counted-tokens.ts';
 
 /**
- * Token estimates for one LLM call. All are whole numbers, and `known <= strict`.
+ * Token estimates for one LLM call. All are integers, and `known <= strict`.
  *
  * - learned: the p90 input and twice the expected output. Charged under `reserve: Learned`.
  * - typical: the expected input and the median output.
@@ -18,7 +18,7 @@ export type TokenEstimate = {
   readonly typical: CountedTokens;
   readonly strict: CountedTokens;
   readonly known: CountedTokens;
-  /** Absent if only `known` is certain. */
+  /** The prompt's lower bound. Absent if only `known` is certain. */
   readonly prompt?: InputTokens | undefined;
   /**
    * True if the caller capped its output. Then `strict.output` is that cap, and may make the call too large. Otherwise

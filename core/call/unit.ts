@@ -1,11 +1,11 @@
-// The units that a limit can count. Every amount in core is a whole number of its unit's smallest step.
+// The units that a limit can count. Every amount in core is an integer of its unit's smallest step.
 //
 // To add a unit, change these places. `tsc -b` reports those marked *. It misses the others.
 // 1. Here: add it to VECTOR_UNITS. In UNIT_INDEX*, give it the position VECTOR_LENGTH, then raise VECTOR_LENGTH by one.
 // 2. Name it: UNIT_LABELS* (core/denial/unit-label.ts) and UNITS* (web/browser/words/amounts.ts).
 // 3. Give it a reason in RATE_REASONS* (core/decide/deny.ts). A new reason also goes into REASONS*
 //    (core/denial/denial.ts), REASON_RULES* (core/denial/deny-class.ts) and BLOCKING (core/page/causes.ts).
-// 4. Charge it, or it always costs 0. The estimate: core/call/cost.ts. The actual use: `actualOf`
+// 4. Charge it, or it always costs 0. The estimate: core/call/cost.ts. The actual usage: `actualOf`
 //    (core/decide/settlement.ts). If gRPC callers state it: proto/flyball/v1/call.proto, and
 //    call-request.ts and reported-use.ts in sidecar/front-ends/grpc/.
 // 5. If it is counted in fractions (USD is, in millionths): STEPS_PER_NUMBER (core/policy/value/amount.ts) and
@@ -22,7 +22,7 @@
 // The wire format has room for 32 positions (COST_BLOCK in lib/wire/report-message.ts).
 
 /**
- * The units that have a position in a cost vector. Amounts are whole numbers:
+ * The units that have a position in a cost vector. Amounts are integers:
  * calls, tokens, milliseconds of compute, slots, sessions, and micro-dollars (1 USD = 1,000,000).
  */
 export const VECTOR_UNITS = [
@@ -83,5 +83,5 @@ export function createCostVector(): CostVector {
   return [...ZEROS];
 }
 
-/** Micro-dollars of one dollar. */
+/** Micro-dollars per dollar. */
 export const MICROS_PER_USD = 1_000_000;

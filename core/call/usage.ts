@@ -1,16 +1,16 @@
-// What a finished model call really used, as the provider reported it.
+// The actual usage of a finished model call, as reported by the provider.
 
-/** What tokens may encode besides text. */
+/** The non-text media types that tokens can encode. */
 export const MEDIA = ['audio', 'image', 'video'] as const;
 export type Medium = (typeof MEDIA)[number];
 
-/** Those of a call's tokens that encode one medium. They are included in the counts of the same names in `Usage`. */
+/** The tokens that encode one medium. They are included in the counts of the same names in `Usage`. */
 export type MediaTokens = Pick<Usage, 'inputTokens' | 'cacheReadTokens' | 'outputTokens'>;
 
-/** What providers sell besides tokens. */
+/** Billing units other than tokens. */
 export type SoldUnit = 'character' | 'audioMs' | 'image' | 'videoSecond';
 
-/** An amount of such a unit. */
+/** An amount of a non-token billing unit. */
 export type Sold = {
   readonly unit: SoldUnit;
   readonly count: number;
@@ -29,21 +29,21 @@ export type Usage = {
   readonly cacheWriteTokens: number;
   /** Output tokens, reasoning included. */
   readonly outputTokens: number;
-  /** Those of `cacheWriteTokens` that the cache keeps for an hour or longer. */
+  /** The portion of `cacheWriteTokens` that is cached for an hour or longer. */
   readonly hourCacheWriteTokens?: number | undefined;
   /** The tokens that are not text, by medium. */
   readonly media?: { readonly [Name in Medium]?: MediaTokens | undefined } | undefined;
-  /** What the call bought by the unit, in addition to its tokens. */
+  /** Usage that is billed in non-token units, in addition to the tokens. */
   readonly sold?: Sold | undefined;
-  /** The tokens of a second model, which drew images for a tool. They are not among the counts above. */
+  /** The tokens of a second model, which generated images for a tool. They are not included in the counts above. */
   readonly imageTool?: Usage | undefined;
-  /** Web searches that the provider ran and bills by use. */
+  /** Web searches that the provider ran and bills per search. */
   readonly webSearches?: number | undefined;
-  /** Queries to Google Maps that the provider ran and bills by use. */
+  /** Queries to Google Maps that the provider ran and bills per query. */
   readonly mapsSearches?: number | undefined;
-  /** File searches that the provider ran and bills by use. */
+  /** File searches that the provider ran and bills per search. */
   readonly fileSearches?: number | undefined;
-  /** The cost that the response reports, in whole micro-dollars. Only that of some sellers is believed. */
+  /** The cost reported in the response, in integer micro-dollars. Only trusted for some providers. */
   readonly reportedMicros?: number | undefined;
   /** The id of the response, by which a later call can continue from it. */
   readonly id?: string | undefined;
@@ -54,17 +54,18 @@ export type Usage = {
    * or any other that the response names. Undefined for the standard tier.
    */
   readonly tier?: string | undefined;
-  /** The call was processed within one region, for which the provider bills a surcharge. */
+  /** Whether the call was processed within one region, for which the provider bills a surcharge. */
   readonly isRegional?: boolean | undefined;
   /**
-   * Set if the server reports each choice by itself, and the counts are sums. With `some`, reports are missing: the
+   * Set if the server reports each choice separately, and the counts are sums. With `some`, reports are missing: the
    * input is extrapolated, and the output is too low.
    */
   readonly summedChoices?: 'all' | 'some' | undefined;
   /**
-   * If the counts above are not billed as one prompt: each billed prompt with its own model, the answer's first. Each is
-   * priced separately, in place of the counts. The provider ran several prompts (compaction, an advisor, a fallback), or
-   * some tokens are free and in no part (a model's refusal, what a search retrieved). So it may be empty.
+   * If the counts above are not billed as one prompt: each billed prompt with its own model, starting with the one that
+   * produced the response. Each is priced separately, in place of the counts. The provider ran several prompts
+   * (compaction, an advisor, a fallback), or some tokens are free and in no part (a model's refusal, what a search
+   * retrieved). So it may be empty.
    */
   readonly parts?: readonly Usage[] | undefined;
 };

@@ -6,9 +6,9 @@ import { MICROS_PER_USD } from './unit.ts';
 const USD_PATTERN = /^([0-9]{1,12})(?:\.([0-9]{1,6}))?$/;
 
 /**
- * Micro-dollars of a decimal string such as `25.00` or `0.000001`; undefined when the text is not one.
- * Whole and fractional digits are converted as integers, so the result is exact up to 2^53; a larger amount is
- * rounded but stays above 2^53, so comparing with a lower maximum is safe.
+ * Parses a decimal string such as `25.00` or `0.000001`, in micro-dollars. Returns undefined if it is invalid. Whole
+ * and fractional digits are converted as integers, so the result is exact up to 2^53; a larger amount is rounded but
+ * stays above 2^53, so comparing with a lower maximum is safe.
  */
 export function parseUsd(text: string): number | undefined {
   const [, dollars, fraction = ''] = USD_PATTERN.exec(text) ?? [];

@@ -137,7 +137,7 @@ export class ChainCache {
     return { ...chain, forbiddenBy: undefined, shadowForbiddenBy: undefined };
   }
 
-  /** These rules, each once for every bucket that the call has under it. */
+  /** Repeats each rule once for every bucket that the call has under it. */
   #expand(rules: readonly LimitRule[], call: Call): readonly LimitRule[] {
     if (call.keys === undefined) return rules;
     return rules
@@ -169,7 +169,10 @@ export class ChainCache {
     };
   }
 
-  /** The rule with the amount of the call's bucket. A key whose own amount is 0 gets nothing of an overflow bucket. */
+  /**
+   * Returns the rule variant with the limit of the call's bucket. A key whose own limit is 0 may not use an overflow
+   * bucket.
+   */
   #variantOf(rule: LimitRule, slot: Slot, call: Call): LimitRule {
     if (rule.overrides === undefined) return rule;
     const own = this.#keys.isOverflow(slot) ? ruleFor(rule, keyOf(rule, call).values) : undefined;
@@ -193,8 +196,8 @@ function weightOf({ rules }: Chain, { keys = {} }: Call, groups: ConditionGroups
 }
 
 /**
- * The attributes that some rule reads. Calls that agree in them have the same chain. Other attributes, such as a new
- * session for each call, must not fill the cache. `toolNames` must be last: its length varies, so a name could be
+ * The attributes that some rule reads. Calls with equal values for them have the same chain. Other attributes, such as
+ * a new session for each call, must not fill the cache. `toolNames` must be last: its length varies, so a name could be
  * confused with the next part.
  */
 function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {

@@ -39,15 +39,15 @@ type Branch<Leaf> = {
 };
 
 /**
- * A trie, so that a lookup builds no key. `parts` must be the same for all calls, and calls that agree in them must
- * have the same conditions. Conditions are evaluated on every lookup: their inputs, such as a path or a token count,
- * have too many values to index.
+ * A trie, so that a lookup builds no key. `parts` must be the same for all calls, and calls with equal values for them
+ * must have the same conditions. Conditions are evaluated on every lookup: their inputs, such as a path or a token
+ * count, have too many values to index.
  */
 export class ChainTree<Leaf> {
   /** The sum of the weights given to `add`. */
   size = 0;
   readonly #root = createBranch<Leaf>();
-  /** Tool calls in model responses have other rules. A second root saves every call one more lookup. */
+  /** Tool calls in model responses have different rules. A second root saves every call one more lookup. */
   readonly #fromModel = createBranch<Leaf>();
   readonly #wrappers = createBranch<Leaf>();
 

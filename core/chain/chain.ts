@@ -16,7 +16,7 @@ export type Chain = {
   /** For each rule, the index of its charge and of its known cost in a CallCost. */
   readonly chargeAt: Uint16Array;
   readonly knownAt: Uint16Array;
-  /** Slots of enforced limits that get units back when calls end: concurrency limits and budgets. */
+  /** Rows of the enforced limits that release units when calls end: concurrency limits and budgets. */
   readonly freedByEnds: readonly number[];
   /** Positions of rules that count how long a call runs. */
   readonly timed: readonly number[];
@@ -75,7 +75,7 @@ export function createChain(rules: readonly LimitRule[], slots: ArrayLike<number
   };
 }
 
-/** A part of a complete chain: without the buckets at these positions. */
+/** Returns a partial chain that omits the buckets at these positions. */
 export function chainWithout(whole: Chain, positions: readonly number[]): Chain {
   const isKept = (_: unknown, at: number): boolean => !positions.includes(at);
   const { forbiddenBy, shadowForbiddenBy } = whole;
@@ -83,13 +83,16 @@ export function chainWithout(whole: Chain, positions: readonly number[]): Chain 
   return { ...part, whole, forbiddenBy, shadowForbiddenBy };
 }
 
-/** The complete chain without the rules that have already counted the call. A rule that now allows nothing stays. */
+/** The complete chain without the rules that have already counted the call. Rules whose limit is now 0 are kept. */
 export function chainUncounted(chain: Chain, counted: readonly string[]): Chain {
   const positions = positionsOf(chain.rules, (rule) => counted.includes(rule.id) && !allowsNothing(rule));
   return { ...chainWithout(chain, positions), whole: undefined };
 }
 
-/** The positions whose bucket an earlier position has too, among those not `skipped`. A rule that allows nothing stays. */
+/**
+ * The positions, excluding `skipped`, that duplicate the bucket of an earlier position. Rules with a limit of 0 are
+ * never included.
+ */
 export function repeatedPositionsOf({ rules, slots }: Chain, skipped: readonly number[]): number[] {
   const seen = new Set<number>();
   return [...rules.keys()].filter((at) => {

@@ -28,13 +28,15 @@ export type DecideRequest = {
   readonly metering: Metering;
   /** Set if the front end can lower the call's output cap. If omitted, the cost is fixed. */
   readonly output?: OutputCap | undefined;
-  /** The provider does work that no cap bounds, such as running tools. A strict limit cannot be enforced then. */
+  /**
+   * Whether the provider does work that no cap bounds, such as running tools. If so, strict limits cannot be enforced.
+   */
   readonly isUnbounded?: boolean | undefined;
   /** Why the cost is unreadable or unbounded, and the fix. One sentence, which replaces the general one in a denial. */
   readonly why?: string | undefined;
-  /** For a model without a price that may run on the user's machine: the flag that says so. */
+  /** For an unpriced model that may be self-hosted: the flag that declares it as such. */
   readonly ownServerFlag?: string | undefined;
-  /** The call costs dollars but no tokens, so a limit on tokens allows it only beside a limit in USD. */
+  /** Whether the call costs dollars but no tokens. A token limit then allows it only if a USD limit also applies. */
   readonly isWithoutTokens?: boolean | undefined;
   readonly hold: HoldPolicy;
   /** Identifies the caller in the retry queue: the same caller has the same 32-bit number. */
@@ -46,7 +48,7 @@ export type DecideRequest = {
   readonly weightUnder?: ((rule: LimitRule) => number) | undefined;
 };
 
-/** The summed arguments in millionths, by rule id. An owner receives nothing else of the arguments. */
+/** The summed arguments in millionths, by rule id. An owner receives no other argument data. */
 export type Sums = Readonly<Record<string, number>>;
 
 /** The weight of the call's party in the admission queue of this limit. */

@@ -1,6 +1,6 @@
 // Computes what a call needs from each bucket: the units that are missing, the wait, and what open calls may refund.
 //
-// A call that fits at once is decided without this, unless one of its budgets has a pace.
+// A call that fits immediately bypasses this module, unless one of its budgets has a pace.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -13,7 +13,7 @@ import type { LimitRule } from '../policy/plan.ts';
 import type { Chain } from './chain.ts';
 import { NOT_CHARGED, type ReservationTable } from './reservation-table.ts';
 
-/** What a call needs from one bucket. A demand with `missing > 0` is a shortage. */
+/** A call's demand on one bucket. A demand with `missing > 0` is a shortage. */
 export type Demand = {
   /** Position in the chain. */
   readonly at: number;
@@ -38,7 +38,7 @@ export type Demands =
   | { readonly kind: 'short'; readonly shortages: readonly Demand[] }
   | { readonly kind: 'too-large'; readonly shortages: readonly Demand[] };
 
-/** Which level to check: the current one, or the level after open calls have refunded all that they may. */
+/** Which level to check: the current one, or the level assuming maximum refunds from open calls. */
 export type RoomTime = 'now' | 'later';
 
 /** Reads the buckets and the open reservations of one engine. Charges nothing. */
@@ -91,14 +91,14 @@ export class DemandCalculator {
       const slot = chain.slots[at] as number;
       const amount = cost[chain.chargeAt[at] as number] as number;
       this.#buckets.refill(slot, nowMs);
-      // Units that a pace holds back also become available later.
+      // Units withheld by pacing also become available later.
       const missing =
         amount - (room === 'now' ? this.#available(chain, at, nowMs) : this.#buckets.levelOf(slot));
       return missing <= 0 || (room === 'later' && missing <= this.returnableOf(slot));
     });
   }
 
-  /** What the call is charged at this position: its cost, clamped to the bucket's capacity. */
+  /** The amount charged at this position: its cost, clamped to the bucket's capacity. */
   clampedAmount(chain: Chain, cost: CallCost, at: number): number {
     const slot = chain.slots[at] as number;
     // The hub may lease more than the cluster's own policy gives.
@@ -143,8 +143,8 @@ export class DemandCalculator {
   }
 
   /**
-   * What the call costs at least. A budget also believes the size of the prompt. A rate does not, because it pays off a
-   * call above its burst by itself.
+   * A lower bound on the call's cost. Budgets also take the prompt size into account. Rates do not, because refill pays
+   * off a call that exceeds the burst.
    */
   #knownAmount(chain: Chain, cost: CallCost, at: number): number {
     const known = cost[chain.knownAt[at] as number] as number;
@@ -178,7 +178,7 @@ export class DemandCalculator {
     return isAwaited ? Math.min(typical, amount) : amount;
   }
 
-  /** True if a typical call would fit after open calls have refunded all that they may. */
+  /** True if a typical call would fit assuming maximum refunds from open calls. */
   #fitsTypicalCall(chain: Chain, cost: CallCost, at: number, nowMs: number): boolean {
     const slot = chain.slots[at] as number;
     const left = this.#available(chain, at, nowMs) + this.returnableOf(slot);
@@ -208,8 +208,8 @@ export class DemandCalculator {
   }
 
   /**
-   * The most that open calls may refund to a bucket: what they hold, less what they have certainly used. Computed on
-   * demand, so that allowed calls maintain no sum. Cached, because a flood of denied calls needs the same sum.
+   * The maximum refund to a bucket from open calls: their reservations minus their confirmed usage. Computed on demand,
+   * so that allowed calls maintain no sum. Cached, because a flood of denied calls needs the same sum.
    */
   #returnableHere(slot: Slot): number {
     const reservations = this.#reservations;

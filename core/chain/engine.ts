@@ -1,7 +1,7 @@
 // Reserves and settles the cost of a call over its chain of buckets.
 //
 // A reservation is atomic: every bucket is checked before any is charged. It ends exactly once, in `settle`, which
-// refunds or charges the difference between the estimate and the actual use.
+// refunds or charges the difference between the estimate and the actual usage.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -37,10 +37,12 @@ export type ReserveResult =
 /** The result of `tryReserve` if nothing was reserved. */
 export const NOT_RESERVED: ReservationId = -1;
 
-/** Stands for a used amount that was not reported. */
+/** Sentinel for a usage amount that was not reported. */
 const UNKNOWN = -1;
 
-/** Reserves and settles. Knows no policies: the chain names the buckets, and the amount to charge to each. */
+/**
+ * Reserves and settles costs. It is independent of policies: the chain specifies the buckets and the amounts to charge.
+ */
 export class Engine {
   readonly #buckets: BucketTable;
   readonly #reservations = new ReservationTable();
@@ -74,7 +76,7 @@ export class Engine {
     const shadowed: number[] = [];
     const count = chain.slots.length;
     let i = this.#firstShort(chain, cost, nowMs, 0);
-    // A short bucket does not stop the call if the clamped amount fits, or if its rule is in Shadow mode.
+    // An insufficient bucket does not block the call if the clamped amount fits, or if its rule is in Shadow mode.
     for (; i < count; i = this.#firstShort(chain, cost, nowMs, i + 1)) {
       if (this.#calculator.fits(chain, cost, i, nowMs)) continue;
       if (!chain.rules[i]?.shadow) return this.#shortagesOf(chain, cost, nowMs);
@@ -96,7 +98,7 @@ export class Engine {
       : Math.min(short, this.#calculator.firstAheadOfPace(chain, cost, nowMs, from));
   }
 
-  /** Opens a reservation and charges the full cost. Every bucket must hold it. */
+  /** Opens a reservation and charges the full cost. Every bucket must have enough units. */
   #open(chain: Chain, cost: CallCost, nowMs: number): ReservationId {
     const row = this.#reservations.open(chain, cost, this.#buckets.nextMark(), nowMs);
     this.#buckets.chargeAll(chain, cost);
@@ -133,10 +135,10 @@ export class Engine {
   // Settling
 
   /**
-   * Ends a reservation with the call's actual use, by unit. Returns false, and does nothing, if it had already ended.
+   * Ends a reservation with the call's actual usage, by unit. Returns false, and does nothing, if it had already ended.
    *
    * - Unused units are refunded as far as the bucket would still hold them. Top-ups count from the first top-up.
-   * - Use beyond the reservation is charged, into debt if necessary.
+   * - Usage beyond the reservation is charged, into debt if necessary.
    * - If `actual` is undefined, or an amount is negative or NaN, the reserved amount counts as used.
    * - Concurrency is always released.
    */
@@ -165,7 +167,7 @@ export class Engine {
   }
 
   /**
-   * Settles the top-ups of one bucket, which are refunded first. Returns the part of the reported use that counts
+   * Settles the top-ups of one bucket, which are refunded first. Returns the part of the reported usage that counts
    * against the initial charge. UNKNOWN stays UNKNOWN.
    */
   #closeToppedUp(row: ReservationRow, at: number, reserved: number, reported: number): number {
@@ -189,7 +191,7 @@ export class Engine {
   // While a call is open
 
   /**
-   * Reports the progress of an open call: renews its deadline, and charges use beyond the reservation now. Learned
+   * Reports the progress of an open call: renews its deadline, and charges usage beyond the reservation now. Learned
    * limits are charged `held` if that is more. Both vectors are cumulative. False if the reservation had ended.
    */
   topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, held = usedSoFar): boolean {
@@ -257,8 +259,8 @@ export class Engine {
   }
 
   /**
-   * For a call that a sidecar may start later than now. Until `release`, its token buckets refill only up to their
-   * capacity minus the reserved amount. Call it at most once, right after reserving.
+   * Withholds the units of a call that a sidecar may start later. Until `release`, its token buckets refill only up to
+   * their capacity minus the reserved amount. Call it at most once, right after reserving.
    */
   withhold(reservation: ReservationId, nowMs: number): void {
     this.#withhold(reservation, 1, nowMs);
@@ -323,7 +325,10 @@ export class Engine {
     return this.#calculator.returnableOf(slot);
   }
 
-  /** What an open reservation has charged the running period of the budget at this position; 0 for other limits. */
+  /**
+   * The amount that an open reservation has charged to the current period of the budget at this position; 0 for other
+   * limits.
+   */
   budgetChargeAt(reservation: ReservationId, at: number): number {
     const reservations = this.#reservations;
     const row = reservations.find(reservation);
@@ -334,7 +339,7 @@ export class Engine {
     return isCharged ? Math.max(0, reservations.chargedAt(row, at)) : 0;
   }
 
-  /** What the open reservations since `sinceMs` have charged a bucket, with their top-ups. */
+  /** The total charged to a bucket by open reservations made since `sinceMs`, including top-ups. */
   reservedOf(slot: Slot, sinceMs: number): number {
     const reservations = this.#reservations;
     let units = 0;
@@ -370,7 +375,7 @@ export class Engine {
   }
 }
 
-/** A reported amount as a whole number, or UNKNOWN. For a sum, the report only shows whether the call was made. */
+/** A reported amount as an integer, or UNKNOWN. For a sum, the report only shows whether the call was made. */
 function reportedOf(actual: CostVector | undefined, unit: number, chargeAt: number): number {
   const reported = actual === undefined ? UNKNOWN : toAmount(actual[unit] as number, UNKNOWN);
   return chargeAt >= FIRST_SUM && reported > 0 ? UNKNOWN : reported;

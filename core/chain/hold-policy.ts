@@ -13,8 +13,8 @@ export type HoldPolicy = {
   /** Allows an extended hold while the call waits for running calls to end, or is a retry that arrived on time. */
   readonly hasKnownTimeout?: boolean | undefined;
   /**
-   * Allows an extended hold whatever the call waits for. Set for clients that announce a deadline, drop a denied call,
-   * or sleep without informing the user.
+   * Allows an extended hold regardless of what the call waits for. Set for clients that announce a deadline, drop a
+   * denied call, or sleep without informing the user.
    */
   readonly prefersHold?: boolean | undefined;
   /** A further bound on extended holds, for a client whose timeout is assumed rather than announced. */

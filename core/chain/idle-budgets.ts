@@ -1,7 +1,7 @@
 // Implements `budget.resetAfterIdle`: an idle key starts at 0 again, so its bucket can be evicted.
 //
-// The reset time is saved with a margin, like the use itself. Most calls then need no write, and a restart never makes
-// the reset earlier.
+// The reset time is saved with a margin, like the usage itself. Most calls then need no write, and a restart never
+// makes the reset earlier.
 
 import { isForgettable } from '../bucket/bucket-lifecycle.ts';
 import type { Slot } from '../bucket/bucket-shape.ts';
@@ -27,11 +27,11 @@ function isTooLate({ afterMs, atMs }: IdleEnd, wallMs: number): boolean {
   return atMs > wallMs + 2 * afterMs;
 }
 
-/** Resets the budgets of idle keys. Time is whole monotonic milliseconds. */
+/** Resets the budgets of idle keys. Times are integer monotonic milliseconds. */
 export class IdleBudgets {
   /** True if an active rule has `resetAfterIdle`. Otherwise `called` may be skipped. */
   isOn = false;
-  /** True while there may be calls that this process does not know of yet. No key is reset meanwhile. */
+  /** Whether some calls may not have been reported to this process yet. No key is reset while this is true. */
   isInDoubt = false;
   readonly #buckets: BucketTable;
   readonly #durable: DurableUse | undefined;
@@ -46,7 +46,7 @@ export class IdleBudgets {
     this.#isInUse = isInUse;
   }
 
-  /** Call this before deciding a call. The call counts as activity whatever the decision is. */
+  /** Call this before deciding a call. The call counts as activity regardless of the decision. */
   called({ rules, slots }: Chain, nowMs: number): void {
     for (let at = 0; at < slots.length; at++) {
       const slot = slots[at] as Slot;
@@ -80,7 +80,7 @@ export class IdleBudgets {
       this.#keep(slot, idleMs, nowMs);
   }
 
-  /** The bucket was evicted. */
+  /** Call when the bucket is evicted. */
   forget(slot: Slot): void {
     this.#called.delete(slot);
   }

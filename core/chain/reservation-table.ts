@@ -32,7 +32,7 @@ const INITIAL_ROWS = 64;
 /** Building an index of the rows by bucket costs about as much as this many scans. */
 const SCANS_PER_INDEX = 16;
 
-/** What a running call was charged beyond its reservation, by position in the chain. */
+/** The amounts charged to a running call beyond its reservation, by position in the chain. */
 export type TopUpCharges = {
   readonly amounts: Float64Array;
   /** The mark of each bucket's first top-up. Later top-ups are refunded as if they had been made then. */
@@ -57,12 +57,12 @@ export class ReservationTable {
   /** The scans since `changes` last rose, and the index that replaces further ones. */
   #scanned: { readonly changes: number; scans: number; index?: Map<Slot, ReservationRow[]> } | undefined;
 
-  /** A counter that rises whenever a reservation is opened, reports use or ends. */
+  /** A counter that increments whenever a reservation is opened, reports usage or ends. */
   get changes(): number {
     return this.#changes;
   }
 
-  /** Reservations that are open. */
+  /** The number of open reservations. */
   get size(): number {
     return this.#chains.length - this.#free.length;
   }
@@ -117,7 +117,7 @@ export class ReservationTable {
     return (this.#adjusted[row]?.[at] ?? this.costOf(row)[chargeAt[at] as number]) as number;
   }
 
-  /** The initial charges by position in the chain; undefined if they are those of the cost. */
+  /** The initial charges by position in the chain; undefined if they equal the cost. */
   adjustedOf(row: ReservationRow): Float64Array | undefined {
     return this.#adjusted[row];
   }
@@ -154,7 +154,7 @@ export class ReservationTable {
     return added;
   }
 
-  /** What the call has certainly used so far, by unit; undefined before its first report. */
+  /** The call's confirmed usage so far, by unit; undefined before its first report. */
   usedSoFarOf(row: ReservationRow): CostVector | undefined {
     return this.#usedSoFar[row];
   }

@@ -1,4 +1,4 @@
-// For operations that throw on an expected failure, such as a missing file or an invalid date.
+// A helper for operations that throw on an expected failure, such as a missing file or an invalid date.
 
 /** Returns the result of a synchronous operation, or undefined if it throws. */
 export function attempt<Result>(operation: () => Result): Result | undefined {

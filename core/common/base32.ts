@@ -1,4 +1,4 @@
-// Numbers as text in the alphabet of ULIDs (Crockford's base 32): five bits a character, sorted like the numbers.
+// Crockford's base 32, as used by ULIDs: five bits per character, preserving numeric sort order.
 
 export const ALPHABET = '0123456789ABCDEFGHJKMNPQRSTVWXYZ';
 
@@ -16,7 +16,7 @@ export function toBase32(value: number, length: number): string {
   return text;
 }
 
-/** Decodes the characters from `start` to `end`. The result is meaningless for other text than base 32. */
+/** Decodes the characters from `start` to `end`. The result is meaningless if the input is not base 32. */
 export function fromBase32(text: string, start: number, end: number): number {
   let value = 0;
   for (let index = start; index < end; index += 1)

@@ -10,7 +10,7 @@ export type PeriodName = (typeof PERIODS)[number];
 /** A kind of period in an IANA time zone. */
 export type Calendar = { readonly period: PeriodName; readonly timeZone: string };
 
-/** Whether `periodAt` knows the zone. */
+/** Whether `periodAt` supports the time zone. */
 export function isTimeZone(name: string): boolean {
   return attempt(() => startOf(Temporal.PlainDate.from('1970-01-01'), name)) !== undefined;
 }

@@ -1,6 +1,6 @@
-// Parses JSON text that may be damaged.
+// Parses possibly malformed JSON.
 
-/** The value of a JSON text; undefined if the text is not JSON. Never throws. */
+/** Parses JSON, or returns undefined if it is invalid. Never throws. */
 export function parseJsonText(text: string): unknown {
   try {
     return JSON.parse(text);

@@ -1,19 +1,19 @@
-// How the members of a team share something of which their server has a fixed amount.
+// Divides a fixed server resource among the members of a team.
 //
-// A member leaves three units free for each one that it holds. So it gets at most a quarter, less while others hold
-// much, and a member that holds nothing gets whatever is free. No number of members has to be known.
+// A member must leave three units free for each unit that it holds. It therefore gets at most a quarter, and less under
+// contention, while a member that holds nothing can use whatever is free. The number of members need not be known.
 
 const FREE_PER_HELD = 3;
 
-/** How much more a member may take, if it holds `held` and `free` is left for all. */
+/** How much more a member may acquire, given that it has `held` units and `free` units are available overall. */
 export function freeForMember(free: number, held: number): number {
   return Math.max(0, free - FREE_PER_HELD * held);
 }
 
-/** A capacity as one taker sees it. */
+/** One consumer's view of a shared capacity. */
 export type CapacityShare = {
   readonly free: number;
-  /** Counts the amount even if it is not free. A negative one is given back. */
+  /** Acquires the amount even if it exceeds the free capacity. A negative amount releases capacity. */
   take(amount: number): void;
 };
 
@@ -31,7 +31,7 @@ export class SharedCapacity {
     return this.#used;
   }
 
-  /** `member` is undefined outside a team, where a taker may have all that is free. */
+  /** Returns a member's view. `member` is undefined outside a team, where a consumer may use all free capacity. */
   shareOf(member: string | undefined): CapacityShare {
     const freeOf = (): number =>
       freeForMember(this.#size - this.#used, member === undefined ? 0 : (this.#heldBy.get(member) ?? 0));

@@ -1,6 +1,6 @@
-// Finds what word processors, chats and web pages put into a text in the place of the characters that were typed.
+// Detects look-alike and invisible characters introduced by word processors, chat apps and web pages.
 
-/** `what` is the object of "has". `plain` is the text to write instead. */
+/** A suspicious character. `what` describes it, following "has" in a message. `plain` is the corrected string. */
 export type Oddity = { readonly what: string; readonly plain: string };
 
 /** Cyrillic and Greek letters, and at the same index the Latin ones that they look like. */
@@ -10,7 +10,7 @@ const FOREIGN =
   '\u039f\u03a1\u03a4\u03a7\u03a5\u0396';
 const LATIN = 'aceijopsxyhdABCEHIJKMOPSTXovABEHIKMNOPTXYZ';
 
-/** The kinds of oddity, each with the function that removes it. */
+/** The kinds of suspicious character, each with the function that removes it. */
 const KINDS: readonly (readonly [what: string, toPlain: (text: string) => string])[] = [
   ['an invisible character', withoutInvisible],
   ['a typographic quote', (text) => text.replace(/[“”„‟«»″]/g, '"').replace(/[‘’‚‛‹›′´]/g, "'")],
@@ -19,9 +19,9 @@ const KINDS: readonly (readonly [what: string, toPlain: (text: string) => string
   ['a character that only looks like a plain one', withoutLookAlikes],
 ];
 
-/** Undefined for a text with nothing odd. Accented letters and words of other scripts are not odd. */
+/** Finds a suspicious character, or returns undefined. Accented letters and words in other scripts are accepted. */
 export function findOddity(text: string): Oddity | undefined {
-  // This also keeps the tables of Unicode out of the memory of most processes.
+  // This fast path also avoids loading the Unicode tables in most processes.
   if (isAscii(text)) return undefined;
   const found: string[] = [];
   let plain = text;
@@ -33,7 +33,7 @@ export function findOddity(text: string): Oddity | undefined {
   return found.length === 0 ? undefined : { what: found.join(' and '), plain };
 }
 
-/** The text without its oddities, and without quotes and spaces at its ends. */
+/** Normalizes suspicious characters, and trims surrounding quotes and spaces. */
 export function toBareText(text: string): string {
   const plain = findOddity(text)?.plain ?? text;
   const bare = [...plain].map((character) => !'"\'` '.includes(character));
@@ -63,7 +63,7 @@ function withoutLookAlikes(text: string): string {
     .replace(/\p{L}+/gu, (word) => (/[a-z]/i.test(word) && isAscii(toLatin(word)) ? toLatin(word) : word));
 }
 
-/** The first character that was changed, as `U+201C`; of a letter with a separate accent, the accent. */
+/** The first changed code point, such as `U+201C`. For a decomposed letter, this is the combining accent. */
 function firstChange(before: string, after: string): string {
   const [was, is] = [[...before], [...after]];
   const at = was.findIndex((character, index) => character !== is[index]);

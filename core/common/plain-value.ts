@@ -5,12 +5,12 @@ export function isMap(value: unknown): value is Readonly<Record<string, unknown>
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** The fields of a map; none for anything else, so that rules can look through documents of any shape. */
+/** Returns the value if it is a map, or else an empty map, so that rules can traverse documents of any shape. */
 export function mapOf(value: unknown): Readonly<Record<string, unknown>> {
   return isMap(value) ? value : {};
 }
 
-/** The items of a list; none for anything else. */
+/** Returns the value if it is a list, or else an empty list. */
 export function listOf(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];
 }

@@ -1,9 +1,9 @@
-// Reads amounts, durations and sizes as people write them elsewhere, and spells them as Flyball reads them. The results
-// are only for messages: a value that may mean two things is never guessed. Callers keep those that are valid for them.
+// Converts amounts, durations and sizes from common notations to Flyball's syntax. The results are only suggestions in
+// error messages, so ambiguous values are never guessed. Callers filter out the suggestions that they do not accept.
 
 import { toBareText } from './plain-text.ts';
 
-/** A longer text is no amount. The bound keeps the patterns below cheap. */
+/** Longer strings are not treated as amounts, which keeps the patterns below cheap. */
 const MAX_LENGTH = 48;
 
 const NUMBER = String.raw`([\d.,][\d.,_' ]*?(?:e\+?\d{1,2})?)`;
@@ -30,12 +30,14 @@ const TIME_UNITS: readonly (readonly [RegExp, number])[] = [
   [/^(?:y|years?)$/, 8_760 * HOUR_MS],
 ];
 
-/** The end of a message that gives these spellings; '' if there are none. */
+/** Formats the suggestions as a message suffix, or returns '' if there are none. */
 export function toFix(spellings: readonly string[]): string {
   return spellings.length === 0 ? '' : `; here write ${[...new Set(spellings)].join(' or ')}`;
 }
 
-/** What `10K`, `10,000`, `1.5M`, `$5.00` or `80%` may mean. `10.000` has two meanings. */
+/**
+ * The possible values of inputs such as `10K`, `10,000`, `1.5M`, `$5.00` or `80%`. `10.000` is ambiguous and has two.
+ */
 export function readNumbers(written: unknown): number[] {
   if (typeof written === 'number') return written >= 0 ? [written] : [];
   const text = toWords(written)
@@ -45,14 +47,14 @@ export function readNumbers(written: unknown): number[] {
   return scale(digits, MULTIPLES.find(([names]) => names.test(suffix))?.[1]);
 }
 
-/** `1d` as `24h`, `1.5 hours` and `PT90M` as `1h30m`. A bare number may be seconds or minutes. */
+/** Suggests `24h` for `1d`, and `1h30m` for `1.5 hours` or `PT90M`. A bare number may be seconds or minutes. */
 export function spellDurations(written: unknown): string[] {
   return readDurationsMs(toWords(written))
     .filter((ms) => Number.isSafeInteger(ms))
     .map(toDurationText);
 }
 
-/** `32MB`, `32m` and `32Mi` as `32MiB`. `ending` follows the binary prefix: Kubernetes has none. */
+/** Suggests `32MiB` for `32MB`, `32m` or `32Mi`. `ending` follows the binary prefix, and is empty for Kubernetes. */
 export function spellSizes(written: unknown, ending: 'B' | ''): string[] {
   const [, digits = '', prefix = ''] =
     new RegExp(`^${NUMBER} ?([kmgt]?)i?(?:b|bytes?)?$`).exec(toWords(written)) ?? [];
@@ -63,7 +65,7 @@ export function spellSizes(written: unknown, ending: 'B' | ''): string[] {
   });
 }
 
-/** The spellings of the text of a setting, by the name of its form. */
+/** Suggests corrections for a setting's value, based on the name of its format. */
 export function spellSetting(form: string, text: string): string[] {
   if (form === 'DURATION') return spellDurations(text);
   if (form === 'BYTES') return spellSizes(text, 'B');
@@ -112,7 +114,7 @@ function readDurationsMs(text: string): number[] {
   return [partsMs.reduce<number>((sum, ms) => sum + (ms ?? Number.NaN), 0)];
 }
 
-/** A whole number of milliseconds as a policy has it: `1h30m`. */
+/** Formats integer milliseconds as a policy duration, such as `1h30m`. */
 export function toDurationText(totalMs: number): string {
   const parts = {
     h: Math.floor(totalMs / HOUR_MS),

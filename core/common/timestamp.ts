@@ -7,7 +7,7 @@ export function toTimestamp(wallMs: number): string {
   return Temporal.Instant.fromEpochMilliseconds(Math.ceil(wallMs / 1_000) * 1_000).toString();
 }
 
-/** Milliseconds of a time in RFC 3339; undefined for anything else. */
+/** Parses an RFC 3339 timestamp into epoch milliseconds. Returns undefined if it is invalid. */
 export function parseTimestamp(text: unknown): number | undefined {
   if (typeof text !== 'string') return undefined;
   return attempt(() => Temporal.Instant.from(text).epochMilliseconds);

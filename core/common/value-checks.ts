@@ -1,4 +1,4 @@
-// Predicates for the fields of JSON that another process wrote. Their users load when a sidecar starts, where a schema
+// Predicates for the fields of JSON that another process wrote. They are loaded at sidecar startup, where a schema
 // library would take too much memory (docs/adr/0053-memory-and-start.md).
 
 export type ValueCheck = (value: unknown) => boolean;

@@ -1,6 +1,6 @@
 // Selects the buckets that this process decides on for one call.
 //
-// chain-cache.ts finds all limits that match. This file leaves out those that owners decide on or that have already
+// chain-cache.ts finds all limits that match. This file excludes those that owners decide on or that have already
 // counted the call, and charges nothing for a session that is already active.
 
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -20,7 +20,7 @@ type ChainRequest = Pick<DecideRequest, 'call' | 'cost' | 'terms' | 'countedBy'>
 
 const NO_RULES: readonly LimitRule[] = [];
 
-/** Selects chains for one decider. Time is whole monotonic milliseconds. */
+/** Selects chains for one decider. Times are integer monotonic milliseconds. */
 export class ChainSelector {
   readonly #buckets: BucketTable;
   readonly #chains: ChainCache;
@@ -70,7 +70,7 @@ export class ChainSelector {
     nowMs: number,
   ): readonly number[] {
     const known = terms?.kind === 'granted' ? terms : undefined;
-    // A call with terms returns from an owner. It was counted as demand before it went there.
+    // A call with terms is returning from an owner, and was already counted as demand.
     const demand = { call, cost, isNew: isNew && terms === undefined };
     return shared.filter((at) => {
       const rule = rules[at] as LimitRule;
@@ -93,8 +93,8 @@ export class ChainSelector {
 }
 
 /**
- * The local chain with each bucket once, as the engine requires. All `remote` positions stay in its whole chain: members
- * that share an overflow bucket here may have buckets of their own at the owner.
+ * The local chain with each bucket once, as the engine requires. All `remote` positions stay in its whole chain:
+ * members that share an overflow bucket here may have their own buckets at the owner.
  */
 function withDistinctSlots(whole: Chain, remote: readonly number[]): Chain {
   const repeated = repeatedPositionsOf(whole, remote);

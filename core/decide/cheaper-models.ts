@@ -13,7 +13,7 @@ export type ModelOffer = CheaperModel & {
   readonly spentPercent: number | undefined;
 };
 
-/** A call gets another model, or would get it if the policy were not in Shadow mode. */
+/** A model substitution that was applied to a call, or would have been outside Shadow mode. */
 export type ModelChange = {
   readonly from: string;
   readonly to: string;
@@ -22,12 +22,12 @@ export type ModelChange = {
   readonly limit: string;
   /** The entry's threshold. If less is spent, the budget had denied the call with a more expensive model. */
   readonly fromSpentPercent: number;
-  /** Omitted if unknown. */
+  /** The percentage of the budget that is spent. Omitted if unknown. */
   readonly spentPercent?: number;
   readonly isShadow: boolean;
 };
 
-/** What a replacement model must support to serve the call. */
+/** The capabilities that a replacement model must support to serve the call. */
 export type ModelNeeds = {
   /** An upper bound, cached tokens included. */
   readonly inputTokens: number;
@@ -72,9 +72,7 @@ export function isCheaper(price: Price, than: Price): boolean {
   return input <= 0 && output <= 0 && input + output < 0;
 }
 
-/**
- * False if the price table shows that the model of `price` cannot serve a call written for the model of `requested`.
- */
+/** Whether the model of `price` can serve a call written for the model of `requested`, according to the price table. */
 export function canTake(price: Price, requested: Price, needs: ModelNeeds): boolean {
   const { inputTokens, leastOutputTokens, tier = '' } = needs;
   const { maxInputTokens = inputTokens, maxOutputTokens = leastOutputTokens } = price;

@@ -53,10 +53,16 @@ export type DeciderCounts = {
 export type DeciderBounds = KeyBounds & { readonly maxChains: number };
 
 /**
- * Enforces all limits of one process. Has no I/O and no clock: `nowMs` is whole monotonic milliseconds.
+ * Enforces all limits of one process. Has no I/O and no clock: `nowMs` is integer monotonic milliseconds.
  *
  * Call `wake` at `nextWakeMs`, and after every `settle`, `giveUp`, `sweep` and `apply`. Any other method may change
  * `nextWakeMs`.
+ *
+ * @example
+ * decider.apply(policySet, nowMs);
+ * const decision = decider.decide(request, nowMs);
+ * // Once an allowed call has finished:
+ * if (decision.kind === 'allow') decider.settle(decision.reservation, actual, endMs);
  */
 export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   readonly #buckets = new BucketTable();
@@ -68,13 +74,13 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   readonly #selector: ChainSelector;
   /** Lets the owner of shared limits lease shares of them. */
   readonly ownerBuckets: OwnerBuckets;
-  /** Applies extra amounts, resets and corrections to budgets. */
+  /** Applies top-ups, resets and corrections to budgets. */
   readonly budgets: BudgetEditor;
   /** Resets and evicts keys under `resetAfterIdle`. */
   readonly idle: IdleBudgets;
-  /** Open calls. Release a withheld one before it is settled. */
+  /** Operations on open reservations. A withheld reservation must be released before it is settled. */
   readonly reservations: Pick<Engine, 'renew' | 'withhold' | 'release' | 'budgetChargeAt'> = this.#engine;
-  /** As of the last `setWallClock`. */
+  /** The wall clock as of the last `setWallClock`. */
   readonly wallClock: Readonly<Pick<PolicyClock, 'wallMs' | 'nextResetWallMs' | 'nextExpiryWallMs'>> =
     this.#clock;
   readonly standings = new Standings(this.#buckets, {
@@ -83,13 +89,16 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   });
   /** The shares leased to this process. If undefined, every call under a shared limit reserves at the limit's owner. */
   readonly shared: Shared | undefined;
-  /** Undefined if no use is saved. What is `due` must be saved, atomically, before an allowed call is sent. */
+  /**
+   * Tracks usage to persist; undefined if persistence is off. `due` records must be saved atomically before an allowed
+   * call is sent.
+   */
   readonly durable: DurableUse | undefined;
   #policySet: PolicySet | undefined;
 
   /**
-   * `past.saved` is the use that the previous run saved, empty on the first run. If it is set, the use of budgets and
-   * slow buckets persists across restarts, provided that the caller saves what is due.
+   * `past.saved` is the usage that the previous run saved, empty on the first run. If it is set, the usage of budgets
+   * and slow buckets persists across restarts, provided that the caller saves what is due.
    */
   constructor(bounds: DeciderBounds, past: Past = {}, Shared?: new (tables: LimitTables) => Shared) {
     const sharing = past.isShared === true ? this.#engine : undefined;
@@ -194,7 +203,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     if (request.call.isFromModel && request.terms === undefined && (chain.whole ?? chain).rules.length === 0)
       return this.#allow(request, chain, NOT_RESERVED, undefined);
 
-    // Most calls fit as they are.
+    // Fast path: most calls fit without adjustment.
     const atOnce = this.#engine.tryReserve(chain, request.cost, nowMs);
     if (atOnce !== NOT_RESERVED) {
       if (chain.sessions.length > 0)
@@ -333,7 +342,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
 
   // Open calls
 
-  /** Ends a reservation and charges the actual use; undefined means as reserved. False if it had already ended. */
+  /** Ends a reservation and charges the actual usage; undefined means as reserved. False if it had already ended. */
   settle(reservation: ReservationId, actual: CostVector | undefined, nowMs: number): boolean {
     const chain = this.#engine.chainOf(reservation);
     const startedAtMs = this.#engine.startedAtMs(reservation);
@@ -400,7 +409,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
    * `nextResetWallMs` before any other method. Until the first call, the wall clock is assumed to equal `nowMs`.
    */
   setWallClock(nowMs: number, wallMs: number): void {
-    // This comes first: the amount of an override that ends with a period must excuse no overrun in the next.
+    // Do this first, so that an override that expires with a period does not excuse an overrun in the next one.
     const changed = this.#clock.changeAt(wallMs);
     if (changed !== undefined) this.#activate(changed, nowMs);
     const isNewPeriod = wallMs >= this.#buckets.nextResetWallMs;
@@ -445,17 +454,17 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     };
   }
 
-  // Saving use
+  // Persisting usage
 
   /**
-   * Loads the saved use of budgets that other processes spend too. Call it before `apply`, which creates the buckets.
+   * Loads the saved usage of budgets that other processes spend too. Call it before `apply`, which creates the buckets.
    */
   remember(saved: readonly UseRecord[]): void {
     this.#keys.remember(saved);
   }
 
   /**
-   * Loads the saved use of budgets that other processes spend too: of all budgets if `isAll`, and of each budget
+   * Loads the saved usage of budgets that other processes spend too: of all budgets if `isAll`, and of each budget
    * created before the next `durable.due`. No other process may change them until that use is saved.
    */
   adoptUse(find: FindUse, isAll: boolean, nowMs: number): void {
@@ -487,7 +496,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       const slot = slots[at] as number;
       if (level === undefined) continue;
       if (!this.#buckets.shares.has(slot)) mirrorLevel(this.#buckets, slot, level, nowMs);
-      // Unlike the share of a rate, leased slots get no answer with each grant.
+      // Unlike rate shares, leased slots do not get a reply with each grant.
       else if (this.#buckets.isGauge(slot))
         this.standings.setElsewhere(slot, level - this.#buckets.levelOf(slot));
     }

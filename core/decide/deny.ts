@@ -16,7 +16,7 @@ import { type LimitRule, policyOf } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
 import type { Restriction } from '../policy/restriction.ts';
 
-/** Most characters of a model name that a message repeats. */
+/** Maximum length of a model name that a message repeats. */
 const MAX_MODEL = 80;
 
 const RATE_REASONS: Readonly<Record<Unit, Reason>> = {
@@ -143,7 +143,7 @@ function describeMissingPrice(model: string): string {
   return withLink.length <= MAX_DETAIL_LENGTH ? withLink : detail;
 }
 
-/** Denies a call that costs dollars but no tokens, if only limits on tokens would stand for its cost. */
+/** Denies a call that costs dollars but no tokens, if only token limits would cover its cost. */
 export function denyWithoutTokens(chain: Chain, mode: Mode): Denial | undefined {
   const isShadow = mode === 'Shadow';
   const { rules } = chain.whole ?? chain;
@@ -172,7 +172,7 @@ export function quoteModel(model: string): string {
   return `"${model.slice(0, MAX_MODEL).replaceAll(/[^\w.:@/+-]/g, '?')}"`;
 }
 
-/** The wait if the real one is unknown: 1 to 5 s by the caller's hash, so that callers do not retry together. */
+/** The fallback wait when the actual one is unknown: 1 to 5 s, jittered by the caller's hash to spread out retries. */
 function spreadWaitMs(callerHash: number): number {
   return 1_000 + Math.floor((4_000 * (callerHash >>> 0)) / 2 ** 32);
 }
@@ -182,7 +182,7 @@ export function denyMissingPolicies(callerHash: number): Denial {
   return unavailable('POLICIES_MISSING', callerHash, 'No policies have been received yet.');
 }
 
-/** Denies a call because the use of one of its budgets cannot be saved. */
+/** Denies a call because the usage of one of its budgets cannot be saved. */
 export function denyUnsaved(callerHash: number): Denial {
   const detail = 'What a budget spends cannot be saved, so nothing may be spent: a disk may be full.';
   return unavailable('STATE_NOT_SAVED', callerHash, detail);

@@ -21,19 +21,19 @@ export type ModelRequest = Pick<DecideRequest, 'call' | 'cost' | 'metering' | 'o
   readonly role: ModelRole | 'requested';
 };
 
-/** Such a request, and the limits that apply to it. */
+/** A single-model request and the limits that apply to it. */
 export type LimitedModel = ModelRequest & { readonly rules: readonly LimitRule[] };
 
 /** Buckets that count the same models. */
 export type ModelGroup = {
-  /** By `bucketIdOf`. */
+  /** Bucket ids, as returned by `bucketIdOf`. */
   readonly buckets: readonly string[];
   readonly models: readonly { readonly model: string; readonly role: ModelRequest['role'] }[];
   /** If the group counts a model that the provider chooses: the `match.models` of its limits. */
   readonly globs: readonly string[] | undefined;
 };
 
-/** What to reserve for a group. */
+/** The reservation request for a group. */
 export type GroupRequest = Omit<ModelRequest, 'role'> &
   Pick<DecideRequest, 'countedBy'> & { readonly group: ModelGroup };
 
@@ -50,7 +50,7 @@ export function nextGroup(
   const kindOf = (bucket: Bucket): string =>
     JSON.stringify([bucket.models.map((each) => models.indexOf(each)), globsOf(bucket)]);
   const same = open.filter((bucket) => kindOf(bucket) === kindOf(first));
-  // A model without a price stands for the group, so that a limit in dollars reports it.
+  // Prefer an unpriced model as the group's representative, so that a USD limit reports it.
   const { call, metering, ownServerFlag, rules } = first.models.reduce((found, each) =>
     found.metering === 'complete' && each.metering !== 'complete' ? each : found,
   );
@@ -72,7 +72,7 @@ function bucketsOf(models: readonly LimitedModel[]): Bucket[] {
   const buckets = new Map<string, Bucket>();
   for (const each of models)
     for (const rule of each.rules) {
-      // The requested model already stands for an unknown one in a limit that does not select by model.
+      // The requested model already covers an unknown one in a limit that does not select by model.
       if (isUnknown(each) && rule.match.models === undefined && rule.match.when === undefined) continue;
       const id = bucketIdOf(rule, each.call);
       buckets.getOrInsert(id, { id, rule, models: [] }).models.push(each);
@@ -88,7 +88,9 @@ function globsOf({ rule, models }: Bucket): readonly string[] | undefined {
   return models.some(isUnknown) ? rule.match.models : undefined;
 }
 
-/** Reserves for the most expensive model. The lower bounds stay those of the first, because no other may run. */
+/**
+ * Reserves for the most expensive model. The lower bounds come from the first model, because the others might not run.
+ */
 function highestCost(models: readonly ModelRequest[]): Pick<ModelRequest, 'cost' | 'output'> {
   const cost = Array.from(models[0]?.cost ?? [], (amount, at) =>
     at < KNOWN_LEARNED ? Math.max(...models.map((each) => each.cost[at] ?? 0)) : amount,
@@ -117,8 +119,8 @@ export function hasRequestedModel({ models }: ModelGroup): boolean {
 }
 
 /**
- * What a group is charged for a call that used `whole`. Without `parts` it is not known which models ran, so every
- * group is charged everything. The requested model counts the request even if a fallback served it. Responses do
+ * The charge to a group for a call whose total usage is `whole`. Without `parts` it is not known which models ran, so
+ * every group is charged everything. The requested model counts the request even if a fallback served it. Responses do
  * not report time by model, so each group that is charged at all is charged the time of the whole call.
  */
 export function actualOfGroup(
@@ -154,7 +156,7 @@ function counts({ models, globs }: ModelGroup, { requested, served, isBeside }: 
   });
 }
 
-/** Adds to the denial of a group's limit which model it is about, if that is not the requested one. */
+/** Adds the affected model to a group's denial, unless it is the requested model. */
 export function toGroupDenial(denial: Denial, group: ModelGroup): Denial {
   const [first] = group.models;
   if (first === undefined || first.role === 'requested' || denial.detail !== '') return denial;

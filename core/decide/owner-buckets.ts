@@ -4,17 +4,17 @@ import type { Slot } from '../bucket/bucket-shape.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { LimitTables } from './shared-buckets.ts';
 
-/** The decider's tables, and what an owner needs of its queue and its saved use. */
+/** The decider's tables, plus the queue and persistence operations that an owner needs. */
 export type DeciderTables = LimitTables & {
   /** True if calls are held on this bucket. */
   isAwaited(slot: Slot): boolean;
-  /** The bucket has got units back, so the calls that are held on it may fit. */
+  /** Call when units were returned to the bucket, so that its held calls are retried. */
   freed(slot: Slot, nowMs: number): void;
   /** Marks the bucket as charged. See `DurableUse.touch`. */
   touch(slot: Slot): void;
 };
 
-/** Tracks which buckets have leased shares. Time is whole monotonic milliseconds. */
+/** Tracks which buckets have leased shares. Times are integer monotonic milliseconds. */
 export class OwnerBuckets {
   readonly tables: DeciderTables;
   readonly #leased = new Set<Slot>();
@@ -33,7 +33,7 @@ export class OwnerBuckets {
     this.#leased.add(slot);
   }
 
-  /** No sidecar holds a share of this bucket any more. */
+  /** Call when no sidecar has a share of this bucket any more. */
   unpin(slot: Slot): void {
     this.#leased.delete(slot);
     this.tables.standings.setElsewhere(slot, undefined);

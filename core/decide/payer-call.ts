@@ -1,4 +1,4 @@
-// A call as it counts for a payer: the same call, with the payer's identity, under the payer's limits.
+// Builds the copy of a call that is charged to a payer, using the payer's identity and limits.
 
 import type { Call } from '../call/call.ts';
 import type { Payer } from '../call/delegation.ts';
@@ -15,7 +15,7 @@ export function bucketIdOf(rule: LimitRule, call: Call): string {
   return `${rule.id}\n${key.trust}\n${keyText(key)}`;
 }
 
-/** The call under those of the payer's `rules` whose bucket is not among the `charged` ones. */
+/** Returns the payer's copy of the call, restricted to the `rules` whose buckets are not already `charged`. */
 export function toPayerCall(
   call: Call,
   { policies, ...identity }: Payer,
@@ -32,7 +32,7 @@ export function toPayerCall(
   return { ...paid, payerRules: payerRules.map(memberIdOf) };
 }
 
-/** The denial of a payer's limit, as the called agent gets it. */
+/** Converts a denial by a payer's limit into the denial returned to the called agent. */
 export function toPayerDenial(denial: Denial): Denial {
   return { ...denial, detail: `${denial.detail} ${PAYER_DETAIL}`.trimStart() };
 }
@@ -43,8 +43,8 @@ export function isOfPayer(detail: string): boolean {
 }
 
 /**
- * The payer's message already has a slot and a session. If the called agent needed another slot, it could wait for the
- * call that waits for it.
+ * The payer's message already has a slot and a session. If the called agent needed another slot, it could deadlock with
+ * its caller.
  */
 function isPassedOn({ unit, per }: LimitRule): boolean {
   return unit !== 'Concurrency' && unit !== 'Sessions' && !per.includes('pod');

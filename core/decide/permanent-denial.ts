@@ -1,4 +1,4 @@
-// The checks that deny a call whatever the levels of its buckets are, in the order in which they apply.
+// The checks that deny a call regardless of bucket levels, in the order in which they apply.
 
 import type { Chain } from '../chain/chain.ts';
 import type { DecideRequest } from '../chain/decide-request.ts';
@@ -7,7 +7,7 @@ import type { Mode } from '../policy/policy.ts';
 import { denyUnsummed } from './argument-sum.ts';
 import { denyForbidden, denyUnbounded, denyUnkeyed, denyUnmetered, denyWithoutTokens } from './deny.ts';
 
-/** The denial by the rules of this mode that no wait can change, if any. */
+/** Returns a denial that waiting cannot resolve, if any rule of this mode causes one. */
 export function findPermanentDenial(request: DecideRequest, chain: Chain, mode: Mode): Denial | undefined {
   const { call, cost, isUnbounded, isWithoutTokens, why } = request;
   return (

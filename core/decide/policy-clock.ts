@@ -1,5 +1,5 @@
-// The wall clock of a decider, and the overrides that have expired by it. An expiry is an edit of the policies that
-// each process makes by itself, so it needs no connection. Like periods, it follows a clock that is set back.
+// The decider's wall clock, which also expires overrides. Each process applies an expiry locally as a policy edit, so
+// no connection is needed. Like budget periods, expiry follows a clock that is set back.
 
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { expiriesOf, unexpiredAt } from '../key/overrides.ts';
@@ -26,7 +26,7 @@ export class PolicyClock {
     return Math.min(this.#buckets.nextResetWallMs, this.nextExpiryWallMs);
   }
 
-  /** Takes new policies. Returns them without the overrides that have expired. */
+  /** Stores new policies, and returns them with expired overrides removed. */
   take(written: PolicySet, wallMs: number): PolicySet {
     this.#written = written;
     this.#expiries = expiriesOf(written.rules);

@@ -7,14 +7,14 @@ import type { Mode } from '../policy/policy.ts';
 import { isInScope } from '../policy/tenant-scope.ts';
 import { RecentTable } from '../runaways/recent-table.ts';
 
-/** The start time is kept for at least this many sessions: those that called last, whether denied or not. */
+/** Start times are kept for at least this many of the most recently active sessions, including denied ones. */
 export const REMEMBERED_SESSIONS = 10_000;
 
 /** The ages of the sessions of one process. Uses the wall clock, which keeps running while a laptop sleeps. */
 export class SessionBounds {
   readonly #beganAtMs = new RecentTable<number, string>(REMEMBERED_SESSIONS);
 
-  /** Call this for every call. The first call starts its session, whatever the decision is. */
+  /** Call this for every call. The first call starts its session, regardless of the decision. */
   begin(call: Call, wallMs: number): void {
     const key = keyOf(call);
     if (this.#beganAtMs.get(key) === undefined) this.#beganAtMs.set(key, wallMs);
@@ -50,7 +50,7 @@ function denialBy(
 
 /**
  * Includes agent and verified user, so that a caller cannot age another's session by using its id first. Namespace and
- * pod differ only in a simulation, which plays the calls of many processes.
+ * pod differ only in a simulation, which replays the calls of many processes.
  */
 function keyOf({ tenant, pod, agent, user, userVerified, session }: Call): string {
   return `${tenant}\n${pod}\n${agent}\n${userVerified ? user : ''}\n${session}`;

@@ -6,7 +6,7 @@ import { type CostVector, createCostVector, UNIT_INDEX } from '../call/unit.ts';
 
 /** How a call ended, as far as charging is concerned. */
 export type CallEnding =
-  /** It never reached the upstream. */
+  /** The call never reached the upstream. */
   | { readonly kind: 'unsent' }
   /** The upstream returned an error, or failed before its first byte, and reported no usage. */
   | { readonly kind: 'failed' }
@@ -48,5 +48,5 @@ export function timedActualOf(ending: CallEnding | undefined, ranMs: number): Co
   return actual;
 }
 
-/** The use of a call that was never sent. Do not modify it. */
+/** The usage of a call that was never sent. Do not modify it. */
 export const UNSENT: CostVector = actualOf({ kind: 'unsent' });

@@ -16,21 +16,28 @@ export type LimitTables = {
   reservedOf(slot: Slot, sinceMs: number): number;
 };
 
-/** Keeps the units that this process may spend of shared buckets. Time is whole monotonic milliseconds. */
+/**
+ * Tracks this process's leased shares of shared buckets. Times are integer monotonic milliseconds.
+ *
+ * @example
+ * shared.beforeSettling(chain.slots, nowMs);
+ * engine.settle(reservation, actual, nowMs);
+ * shared.afterSettling(chain.slots, startedAtMs, nowMs);
+ */
 export interface SharedBuckets {
   /** Activates these rules. */
   apply(rules: readonly LimitRule[], nowMs: number): void;
   /** True if this process can decide the call under this bucket; false if it must reserve at the bucket's owner. */
   isLocal(rule: LimitRule, slot: Slot, demand: SharedDemand, nowMs: number): boolean;
-  /** The owner is unavailable, and `failureMode` lets this process enforce the whole limit alone. */
+  /** Call when the owner is unavailable, and `failureMode` lets this process enforce the whole limit alone. */
   takeOver(slot: Slot, nowMs: number): void;
-  /** A call with these buckets is about to be settled. */
+  /** Call before settling a call that uses these buckets. */
   beforeSettling(slots: Int32Array, nowMs: number): void;
-  /** The call that was allowed at `sinceMs` is settled. Its refunds are passed on to the owners. */
+  /** Call after settling a call that was allowed at `sinceMs`. Forwards its refunds to the owners. */
   afterSettling(slots: Int32Array, sinceMs: number, nowMs: number): void;
   /** Calls `look` as if this process held all remaining units of these buckets. */
   lookAtAll<T>(slots: Iterable<Slot>, look: () => T): T;
-  /** True while the bucket must keep its slot. */
+  /** Whether the bucket must not be evicted. */
   isPinned(slot: Slot): boolean;
 }
 

@@ -1,4 +1,4 @@
-// Answers questions about tools from the active policies, for front ends that have no call to decide yet.
+// Queries on the tool rules of the active policies, for front ends that have no call to decide yet.
 
 import type { Call } from '../call/call.ts';
 import type { Denial, PolicyName } from '../denial/denial.ts';
@@ -10,7 +10,7 @@ import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
 import { readsAttribute, toolsNamedBy } from '../policy/when/when.ts';
 import { denyRestricted } from './deny.ts';
 
-/** A tool that is denied whatever its arguments are. `hides`: a denying policy also removes it from model requests. */
+/** A tool that is denied regardless of its arguments. `hides`: a denying policy also removes it from model requests. */
 export type RestrictedTool = { readonly denial: Denial; readonly hides: boolean };
 
 /** When a call becomes a task, and how long its result is kept. */
@@ -25,21 +25,21 @@ type ToolGlobs = {
 
 /** The tool rules of one policy set. Immutable. */
 export class ToolPolicies {
-  /** Some rule, enforced or Shadow, can apply to a tool call in a model's response. */
+  /** Whether any rule, enforced or Shadow, can apply to a tool call in a model's response. */
   readonly readsToolCallsInAnswers: boolean;
   /** The first policy that has such a rule, enforced ones first. */
   readonly toolCallPolicy: PolicyName | undefined;
   /** Like `readsToolCallsInAnswers`, for enforced rules only. */
   readonly enforcesToolCallsInAnswers: boolean;
-  /** Some rule, enforced or Shadow, distinguishes tools from each other or from other calls. */
+  /** Whether any rule, enforced or Shadow, distinguishes tools from each other or from other calls. */
   readonly hasToolRules: boolean;
   /** Like `hasToolRules`, for enforced rules only. */
   readonly hasEnforcedToolRules: boolean;
-  /** Some enforced policy removes denied tools from model requests. */
+  /** Whether any enforced policy removes denied tools from model requests. */
   readonly hidesTools: boolean;
-  /** Some policy, enforced or Shadow, has `restrictedActions`. */
+  /** Whether any policy, enforced or Shadow, has `restrictedActions`. */
   readonly restrictsActions: boolean;
-  /** Some enforced policy turns long calls into tasks. */
+  /** Whether any enforced policy turns long calls into tasks. */
   readonly hasLongRunning: boolean;
   readonly #globs: ToolGlobs;
   readonly #unconditional: readonly Restriction[];
@@ -80,7 +80,7 @@ export class ToolPolicies {
     return has(denied) || (has(limited) && allowed.every(has));
   }
 
-  /** Undefined unless an enforced policy denies every call of this tool. */
+  /** Returns the restriction if an enforced policy denies every call to this tool; otherwise undefined. */
   restrictionOf(call: Call): RestrictedTool | undefined {
     const all = this.#unconditional.filter(({ covers }) => covers(call));
     const [first] = all;
@@ -128,7 +128,7 @@ function restrictsAgentTools(rule: ToolRule): boolean {
   return rule.agentTools === 'All' && (globs.length > 0 || rule.allowed !== undefined);
 }
 
-/** Whether the limit tells tools from each other, or from other calls. */
+/** Whether the limit distinguishes tools from each other, or from other calls. */
 export function isAboutTools(rule: LimitRule): boolean {
   const { when } = rule.match;
   return (

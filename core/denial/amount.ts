@@ -1,4 +1,4 @@
-// Formats amounts: as whole numbers that every encoding can carry, and as text for people.
+// Formats amounts: as integers that every encoding can carry, and as text for display.
 
 import type { Unit } from '../call/unit.ts';
 import { toUsd } from '../call/usd.ts';
@@ -6,15 +6,13 @@ import { toUsd } from '../call/usd.ts';
 /** RFC 9651 integers have at most 15 digits. */
 const MAX_WHOLE = 999_999_999_999_999;
 
-/**
- * An amount as a whole number that every encoding can carry: rounded down, from 0 to 10^15 - 1. NaN becomes 0.
- */
+/** An amount as an integer that every encoding can carry: rounded down, from 0 to 10^15 - 1. NaN becomes 0. */
 export function toWhole(amount: number): number {
   if (!(amount > 0)) return 0;
   return Math.min(Math.floor(amount), MAX_WHOLE);
 }
 
-/** An amount as read in a sentence: dollars for micro-dollars, seconds for milliseconds of compute. */
+/** Formats an amount for display, converting micro-dollars to dollars and compute milliseconds to seconds. */
 export function toWords(unit: Unit, amount: number): string {
   const whole = toWhole(amount);
   if (unit === 'USD') return toUsd(whole);

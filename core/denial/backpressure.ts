@@ -14,7 +14,7 @@ import { countedViolations, maxPerCallOf } from './violation.ts';
 export type DenialScope = FixedPart | 'policy';
 
 type PolicyReference = {
-  /** Null for a ClusterRateLimitPolicy. */
+  /** The policy's namespace, or null for a ClusterRateLimitPolicy. */
   readonly namespace: string | null;
   readonly name: string;
   /** The name of the limit within the policy; null if the policy itself is the cause, as for a restricted tool. */
@@ -50,7 +50,7 @@ export type Backpressure = {
   readonly retryAfterMs: number | null;
   readonly scope: DenialScope | null;
   readonly policy: PolicyReference | null;
-  /** The binding limit; null if its numbers are not the cause. */
+  /** The binding limit; null if the denial was not caused by insufficient capacity. */
   readonly limit: LimitReading | null;
   /** Violated limits, the binding one first; at most eight. */
   readonly violations: readonly { readonly policy: PolicyReference; readonly limit: LimitReading }[];
@@ -60,7 +60,7 @@ export type Backpressure = {
 
 export type BackpressureContext = {
   readonly decisionId: string;
-  /** How often the caller has sent this call, this time included; at least 1. */
+  /** The attempt number of this call, starting at 1. */
   readonly attempt: number;
 };
 

@@ -76,31 +76,35 @@ export type Reason = (typeof REASONS)[number];
 
 /** A policy, at the revision that was active. */
 export type PolicyName = {
-  /** Undefined for a ClusterRateLimitPolicy. */
+  /** The policy's namespace, or undefined for a ClusterRateLimitPolicy. */
   readonly namespace: string | undefined;
   readonly name: string;
   readonly revision: number;
 };
 
 /**
- * A policy as records, metrics and views write it: `namespace/name`, or `/name` for a ClusterRateLimitPolicy, as in
- * Kubernetes. A bare name could be confused with the labels `none` and `other`.
+ * Formats a policy name for records, metrics and views: `namespace/name`, or `/name` for a ClusterRateLimitPolicy, as
+ * in Kubernetes. A bare name could be confused with the labels `none` and `other`.
  */
 export function policyLabel({ namespace = '', name }: Pick<PolicyName, 'namespace' | 'name'>): string {
   return `${namespace}/${name}`;
 }
 
 /**
- * A limit in text for people: `policy/limit`, as in denials, after its namespace unless that is `default`. `policy` is
- * a `policyLabel`.
+ * The display name of a limit: `policy/limit`, as in denials, prefixed with its namespace unless that is `default`.
+ * `policy` is a `policyLabel`.
  */
 export function limitLabel(policy: string, limit: string): string {
   return `${policy.replace(/^default\//, '')}/${limit}`;
 }
 
-/** What makes a call wait beyond what is left and what it requests. A cause that does not apply is absent or 0. */
+/**
+ * Causes of a wait that the remaining and requested amounts do not explain. Each is absent or 0 if it does not apply.
+ */
 export type WaitCauses = {
-  /** The calls that go first under this limit: held calls, and denied calls that are expected to retry. */
+  /**
+   * The number of calls ahead in the queue under this limit: held calls, and denied calls that are expected to retry.
+   */
   readonly ahead?: number;
   /** The units that earlier calls used beyond what was left. */
   readonly debt?: number;
@@ -122,7 +126,7 @@ export type Violation = WaitCauses & {
   readonly windowSeconds: number;
   /** For a budget: its calendar period. `windowSeconds` only approximates the period's length. */
   readonly period?: PeriodName;
-  /** What is left now, never below 0. */
+  /** The remaining units, never below 0. */
   readonly remaining: number;
   readonly requested: number;
   /** The most that one call may cost: the bucket's capacity. If absent, it equals `quota`. */
@@ -139,6 +143,6 @@ export type Denial = {
   readonly violations: readonly Violation[];
   /** The policy that caused the denial without a limit: by a tool restriction, a stop or a runaway rule. */
   readonly policy?: PolicyName;
-  /** More for the caller than the reason gives: one plain sentence, without any text from the caller. */
+  /** Additional explanation for the caller: one plain sentence, with no caller-supplied text. */
   readonly detail: string;
 };

@@ -34,7 +34,7 @@ export type DenyClassRule = {
   readonly retryable: boolean;
 };
 
-/** Delay-seconds that every client can hold (RFC 9111, 1.2.2: at least 2^31). */
+/** The largest delay-seconds value that all clients support (RFC 9111, 1.2.2: at least 2^31). */
 export const MAX_WAIT_MS = 2_147_483_647_000;
 
 const NO_WAIT: RetryAfterRule = { kind: 'none' };
@@ -120,8 +120,8 @@ export type ReasonRule = {
   /** The classes that may carry the reason. */
   readonly classes: readonly DenyClass[];
   /**
-   * True if the numbers of the violated limits are the cause. Otherwise a denial may still name a limit whose level is
-   * irrelevant, such as a USD limit for a model without a price.
+   * True if insufficient capacity in the violated limits is the cause. Otherwise a denial may still name a limit whose
+   * level is irrelevant, such as a USD limit for a model without a price.
    */
   readonly byNumbers: boolean;
   /** One sentence, sent to the caller if the denial has no `detail`. */

@@ -6,13 +6,13 @@ import type { Denial, PolicyName, Violation } from './denial.ts';
 /** How much of a denial is shown. */
 type DenialShape = { readonly violations: number; readonly nameLength: number };
 
-/** Most violations that any signal lists. */
+/** Maximum number of violations that any signal lists. */
 export const MAX_VIOLATIONS = 8;
 
 /** A longer detail is truncated. */
 export const MAX_DETAIL_LENGTH = 200;
 
-/** From the most to the least: fewer violations first, then shorter names. */
+/** Ordered from most to least detailed: violations are dropped first, then names are shortened. */
 const SHAPES: readonly [DenialShape, ...DenialShape[]] = [
   { violations: MAX_VIOLATIONS, nameLength: 253 },
   { violations: 4, nameLength: 253 },
@@ -66,7 +66,7 @@ function shapePolicy({ namespace, name, revision }: PolicyName, nameLength: numb
   };
 }
 
-/** Printable ASCII of at most maxLength characters; anything else becomes `?`, a cut text ends in `~`. */
+/** Printable ASCII of at most maxLength characters; anything else becomes `?`, and a truncated string ends in `~`. */
 function toPlain(text: string, maxLength: number): string {
   const cut = text.length > maxLength ? `${text.slice(0, maxLength - 1)}~` : text;
   return cut.replace(/[^\x20-\x7e]/g, '?');

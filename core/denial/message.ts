@@ -28,7 +28,7 @@ const PACE = 'That is the pace of the limit: it is spread over its period, and m
 const PAUSE = 'the upstream is failing or has asked for a pause, so calls to it are paused';
 const LOWERED = 'The upstream is slow, failing or near its own limit, so this limit is lowered for now.';
 
-/** The most limits that a text names. */
+/** Maximum number of limits listed in a message. */
 const MAX_NAMED = 3;
 
 /** Words that make a framework give up. A name that contains one is omitted if waiting helps. */
@@ -49,8 +49,8 @@ export function toMessage(denial: Denial): string {
 }
 
 /**
- * The text in at most `maxLength` characters, for a client that drops longer ones. It loses the explanations and the
- * details of the advice first, and then the ends of names.
+ * The text in at most `maxLength` characters, for a client that drops longer ones. It drops the explanations and the
+ * details of the advice first, and then truncates names.
  */
 export function toShortMessage(denial: Denial, maxLength: number): string {
   const whole = toMessage(denial);
@@ -104,7 +104,7 @@ export function explainNumbers(short: ShortLimit): string[] {
   return sentences.filter(([applies]) => applies).map(([, text]) => text);
 }
 
-/** A further limit that the call waits for. Its wait may be the one that is announced. */
+/** Describes an additional limit that blocks the call, which may determine the announced wait. */
 function toOtherCause(denyClass: DenyClass, violation: Violation): string {
   const { limit, remaining, requested, ahead = 0, policy } = violation;
   const name = limitName(policy.name, limit);
@@ -135,7 +135,7 @@ function toAheadWords(ahead: number): string {
 
 /** The cause of a denial that the numbers of a limit do not explain. */
 function toPlainCause(denial: Denial): string {
-  // Other code writes the detail. A text that agents wait on may contain only details that are checked here.
+  // The detail comes from other code. Agents parse retry messages, so those may only contain details vetted here.
   const isChecked =
     (denial.reason === 'PROVIDER_REFUSES' ||
       denial.reason === 'LOOPING' ||
@@ -149,7 +149,7 @@ function toLimitCause(denyClass: DenyClass, violation: Violation): string {
   const { unit } = violation;
   const name = limitName(violation.policy.name, violation.limit);
   const asked = `requested ${unit === 'ArgumentSum' ? 'more' : toWords(unit, Math.ceil(violation.requested))}`;
-  // The numbers of a pause are milliseconds that no policy has written.
+  // A pause's amounts are internal milliseconds, not values from a policy.
   const isPause = violation.limit.endsWith(PAUSED);
   const rate = isPause ? '' : ` (${toRateWords(violation)})`;
   const subject = name + rate;

@@ -16,7 +16,7 @@ export type LimitDescription = {
   readonly windowSeconds: number;
 };
 
-/** The unchanging text of one limit. Make it once per limit and keep it: `toLimitText`. */
+/** The constant header text of one limit. Create it once with `toLimitText` and cache it. */
 export type LimitText = {
   /** The name as an RFC 9651 string, quotes included. */
   readonly name: string;
@@ -27,7 +27,7 @@ export type LimitText = {
 /** The current status of one limit. */
 export type RateLimitState = {
   readonly text: LimitText;
-  /** What is left, in the steps of the limit's unit; rounded down, not below 0. */
+  /** The remaining amount in the unit's smallest step, rounded down and never below 0. */
   readonly remaining: number;
   /** Seconds until more is available, rounded up; undefined if unknown. */
   readonly resetSeconds: number | undefined;
@@ -35,7 +35,7 @@ export type RateLimitState = {
   readonly warnUsedPercent: number | undefined;
 };
 
-/** Values of the three fields; '' = leave the field out. */
+/** The values of the three fields. An empty string means that the field is omitted. */
 export type RateLimitFields = {
   readonly policy: string;
   readonly rateLimit: string;

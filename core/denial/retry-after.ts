@@ -10,11 +10,11 @@ import { DENY_CLASS_RULES, MAX_WAIT_MS } from './deny-class.ts';
  */
 const MAX_THROTTLED_SECONDS = 59;
 
-/** One wait in the two forms of the wire. `seconds * 1000 >= ms` always. */
+/** A wait in both wire formats. Invariant: `seconds * 1000 >= ms`. */
 export type RetryAfter = {
-  /** `Retry-After`: a whole number, at least 1. */
+  /** `Retry-After`: an integer, at least 1. */
   readonly seconds: number;
-  /** `retry-after-ms`: a whole number, at least 1. */
+  /** `retry-after-ms`: an integer, at least 1. */
   readonly ms: number;
 };
 

@@ -2,11 +2,11 @@
 
 import type { Unit } from '../call/unit.ts';
 
-/** The three names of a unit. All amounts beside them are in the smallest step, except in sentences. */
+/** The three names of a unit. The accompanying amounts are in the smallest step, except in sentences. */
 export type UnitLabel = {
   /** In the Backpressure object. Includes the step: `cost_micros`, `compute_ms`. */
   readonly wire: string;
-  /** In a sentence, plural. */
+  /** The plural name used in sentences. */
   readonly words: string;
   /**
    * The `qu` parameter of RateLimit-Policy. Only `requests` and `concurrent-requests` are registered

@@ -6,11 +6,11 @@ import type { Denial, Violation, WaitCauses } from './denial.ts';
 import { REASON_RULES } from './deny-class.ts';
 import { UNIT_LABELS } from './unit-label.ts';
 
-/** Suffixes of the names of limits that `adaptive` adds. No written name has a colon. */
+/** Suffixes of the names of limits that `adaptive` adds. Configured names cannot contain a colon. */
 export const SHRUNK = ':shrunk';
 export const PAUSED = ':paused';
 
-/** The units in which a call reserves an estimate, and is charged its actual use when it ends. */
+/** The units in which a call reserves an estimate, and is charged its actual usage when it ends. */
 export const ESTIMATED_UNITS: ReadonlySet<Unit> = new Set<Unit>([
   'InputTokens',
   'OutputTokens',
@@ -19,7 +19,7 @@ export const ESTIMATED_UNITS: ReadonlySet<Unit> = new Set<Unit>([
   'USD',
 ]);
 
-/** Only the causes that apply, as whole numbers. */
+/** Returns the wait causes that apply, as integers. */
 export function waitCausesOf({ ahead = 0, debt = 0, reserved = 0 }: WaitCauses): WaitCauses {
   return {
     ...(ahead >= 1 && { ahead: toWhole(ahead) }),
@@ -28,12 +28,12 @@ export function waitCausesOf({ ahead = 0, debt = 0, reserved = 0 }: WaitCauses):
   };
 }
 
-/** The burst of a rate, if it differs from the rate's limit. What is left is a part of the burst. */
+/** The burst of a rate, if it differs from the rate's limit. The remaining amount is relative to the burst. */
 export function burstOf({ quota, maxPerCall = quota, windowSeconds, period }: Violation): number | undefined {
   return period === undefined && windowSeconds > 0 && maxPerCall !== quota ? maxPerCall : undefined;
 }
 
-/** The violations whose numbers are the cause; empty if the reason is not about numbers. */
+/** The violations that caused the denial, or an empty list if its reason is unrelated to capacity. */
 export function countedViolations(denial: Denial): readonly Violation[] {
   return REASON_RULES[denial.reason].byNumbers ? denial.violations : [];
 }

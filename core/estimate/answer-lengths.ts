@@ -3,7 +3,7 @@
 
 const STEPS_PER_OCTAVE = 2;
 
-/** The longest response that the table resolves; the most that models write. */
+/** The longest response that the table can represent, which is also the largest model output. */
 export const LONGEST_ANSWER_TOKENS = 2 ** 17;
 
 const STEPS = Math.log2(LONGEST_ANSWER_TOKENS) * STEPS_PER_OCTAVE + 1;
@@ -20,7 +20,7 @@ const PRIOR = { calls: 3, medianTokens: 400 };
 /** A snapshot of the table: for each step, the calls that reached it and the calls that ended there. */
 export type LearnedLengths = { readonly reached: readonly number[]; readonly ended: readonly number[] };
 
-/** The learned distribution of response lengths. All lengths are in tokens; results are whole numbers. */
+/** The learned distribution of response lengths. All lengths are in tokens; results are integers. */
 export class AnswerLengths {
   /** For each step, the calls that reached it and the calls that ended there. Both decay. */
   readonly #reached = new Float64Array(STEPS).fill(PRIOR.calls);
@@ -77,7 +77,7 @@ export class AnswerLengths {
     return Math.max(seen, Math.ceil(this.#final[stepOf(seen)] as number));
   }
 
-  /** A length that a `share` of all answers, in [0, 1), does not exceed. */
+  /** The response length at the quantile `share`, in [0, 1). */
   quantile(share: number): number {
     let longer = 1;
     for (let step = 0; step < STEPS; step++) {
@@ -101,7 +101,7 @@ export class AnswerLengths {
     this.#median = this.quantile(0.5);
   }
 
-  /** Of the answers that reach a step, the share that ends there. */
+  /** The fraction of the responses reaching a step that end at that step. */
   #endingShare(step: number): number {
     return (this.#ended[step] as number) / (this.#reached[step] as number); // Steps are below STEPS.
   }
@@ -122,7 +122,7 @@ function stepOf(tokens: number): number {
 /** The length at each half step, precomputed because each call needs all of them. */
 const LENGTHS = Float64Array.from({ length: 2 * STEPS + 1 }, (_, at) => 2 ** (at / 2 / STEPS_PER_OCTAVE));
 
-/** `step` is a whole number or a half. */
+/** The response length at `step`, which is a multiple of 0.5. */
 function lengthAt(step: number): number {
   return LENGTHS[2 * step] as number;
 }

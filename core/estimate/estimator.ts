@@ -17,10 +17,10 @@ import { modelFamily } from './model-family.ts';
 import { COLD_UNSEEN_TOKENS, PairHistory } from './pair-history.ts';
 import { createFeatureVector, readFeatures } from './token-weights.ts';
 
-/** The most model families that learn separately; all further ones share one input model. */
+/** Maximum number of model families that learn separately; all further ones share one input model. */
 export const MOST_FAMILIES = 64;
 
-/** The most pairs of agent and model that are kept. The least recently updated pair is evicted. */
+/** Maximum number of pairs of agent and model that are kept. The least recently updated pair is evicted. */
 export const MOST_PAIRS = 1_024;
 
 /** The assumed output speed of a model that has not been timed yet. */
@@ -44,10 +44,10 @@ export const INPUT_MARGIN = 1.15;
 /** Output reserved in strict mode if neither a cap nor the model's maximum is known, and no longer output was seen. */
 export const UNBOUNDED_OUTPUT_TOKENS = 4_096;
 
-/** What is known of a call before it runs. */
+/** The information available about a call before it runs. */
 export type EstimateInput = {
   readonly agent: string;
-  /** As the caller wrote it. */
+  /** The model name as sent by the caller. */
   readonly model: string;
   /**
    * The id of provider-side state that the call continues: a conversation, which the call extends, or an earlier
@@ -55,19 +55,19 @@ export type EstimateInput = {
    */
   readonly conversation?: string | undefined;
   readonly previousAnswer?: string | undefined;
-  /** Undefined when the body was not scanned (too large): then all of `bodyBytes` counts as code. */
+  /** The body's features. Undefined if it was too large to scan, in which case all of `bodyBytes` counts as code. */
   readonly features: InputFeatures | undefined;
   readonly bodyBytes: number;
   /** The caller's cap times the number of choices; undefined when there is none. */
   readonly maxOutputTokens: number | undefined;
-  /** The most that the model can write; undefined when unknown. */
+  /** The model's maximum output, or undefined if unknown. */
   readonly modelMaxOutputTokens: number | undefined;
 };
 
 /** The response lengths that an earlier process has learned for one agent and model. */
 export type LearnedAnswers = LearnedLengths & { readonly agent: string; readonly model: string };
 
-/** What is remembered of one model name. */
+/** The learned state for one model name. */
 type ModelEntry = {
   readonly input: InputModel;
   readonly bytesPerToken: number;
@@ -99,7 +99,7 @@ const LONGEST_BYTES_PER_TOKEN = 6_144;
 export class Estimator {
   readonly #families = new Map<string, InputModel>();
   readonly #otherFamilies = new InputModel();
-  /** Never learns: the prior for a family that was not seen yet. */
+  /** Never updated: the prior for a family that was not seen yet. */
   readonly #unseenFamily = new InputModel();
   readonly #models = new Map<string, ModelEntry>();
   readonly #conversations = new ConversationLengths();
@@ -108,7 +108,7 @@ export class Estimator {
   #learned = 0;
   /** The largest p99 of any evicted pair. A strict estimate for a pair without history is never lower. */
   #forgottenOutput = 0;
-  /** Never learns: the prior for a pair that was not seen yet. */
+  /** Never updated: the prior for a pair that was not seen yet. */
   readonly #unseenAnswers = new AnswerLengths();
 
   /** A snapshot of the response lengths by agent and model, most recently updated first. */
@@ -127,9 +127,9 @@ export class Estimator {
   }
 
   /**
-   * The estimate of a call. Changes nothing. All amounts are whole and `known <= learned <= strict` for the input.
-   * `learned.input` leaves out what the pair usually reads from a cache, as InputTokens does; `strict.input` does not.
-   * Amounts are not clamped to any limit: that is the engine's part.
+   * Estimates a call's tokens, without side effects. All amounts are integers and `known <= learned <= strict` for the
+   * input. `learned.input` excludes what the pair usually reads from a cache, as InputTokens does; `strict.input` does
+   * not. Amounts are not clamped to any limit: that is the engine's job.
    */
   estimate(call: EstimateInput): TokenEstimate {
     const entry = this.#models.get(call.model);
@@ -169,8 +169,8 @@ export class Estimator {
   }
 
   /**
-   * Output tokens to reserve for a call that has written `seen` so far: these, plus twice the expected rest. A whole
-   * number, and never more than the call can write.
+   * Output tokens to reserve for a call that has written `seen` so far: these, plus twice the expected rest. An
+   * integer, and never more than the call can write.
    */
   heldOutput(call: EstimateInput, seen: number): number {
     const rest = this.#answersOf(call).expected(seen) - seen;
@@ -178,7 +178,7 @@ export class Estimator {
   }
 
   /**
-   * The smallest output cap that is useful for this call, as a whole number, and never more than it can write.
+   * The smallest output cap that is useful for this call, as an integer, and never more than it can write.
    * - `beside` (other open calls may still release units): 99 % of responses fit.
    * - `alone`: 90 % of the responses seen fit, and at least half of the expected ones.
    */
@@ -189,12 +189,12 @@ export class Estimator {
     return Math.min(useful, mostOutput(call));
   }
 
-  /** Output tokens that the call will probably write, and never more than it can. Whole. */
+  /** The expected output tokens, as an integer capped at the call's maximum. */
   expectedOutput(call: EstimateInput): number {
     return Math.min(this.#answersOf(call).mean, mostOutput(call));
   }
 
-  /** Estimates the whole output tokens that a call has written in this time, if none of its output was seen. */
+  /** Estimates the output tokens that a call generated in `ranMs`, when none of its output was observed. */
   unseenOutput({ model }: Pick<EstimateInput, 'model'>, ranMs: number): number {
     return Math.ceil((ranMs / 1_000) * (this.#models.get(model)?.tokensPerS ?? UNTIMED_TOKENS_PER_S));
   }
@@ -324,7 +324,7 @@ function toCounted(tokens: number, known: number, uncachedShare: number, output:
   return { input, cacheReads: whole - input, output };
 }
 
-/** The most that the call can write, by its caller's cap or else by its model. */
+/** The call's maximum output: the caller's cap, or else the model's maximum. */
 function mostOutput({ maxOutputTokens, modelMaxOutputTokens }: EstimateInput): number {
   return maxOutputTokens ?? modelMaxOutputTokens ?? Number.POSITIVE_INFINITY;
 }
@@ -355,7 +355,10 @@ function leastKnown(
   return leastInputTokens(features, bytesPerToken);
 }
 
-/** What the text of a body plainly costs. `most` is the estimate, which is lower if the model has proved cheaper. */
+/**
+ * A lower bound on the tokens of an ordinary prompt, capped at the estimate `most` in case the model has proved
+ * cheaper.
+ */
 function plainPrompt(
   features: InputFeatures | undefined,
   most: number,
@@ -372,14 +375,14 @@ function isLearnable(usage: Usage): boolean {
   return counts.every((count) => Number.isFinite(count) && count >= 0) && wholeInputTokens(usage) > 0;
 }
 
-/** The most conversations that are kept. The least recently updated one is evicted. */
+/** Maximum number of conversations that are kept. The least recently updated one is evicted. */
 const MOST_CONVERSATIONS = 4_096;
 
 /** Tokens by the id with which a later call continues the conversation. Only served calls are learned. */
 class ConversationLengths {
   readonly #tokens = new BoundedMap<number>(MOST_CONVERSATIONS);
 
-  /** Undefined if the conversation is unknown. */
+  /** The conversation's token count, or undefined if it is unknown. */
   tokensOf(id: string | undefined): number | undefined {
     return id === undefined ? undefined : this.#tokens.get(id);
   }
@@ -390,15 +393,15 @@ class ConversationLengths {
   }
 }
 
-/** The most bytes of a request body that can be one token in this model family. */
+/** Maximum number of bytes of a request body that can be one token in this model family. */
 export function mostBytesPerToken(family: string): number {
   return PUBLISHED.test(family) ? PUBLISHED_BYTES_PER_TOKEN : LONGEST_BYTES_PER_TOKEN;
 }
 
 /**
- * Input tokens that a body with these features costs at least, before any is read from a cache. A whole number.
- * Real text has three to five bytes a token, so this is far too low as an estimate. It is meant to find bodies that
- * cannot fit a limit with any tokenization. It assumes that the client escapes no letter that JSON allows unescaped.
+ * A lower bound on the input tokens of a body with these features, before any is read from a cache. An integer. Real
+ * text has three to five bytes a token, so this is far too low as an estimate. It is meant to find bodies that cannot
+ * fit a limit with any tokenization. It assumes that the client escapes no letter that JSON allows unescaped.
  */
 export function leastInputTokens(features: InputFeatures, bytesPerToken: number): number {
   const bytes = features.proseBytes + features.codeBytes + features.nonAsciiBytes;
@@ -406,7 +409,7 @@ export function leastInputTokens(features: InputFeatures, bytesPerToken: number)
 }
 
 /**
- * Input tokens that ordinary text with these features costs at least. A whole number. Prose, code and JSON have at most
+ * A lower bound on the input tokens of ordinary text with these features. An integer. Prose, code and JSON have at most
  * 5.2 bytes a token in the recorded corpus. Other scripts have up to 5.5 there, and more if they are escaped. Only long
  * runs of one character cost less.
  */

@@ -1,4 +1,4 @@
-// What a request body looks like to the estimator: counts, no text.
+// The features of a request body that the estimator uses. They are counts only, and contain no text.
 
 /**
  * Features of the input of one LLM call. Bytes are those of the UTF-8 body inside string values that reach the model,
@@ -14,14 +14,14 @@ export type InputFeatures = {
    * many short tokens: without this count the error on JSON is three times as large. Absent counts as 0.
    */
   readonly digitBytes?: number;
-  /** Bytes above 0x7F. A character written as an escape (`\u4e2d`) counts as the three bytes that it stands for. */
+  /** Bytes above 0x7F. A character written as an escape (`\u4e2d`) counts as the three bytes that it represents. */
   readonly nonAsciiBytes: number;
   readonly messages: number;
   /** Images, audio and files given by reference or inline (inline data is not counted as text). */
   readonly media: number;
-  /** Tool definitions. */
+  /** The number of tool definitions. */
   readonly tools: number;
-  /** Tokens that the body gives as token ids, so that each counts as one. Absent counts as 0. */
+  /** The number of pre-tokenized token ids in the body. Defaults to 0. */
   readonly tokens?: number | undefined;
   /**
    * Parts that the body only refers to: a conversation, an earlier response, a stored prompt or item, or the results of

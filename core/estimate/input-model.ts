@@ -9,14 +9,14 @@ import { dot, type FeatureVector, GROUPS, TokenWeights, WEIGHT_RULES } from './t
  */
 const RATIO_SHAPE = { lowest: 1 / 4, octaves: 4, bucketsPerOctave: 24, memory: 200 };
 
-/** The prior of a ratio: as if these calls had been seen. */
+/** The prior of a ratio, expressed as pseudo-observations. */
 const PRIOR_RATIOS: readonly (readonly [ratio: number, calls: number])[] = [
   [1, 3],
   [1.35, 1],
   [2, 0.4],
 ];
 
-/** No estimate is more than this times the expected number. */
+/** Maximum ratio of an estimate to the expected token count. */
 export const MOST_RATIO = RATIO_SHAPE.lowest * 2 ** RATIO_SHAPE.octaves;
 
 const GROUP_OF: readonly number[] = WEIGHT_RULES.map(({ group }) => GROUPS.indexOf(group));
@@ -40,7 +40,7 @@ export class InputModel {
   /** Quantiles of the ratios, by group. */
   readonly #p90Ratios = Float64Array.from(this.#ratios, (ratios) => ratios.quantile(0.9));
   readonly #p99Ratios = Float64Array.from(this.#ratios, (ratios) => ratios.quantile(0.99));
-  /** What one unit of each feature adds to a prediction. */
+  /** The contribution of one unit of each feature to a prediction. */
   readonly #perUnit = WEIGHT_RULES.map(({ prior }) => ({ expected: prior, p90: prior, p99: prior }));
 
   constructor() {
@@ -86,7 +86,7 @@ export class InputModel {
     return sum;
   }
 
-  /** The ratio of a call counts for a group by the group's share in what was expected. */
+  /** Records a call's ratio for a group, weighted by the group's share of the prediction. */
   #learnRatio(group: number, ratio: number, share: number): void {
     const ratios = this.#ratios[group];
     if (share === 0 || ratios === undefined) return;

@@ -1,4 +1,4 @@
-// Which models share a tokenizer: the name without vendor, size, date and variant.
+// Groups models that share a tokenizer, by stripping vendor, size, date and variant from their names.
 
 /** Words that name a variant of a model, not another tokenizer. What follows them is dropped too. */
 const VARIANT_WORDS = new Set([
@@ -37,9 +37,9 @@ const MAX_LENGTH = 40;
 
 /**
  * The family of a model as callers write it: `gpt-4o-mini-2024-07-18` -> `gpt-4o`,
- * `us.anthropic.claude-3-5-sonnet-20241022-v2:0` -> `claude-sonnet`, `openai/gpt-5-nano` -> `gpt-5`.
- * Total and pure: a name without rules is its own family (at most 40 characters), an empty one is `unknown`.
- * Model names are client-supplied, so bound the number of families that you keep.
+ * `us.anthropic.claude-3-5-sonnet-20241022-v2:0` -> `claude-sonnet`, `openai/gpt-5-nano` -> `gpt-5`. Pure, and defined
+ * for every input: an unrecognized name is its own family (at most 40 characters), an empty one is `unknown`. Model
+ * names are client-supplied, so bound the number of families that you keep.
  */
 export function modelFamily(model: string): string {
   const name = bareName(model);
@@ -70,7 +70,7 @@ export function modelName(model: string): string {
   return bareName(model).replace(RELEASE, '').slice(0, MAX_NAME_LENGTH) || UNKNOWN_FAMILY;
 }
 
-/** Lower case, without path, platform, fine-tuning owner, tag and version. */
+/** Lowercases the name, and strips the path, platform, fine-tuning owner, tag and version. */
 function bareName(model: string): string {
   const path = model.trim().toLowerCase();
   const name = path.slice(path.lastIndexOf('/') + 1).replace(/^ft:/, '');

@@ -1,4 +1,4 @@
-// What the calls of one agent to one model have cost: their output, and how much of their input was not cached.
+// Usage statistics for one agent and model: output length and the uncached fraction of input.
 
 import { countedTokens, wholeInputTokens } from '../call/counted-tokens.ts';
 import type { Usage } from '../call/usage.ts';
@@ -11,16 +11,16 @@ const OUTPUT_SHAPE = { lowest: 1, octaves: 20, bucketsPerOctave: 4, memory: 200 
 /** Unseen input tokens + 1, from 1 to 2^22, in steps of 19 %. Allocated only for pairs that have unseen input. */
 const UNSEEN_SHAPE = { lowest: 1, octaves: 22, bucketsPerOctave: 4, memory: 50 };
 
-/** The unseen input that is assumed until a pair has had some: a conversation of a few turns. */
+/** The default for unseen input until a pair has samples: roughly a conversation of a few turns. */
 export const COLD_UNSEEN_TOKENS = 4_096;
 
 /** Shares from 1/64 to 1, in steps of 9 %. */
 const SHARE_SHAPE = { lowest: 1 / 64, octaves: 6, bucketsPerOctave: 8, memory: 200 };
 
-/** As if this many calls had been seen that read nothing from a cache. */
+/** The prior: this many pseudo-observations with no cache reads. */
 const PRIOR_UNCACHED_CALLS = 2;
 
-/** What is learned per (agent, model). */
+/** The learned statistics of one (agent, model) pair. */
 export class PairHistory {
   /** The lengths of its responses. */
   readonly answers = new AnswerLengths();
@@ -36,7 +36,7 @@ export class PairHistory {
     this.#shares.add(1, PRIOR_UNCACHED_CALLS);
   }
 
-  /** The p99 of output tokens, as a whole number. With few calls it is the maximum seen. */
+  /** The p99 of output tokens, as an integer. With few calls it is the maximum seen. */
   get p99(): number {
     return this.#p99;
   }
@@ -47,8 +47,8 @@ export class PairHistory {
   }
 
   /**
-   * Share of the input that is charged, in [1/64, 1], exceeded by about one call in ten. 1 until nine in ten of some
-   * twenty calls have read from a cache.
+   * The p90 of the uncached fraction of input, in [1/64, 1]. Stays 1 until 90 % of about twenty calls have read from a
+   * cache.
    */
   get uncachedShare(): number {
     return this.#uncachedShare;
@@ -59,17 +59,17 @@ export class PairHistory {
     return this.#readsCache;
   }
 
-  /** The most tokens that a call may find in the provider's cache: those of the longest call, if any call read from it. */
+  /** An upper bound on a call's cached tokens: the length of the longest call, if any call has read from the cache. */
   get mostCached(): number {
     return this.#readsCache ? this.#longest : 0;
   }
 
-  /** The quantile `share` of unseen input tokens, among calls that have any. A whole number. */
+  /** The quantile `share` of unseen input tokens, among calls that have any. An integer. */
   unseen(share: number): number {
     return this.#unseen === undefined ? COLD_UNSEEN_TOKENS : Math.ceil(this.#unseen.quantile(share)) - 1;
   }
 
-  /** A call had this much more input than its body shows. Not negative. */
+  /** Records that a call had `tokens` more input than its body contains. Must not be negative. */
   learnUnseen(tokens: number): void {
     this.#unseen ??= new QuantileSketch(UNSEEN_SHAPE);
     this.#unseen.add(tokens + 1, 1);
@@ -81,7 +81,7 @@ export class PairHistory {
    */
   learn(usage: Usage, isCut: boolean): void {
     this.answers.learn(usage.outputTokens, isCut);
-    // The full length of a cut response is unknown, so assume twice the length.
+    // The full length of a truncated response is unknown, so assume twice the length.
     this.#outputs.add((isCut ? 2 : 1) * usage.outputTokens + 1, 1);
     this.#p99 = Math.ceil(this.#outputs.quantile(0.99)) - 1;
     this.#readsCache ||= usage.cacheReadTokens > 0;

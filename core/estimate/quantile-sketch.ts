@@ -1,8 +1,8 @@
 // Quantiles of a stream in fixed memory: a histogram on a log scale with exponential decay.
 
-/** The range and resolution of a sketch, and how long it remembers. */
+/** The range, resolution and decay of a sketch. */
 export type SketchShape = {
-  /** The smallest value; anything below counts as it. Above 0. */
+  /** The minimum value, which must be positive. Smaller values are clamped to it. */
   readonly lowest: number;
   /** Powers of two above `lowest`; anything beyond counts as the largest value, `lowest * 2^octaves`. */
   readonly octaves: number;
@@ -12,7 +12,7 @@ export type SketchShape = {
   readonly memory: number;
 };
 
-/** Above this the weights are scaled back, far from where doubles lose whole numbers. */
+/** Weights are rescaled above this threshold, well before doubles lose integer precision. */
 const RESCALE_AT = 1e12;
 
 /**
@@ -48,7 +48,7 @@ export class QuantileSketch {
     if (this.#unit > RESCALE_AT) this.#rescale();
   }
 
-  /** A value that at least `share` of the weight does not exceed; the upper edge of its bucket, `lowest` when empty. */
+  /** Returns the upper edge of the bucket that contains the quantile `share`, or `lowest` if the sketch is empty. */
   quantile(share: number): number {
     const wanted = share * this.#total;
     let passed = 0;

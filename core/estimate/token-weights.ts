@@ -1,13 +1,13 @@
 // How many tokens one byte, message or tool costs in one model family: weights that learn from settled calls.
 //
-// The prediction is a sum, sum(weight * feature). After a call the logarithm of actual / predicted is divided among
-// the weights by their share of the prediction and by how unsure each still is: a Kalman filter on log weights with a
+// The prediction is a sum, sum(weight * feature). After a call the logarithm of actual / predicted is divided among the
+// weights by their share of the prediction and by their remaining uncertainty: a Kalman filter on log weights with a
 // diagonal covariance. Weights therefore stay positive, move by factors, and settle at their own pace: prose is not
 // disturbed by a hundred calls of JSON.
 //
-// Why this one: median error on the recorded corpus after 50 calls of each class (JSON, mean and worst of five
-// tokenizers, 20 orders): one factor for everything 13 / 26 %, normalised LMS 12 / 24 %, recursive least squares
-// 11 / 23 %, this 7 / 11 %, a full covariance matrix 7 / 14 % at ten times the cost.
+// Why this method was chosen: median error on the recorded corpus after 50 calls of each class (JSON, mean and worst of
+// five tokenizers, 20 orders): one factor for everything 13 / 26 %, normalised LMS 12 / 24 %, recursive least squares 11
+// / 23 %, this 7 / 11 %, a full covariance matrix 7 / 14 % at ten times the cost.
 
 import type { InputFeatures } from './features.ts';
 
@@ -27,7 +27,7 @@ export type WeightRule = {
     | 'media'
     | 'tools';
   readonly group: FeatureGroup;
-  /** Before anything was learned. */
+  /** The initial weight, before any learning. */
   readonly prior: number;
   /** Whatever upstreams report, the weight stays within [least, most]. */
   readonly least: number;
@@ -74,13 +74,13 @@ export function readFeatures(
   vector[7] = features?.tools ?? 0;
 }
 
-/** Variance of a log weight before it was learned, and at most later: a factor of 1.9 either way is no surprise. */
+/** The initial and maximum variance of a log weight. One standard deviation is a factor of 1.9. */
 const PRIOR_VARIANCE = 0.4;
 /** Variance of log(actual / predicted) between calls when all weights are right. */
 const CALL_VARIANCE = 0.03;
 /** Variance added by a call: a weight forgets what it learned about ten to fifteen calls of its class ago. */
 const DRIFT_VARIANCE = 0.0003;
-/** One call counts as off by at most a factor of two, so that a false or unrelated count has little effect. */
+/** The error of one call is clamped to a factor of two, so that outliers have little effect. */
 const MOST_LOG_ERROR = Math.LN2;
 
 /** The weights of one model family. */
@@ -111,14 +111,14 @@ export class TokenWeights {
   }
 }
 
-/** Tokens that these weights give these features. */
+/** The predicted tokens: the dot product of weights and features. */
 export function dot(weights: Float64Array, vector: FeatureVector): number {
   let sum = 0;
   for (let i = 0; i < weights.length; i++) sum += at(weights, i) * at(vector, i);
   return sum;
 }
 
-/** Element of an array that has one per rule. */
+/** Reads an element of an array that is indexed by weight rule. */
 function at(array: Float64Array, index: number): number {
   return array[index] ?? 0;
 }

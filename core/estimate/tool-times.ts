@@ -4,10 +4,10 @@ import type { ToolTime } from '../call/cost.ts';
 import { BoundedMap } from '../common/bounded-map.ts';
 import { QuantileSketch } from './quantile-sketch.ts';
 
-/** The most tools that are kept. The tool whose last call ended longest ago is evicted. */
+/** Maximum number of tools that are kept. The tool whose last call ended longest ago is evicted. */
 export const MOST_TOOLS = 1_024;
 
-/** Calls before the learned time is used. Below this a p95 is nothing but the largest value seen. */
+/** Minimum number of calls before the learned time is used. With fewer, the p95 is just the maximum. */
 export const WARM_CALLS = 20;
 
 /** The reservation for a tool without history. A longer run is charged every second. */
@@ -20,7 +20,7 @@ type History = { readonly sketch: QuantileSketch; calls: number; time: ToolTime 
 
 /** Learns in constant time and bounded memory (under 1 MB). Only calls that ran use memory. */
 export class ToolTimes {
-  /** By tool, the one that ended longest ago first. */
+  /** Keyed by tool, least recently finished first. */
   readonly #tools = new BoundedMap<History>(MOST_TOOLS);
 
   /** The time that a call of this tool reserves. The same object until another call of the tool has ended. */
@@ -28,7 +28,7 @@ export class ToolTimes {
     return this.#tools.get(tool)?.time ?? COLD_TOOL_TIME;
   }
 
-  /** A call of this tool ran for so many milliseconds. */
+  /** Records the duration of a call to this tool. */
   learn(tool: string, ranMs: number): void {
     const history = this.#tools.get(tool) ?? {
       sketch: new QuantileSketch(SHAPE),

@@ -24,7 +24,9 @@ const CHARACTERS_OF_ROW = 160;
 const STEP = 500;
 
 export type RowLimit = {
-  /** The most rows, counted as in `weightOf`. One row per hour, or per day with `joinsHours`, is always kept. */
+  /**
+   * Maximum number of rows, counted as in `weightOf`. One row per hour, or per day with `joinsHours`, is always kept.
+   */
   readonly rows: number;
   /**
    * Whether hours of one UTC day may be merged. They then count at its noon, which has the same date nearly everywhere.
@@ -32,7 +34,7 @@ export type RowLimit = {
   readonly joinsHours: boolean;
 };
 
-/** The size of these sums: each row counts once, and more if its names are long. */
+/** The weighted row count. Rows with long names count as more than one. */
 export function weightOf(sums: readonly HourSum[]): number {
   let weight = 0;
   for (const sum of sums) {
@@ -43,7 +45,7 @@ export function weightOf(sums: readonly HourSum[]): number {
   return weight;
 }
 
-/** The most that each party may keep so that all fit, at least 1; Infinity if they already fit. */
+/** The per-party cap under which everything fits, at least 1; Infinity if they already fit. */
 export function equalShare(wants: readonly number[], room: number): number {
   let left = room;
   for (const [at, want] of wants.toSorted((a, b) => a - b).entries()) {

@@ -6,7 +6,7 @@ import { parseCustomValues } from '../call/custom-parts.ts';
 import { parseJsonText } from '../common/json-text.ts';
 import { type CustomColumn, OTHERS } from './hour-sum.ts';
 
-/** The longest text that lib/admin/view-client.ts leaves whole. */
+/** The maximum string length that lib/admin/view-client.ts does not truncate. */
 const MAX_COLUMN = 1_024;
 
 export function columnOf(part: string): CustomColumn {
@@ -14,7 +14,7 @@ export function columnOf(part: string): CustomColumn {
   return part.startsWith('claim:') ? 'claims' : 'tags';
 }
 
-/** Equal values give equal columns. Missing values are left out, and so are the last ones if a column is too long. */
+/** Equal values give equal columns. Missing values are omitted, and so are the last ones if a column is too long. */
 export function toColumns(values: CustomValues | undefined): Readonly<Record<CustomColumn, string>> {
   const known = Object.entries(values ?? {}).filter(([, value]) => value !== UNKNOWN);
   known.sort(([a], [b]) => (a < b ? -1 : 1));

@@ -1,4 +1,4 @@
-// One row of the usage history: what one caller used of one model or tool in one hour.
+// One row of the usage history: one caller's usage of one model or tool in one hour.
 
 /** The names that every call has. A missing one is UNKNOWN: the model of a tool call, or the tool of a model call. */
 export const NAME_COLUMNS = ['namespace', 'agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
@@ -11,19 +11,19 @@ export type CustomColumn = (typeof CUSTOM_COLUMNS)[number];
 export const DIMENSIONS = [...NAME_COLUMNS, ...CUSTOM_COLUMNS] as const;
 export type Dimension = (typeof DIMENSIONS)[number];
 
-/** Stands for values that did not fit, or are too old to be kept separately. Their amounts are not lost. */
+/** Placeholder for values that were merged because of size or age. Their amounts are preserved. */
 export const OTHERS = '(others)';
 
-/** Drops a value. An empty column stays empty, so a history without custom parts never has any. */
+/** Replaces a value with OTHERS. Empty columns stay empty, so a history without custom parts never gains any. */
 export function toOthers(value: string): string {
   return value === '' ? '' : OTHERS;
 }
 
-/** The amounts about the prompt cache. Earlier versions recorded none, so all their input is of unknown origin. */
+/** The prompt cache amounts. Earlier versions did not record them, so the cache status of their input is unknown. */
 export const CACHE_AMOUNTS = ['cacheReadTokens', 'cacheUnknownTokens', 'cacheLostMicros'] as const;
 
 /**
- * What is summed, all in whole numbers.
+ * The summed amounts, all integers.
  *
  * - calls: allowed requests.
  * - held: allowed requests that waited first.

@@ -1,5 +1,5 @@
-// Buffers hourly sums until they are stored. Many names are client-supplied, so the rows are bounded. A sum that does
-// not fit loses names, never amounts.
+// Buffers hourly sums until they are stored. Many names are client-supplied, so the rows are bounded. On overflow,
+// names are dropped but amounts are preserved.
 
 import {
   AMOUNTS,
@@ -38,7 +38,7 @@ export class HourSums {
     return this.#rows.size;
   }
 
-  /** Adds a sum, such as one that a store has not taken. */
+  /** Adds a sum, for example one that a store failed to write. */
   add(sum: HourSum): void {
     const row = this.at(sum, sum.hourMs);
     for (const name of AMOUNTS) row[name] += sum[name];
@@ -114,7 +114,7 @@ function isSame(a: Names, b: Names): boolean {
   );
 }
 
-/** No name has a control character. */
+/** Names cannot contain control characters, so the separator is unambiguous. */
 function keyOf(names: Names, hourMs: number): string {
   const { namespace, agent, user, session, tool, model, upstream, labels, claims, tags } = names;
   return `${hourMs}\n${namespace}\n${agent}\n${user}\n${session}\n${tool}\n${model}\n${upstream}\n${labels}\n${claims}\n${tags}`;

@@ -4,7 +4,7 @@ import { isMap } from '../common/plain-value.ts';
 import { DIMENSIONS } from './hour-sum.ts';
 import type { HistoryQuery } from './usage-history.ts';
 
-/** Undefined if the data is not a valid query. */
+/** Parses a history query. Returns undefined if the data is invalid. */
 export function parseHistoryQuery(data: unknown): HistoryQuery | undefined {
   if (!isMap(data)) return undefined;
   const { fromMs, toMs, by, where = {} } = data;

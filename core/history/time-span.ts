@@ -4,7 +4,7 @@ import { attempt } from '../common/attempt.ts';
 import { HOUR_MS } from './hour-sum.ts';
 import type { Span } from './usage-history.ts';
 
-/** What sums can be grouped by in time. A week begins on Monday. */
+/** The time intervals by which sums can be grouped. Weeks begin on Monday. */
 export const TIME_STEPS = ['hour', 'day', 'week', 'month', 'quarter', 'year'] as const;
 export type TimeStep = (typeof TIME_STEPS)[number];
 
@@ -25,7 +25,7 @@ const LENGTHS = {
   year: { years: 1 },
 } as const;
 
-/** The step that this moment is in. Hours are those of UTC, as in the history. */
+/** The interval that contains this time. Hours are aligned to UTC, as in the history. */
 export function spanAt(step: TimeStep, { wallMs, timeZone }: Now): NamedSpan {
   const zoned = (ms: number) => Temporal.Instant.fromEpochMilliseconds(ms).toZonedDateTimeISO(timeZone);
   if (step !== 'hour') return spanOf(step, zoned(wallMs).toPlainDate(), timeZone);

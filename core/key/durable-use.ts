@@ -1,8 +1,9 @@
-// Tracks the use that must persist across restarts: of budgets and slow buckets, which would otherwise start full.
+// Tracks the usage of budgets and slow buckets, which must persist across restarts because they would otherwise start
+// full.
 //
-// Use is saved ahead, in chunks (hi-lo). Before a call is sent, the saved use covers its charge plus half a chunk, so
-// most calls need no write. After a crash the saved use counts as spent. So no spending is ever lost, and a crash costs
-// at most one chunk. That is 1/64 of the limit, and for a budget no more than its calls have used in the last minutes.
+// Usage is saved ahead in steps (hi-lo). Before a call is sent, the saved usage covers its charge plus half a step, so
+// most calls need no write. After a crash the saved usage counts as spent. No spending is ever lost, and a crash costs
+// at most one step: 1/64 of the limit, and for a budget no more than its usage in the last few minutes.
 
 import type { BucketShape, Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -23,20 +24,21 @@ export type BucketName = {
   readonly payer: string;
 };
 
-/** The use of one bucket, as it is saved. */
+/** The persisted usage of one bucket. */
 export type UseRecord = BucketName &
   SavedUse & {
     /**
-     * For a budget of several processes: units that this process's open calls may refund; undefined if none is open.
+     * For a budget shared by several processes: units that this process's open calls may refund; undefined if none is
+     * open.
      */
     readonly held?: number | undefined;
-    /** For a budget: what `used` consists of. Earlier versions did not save it. */
+    /** For a budget: the breakdown of `used`. Earlier versions did not save it. */
     readonly books?: SavedBooks | undefined;
   };
 
-/** What is saved of a budget that several processes spend. */
+/** The saved state of a budget that several processes share. */
 export type SharedUse = {
-  /** The use of all processes together; undefined if none is saved. */
+  /** The usage of all processes together; undefined if none is saved. */
   readonly saved: SavedUse | undefined;
   /** Units that the open calls of other processes may refund; undefined if none is open. */
   readonly held: number | undefined;
@@ -44,7 +46,7 @@ export type SharedUse = {
   readonly hasOwn: boolean;
 };
 
-/** What is needed to save budgets that several processes spend. */
+/** The dependencies for saving budgets that several processes share. */
 export type Sharing = {
   /** Units that this process's open calls may refund; undefined if none is open. */
   heldOf(slot: Slot): number | undefined;
@@ -53,24 +55,27 @@ export type Sharing = {
 /** Buckets that take longer than this to fill are saved. */
 export const SLOW_MS = 60_000;
 
-/** A chunk is at most the capacity of a bucket divided by this number. */
+/** The save-ahead step is at most the bucket's capacity divided by this number. */
 const CHUNKS = 64;
 
-/** What must be written atomically before a charged call is sent. Delete `forgotten` first, then write `records`. */
+/**
+ * The changes that must be written atomically before a charged call is sent. Delete `forgotten` first, then write
+ * `records`.
+ */
 export type DueUse = {
   readonly forgotten: readonly BucketName[];
   readonly records: readonly UseRecord[];
   /** The bucket of each record, in the same order. */
   readonly slots: readonly Slot[];
-  /** The write covers all that was charged while `DurableUse.version` was lower. */
+  /** The write covers every charge made while `DurableUse.version` was lower. */
   readonly version: number;
 };
 
 type TrackedBucket = {
   readonly name: BucketName;
-  /** True if the bucket began with saved use. */
+  /** True if the bucket began with saved usage. */
   isResumed: boolean;
-  /** The saved use, if any. */
+  /** The saved usage, if any. */
   saved: SavedUse | undefined;
   /** The saved amount that this process's open calls may refund. */
   held: number | undefined;
@@ -80,12 +85,12 @@ type TrackedBucket = {
   lowestSent?: SavedUse | undefined;
 };
 
-/** Reads what is saved of a budget now; undefined if reading fails. */
+/** Reads a budget's current saved state. Returns undefined if the read fails. */
 export type FindUse = (name: BucketName) => SharedUse | undefined;
 
 /**
- * True if the use of such buckets must persist across restarts. Active sessions are not saved, so none is active after
- * a restart.
+ * True if the usage of such buckets must persist across restarts. Active sessions are not saved, so none is active
+ * after a restart.
  */
 export function isDurable({ capacity, limit, windowMs, calendar, side }: BucketShape): boolean {
   if (side === 'Sessions') return false;
@@ -93,20 +98,21 @@ export function isDurable({ capacity, limit, windowMs, calendar, side }: BucketS
 }
 
 /**
- * True if a successor knows the bucket's use: it is saved, or the bucket never refills and its users report their use.
+ * True if a successor knows the bucket's usage: it is saved, or the bucket never refills and its users report their
+ * usage.
  */
 export function isRemembered(shape: BucketShape): boolean {
   return isDurable(shape) || shape.windowMs === 0 || shape.side === 'Sessions';
 }
 
-/** The most that a crash may cost such a bucket: the saved use beyond the actual use. */
+/** The maximum by which saved usage exceeds actual usage, and therefore the most that a crash can cost. */
 export function chunkOf(capacity: number): number {
   return Math.ceil(capacity / CHUNKS);
 }
 
 /**
- * Tracks what is saved of each bucket, and so what is due to be saved. If processes share the storage, only budgets are
- * saved, and exactly: a chunk saved ahead by one process would be lost to the others.
+ * Tracks each bucket's saved usage to determine which writes are due. If processes share the storage, only budgets are
+ * saved, with their exact usage: units saved ahead by one process would be unavailable to the others.
  */
 export class DurableUse {
   readonly #buckets: BucketTable;
@@ -114,7 +120,7 @@ export class DurableUse {
   readonly #names = new Map<Slot, BucketName>();
   readonly #tracked = new Map<Slot, TrackedBucket>();
   readonly #touched = new Set<Slot>();
-  /** New budgets whose saved use has not been read yet. Other processes may have spent from them. */
+  /** New budgets whose saved usage has not been read yet. Other processes may have spent from them. */
   readonly #unknown = new Set<Slot>();
   /** Set while this process has the lock on the shared storage. */
   #locked: { readonly find: FindUse; readonly nowMs: number } | undefined;
@@ -128,7 +134,7 @@ export class DurableUse {
     this.#sharing = sharing;
   }
 
-  /** Tracks a new bucket, which may have been used before. `saved` is its saved use. */
+  /** Tracks a new bucket, which may have been used before. `saved` is its saved usage. */
   track(slot: Slot, name: BucketName, saved: SavedUse | undefined): void {
     this.#names.set(slot, name);
     const isShared = this.#sharing !== undefined;
@@ -141,8 +147,8 @@ export class DurableUse {
   }
 
   /**
-   * The bucket's limit has changed. It may be slow now, and its saved use may no longer cover its actual use. A bucket
-   * that has become fast stays tracked until it is full.
+   * Call when the bucket's limit has changed. It may be slow now, and its saved usage may no longer cover its actual
+   * usage. A bucket that has become fast stays tracked until it is full.
    */
   reshaped(slot: Slot): void {
     const name = this.#names.get(slot);
@@ -157,8 +163,8 @@ export class DurableUse {
   }
 
   /**
-   * The bucket was evicted. It was full, so its record can be deleted. A shared record stays, because another process
-   * may use the budget before the deletion is written.
+   * Call when the bucket is evicted. It was full, so its record can be deleted. A shared record stays, because another
+   * process may use the budget before the deletion is written.
    */
   forget(slot: Slot): void {
     this.#names.delete(slot);
@@ -180,7 +186,10 @@ export class DurableUse {
     }
   }
 
-  /** Makes the record of this bucket due although it covers the use, because its books have changed. */
+  /**
+   * Forces a rewrite of this bucket's record after its accounting has changed, even if the record still covers the
+   * usage.
+   */
   rewrite(slot: Slot): void {
     const tracked = this.#tracked.get(slot);
     if (tracked === undefined) return;
@@ -193,14 +202,14 @@ export class DurableUse {
     if (this.#sharing === undefined && units !== 0) this.#recent.add(slot, units);
   }
 
-  /** Lowers what is saved ahead of budgets that are used less than before. Call it every few seconds. */
+  /** Reduces the save-ahead margin of budgets whose usage has slowed. Call it every few seconds. */
   sweep(nowMs: number): void {
     this.touch(this.#recent.advance(nowMs));
   }
 
   /**
-   * Loads saved use through `find`: for all budgets if `isAll`, otherwise for new ones. Budgets created before the next
-   * `due` are loaded too. True if a budget has changed.
+   * Loads saved usage through `find`: for all budgets if `isAll`, otherwise for new ones. Budgets created before the
+   * next `due` are loaded too. True if a budget has changed.
    */
   adopt(find: FindUse, isAll: boolean, nowMs: number): boolean {
     let isChanged = false;
@@ -210,13 +219,13 @@ export class DurableUse {
     return isChanged;
   }
 
-  /** Ascends with each `due`. See `isUnsaved`. */
+  /** A counter that each `due` increments. See `isUnsaved`. */
   get version(): number {
     return this.#version;
   }
 
   /**
-   * True if one of these buckets had unsaved use at the last `due`. With `version`, only what was charged until then
+   * True if one of these buckets had unsaved usage at the last `due`. With `version`, only what was charged until then
    * counts: a busy bucket may be charged again during every write.
    */
   isUnsaved(slots: Iterable<Slot>, version = Number.POSITIVE_INFINITY): boolean {
@@ -225,22 +234,22 @@ export class DurableUse {
     return false;
   }
 
-  /** True if a budget among these buckets has unsaved use. */
+  /** True if a budget among these buckets has unsaved usage. */
   isBudgetUnsaved(slots: Int32Array): boolean {
     return slots.some((slot) => this.#touched.has(slot) && this.#buckets.isBudget(slot));
   }
 
-  /** What is saved of a bucket now. */
+  /** The bucket's currently saved usage. */
   savedOf(slot: Slot): SavedUse | undefined {
     return this.#tracked.get(slot)?.saved;
   }
 
-  /** True if the bucket began with use that was saved earlier, or by another process. */
+  /** True if the bucket began with usage that was saved earlier, or by another process. */
   isResumed(slot: Slot): boolean {
     return this.#tracked.get(slot)?.isResumed === true;
   }
 
-  /** True if everything that other processes have done to this bucket is known. */
+  /** Whether all changes to this bucket by other processes have been loaded. */
   isUpToDate(slot: Slot): boolean {
     return (
       this.#sharing === undefined ||
@@ -249,7 +258,7 @@ export class DurableUse {
     );
   }
 
-  /** True if this budget's extra amounts differ from the saved ones. */
+  /** True if this budget's top-ups differ from the saved ones. */
   hasUnsavedExtras(slot: Slot): boolean {
     const extras = extrasOf(this.#buckets, slot);
     return extras !== undefined && extras !== this.#tracked.get(slot)?.saved?.extras;
@@ -268,7 +277,7 @@ export class DurableUse {
     return this.#names.get(slot) as BucketName; // Every bucket is passed to `track`.
   }
 
-  /** The use that must be saved; undefined if there is none. It stays due until `written`. */
+  /** The usage that must be saved; undefined if there is none. It stays due until `written`. */
   due(nowMs: number): DueUse | undefined {
     this.#locked = undefined;
     for (const slot of this.#touched) if (!this.#isDue(slot, nowMs)) this.#touched.delete(slot);
@@ -280,7 +289,7 @@ export class DurableUse {
     return { forgotten, records, slots, version: ++this.#version };
   }
 
-  /** The exact use, without a chunk ahead, and the records to delete: for a graceful shutdown. */
+  /** Returns the exact usage, without the save-ahead margin, and the records to delete. Used on graceful shutdown. */
   exact(nowMs: number): DueUse {
     const forgotten = [...this.#forgotten];
     const records: UseRecord[] = [];
@@ -295,7 +304,7 @@ export class DurableUse {
     return { forgotten, records, slots, version: ++this.#version };
   }
 
-  /** The use of the buckets that are not saved, because they refill quickly. */
+  /** The usage of the buckets that are not saved, because they refill quickly. */
   exactOfFast(nowMs: number): UseRecord[] {
     const fast = [...this.#names].filter(
       ([slot]) => !this.#tracked.has(slot) && !isRemembered(shapeOf(this.#buckets, slot)),
@@ -305,7 +314,7 @@ export class DurableUse {
       .filter(({ used }) => used > 0);
   }
 
-  /** Call this when a write starts, unless it is synchronous. It may lower the saved use at any time from now on. */
+  /** Call this when a write starts, unless it is synchronous. It may lower the saved usage at any time from now on. */
   writing({ records, slots }: DueUse): void {
     slots.forEach((slot, at) => {
       const [tracked, record] = [this.#tracked.get(slot), records[at] as UseRecord];
@@ -314,14 +323,14 @@ export class DurableUse {
     });
   }
 
-  /** Records that this use was saved. */
+  /** Records that this usage was saved. */
   written({ forgotten, records, slots, version }: DueUse): void {
     this.#savedVersion = version;
     this.#forgotten = this.#forgotten.slice(forgotten.length);
     slots.forEach((slot, at) => {
       const tracked = this.#tracked.get(slot);
       if (tracked === undefined) return;
-      // It may have been charged or refunded since, so `due` checks it again.
+      // The bucket may have been charged or refunded since, so `due` checks it again.
       this.#touched.add(slot);
       tracked.lowestSent = undefined;
       tracked.saved = records[at];
@@ -343,7 +352,7 @@ export class DurableUse {
       tracked.saved = undefined;
       tracked.held = undefined;
     }
-    // A call that was charged before the saved use was loaded may still be refunded.
+    // A call that was charged before the saved usage was loaded may still be refunded.
     if (saved !== undefined && (isReset || (isNew && !this.#buckets.isOpen(slot)))) {
       resumeUsage(this.#buckets, slot, saved, nowMs);
       tracked.saved = saved;
@@ -369,7 +378,7 @@ export class DurableUse {
     return used !== savedNow || (this.#sharing.heldOf(slot) === undefined) !== (held === undefined);
   }
 
-  /** True if whatever the storage may hold is at least `used`, and the saved use is not too far ahead. */
+  /** True if every value that the storage may contain is at least `used`, and the saved usage is not too far ahead. */
   #isCovered(slot: Slot, { saved, lowestSent }: TrackedBucket, used: number, nowMs: number): boolean {
     if (saved === undefined || isStale(this.#buckets, slot, saved, nowMs)) return used <= 0;
     if (lowestSent !== undefined && used > usedSince(this.#buckets, slot, lowestSent, nowMs)) return false;
@@ -377,14 +386,14 @@ export class DurableUse {
     return used <= savedNow && savedNow - used <= this.#mostAhead(slot);
   }
 
-  /** A cluster may lose only a part of what it has drawn and not used. The hub writes each lease anyway. */
+  /** Bounds a cluster's loss in a crash to a fraction of its unused chunk. The hub writes every lease anyway. */
   #mostAhead(slot: Slot): number {
     const buckets = this.#buckets;
     if (buckets.accounts.get(slot) !== undefined) return 0;
     const chunk = chunkOf(
       buckets.drawn.has(slot) ? Math.max(0, buckets.levelOf(slot)) : buckets.limitOf(slot),
     );
-    // A rate refills what a crash has cost it.
+    // A rate recovers from a crash by refilling.
     return buckets.isBudget(slot) ? Math.min(chunk, this.#recent.unitsOf(slot)) : chunk;
   }
 
@@ -396,7 +405,7 @@ export class DurableUse {
     return wasSetBack(this.#buckets, slot) && saved.periodEndMs !== this.#buckets.periodEndMs(slot);
   }
 
-  /** The use with half a chunk ahead, so that neither the next charge nor the next refund needs a write. */
+  /** The usage plus half a step, so that neither the next charge nor the next refund needs a write. */
   #ahead(slot: Slot, nowMs: number): UseRecord {
     const tracked = this.#tracked.get(slot) as TrackedBucket; // Only tracked slots are touched.
     const use = this.#use(slot, nowMs);

@@ -10,7 +10,7 @@ export type BucketAddress =
   | { readonly kind: 'overflow'; readonly trust: Trust; readonly sharer: Sharer }
   | { readonly kind: 'last-resort'; readonly trust: Trust };
 
-/** The name of a bucket of this rule. Values are never empty, so '' stands for an absent one. */
+/** The name of a bucket of this rule. Values are never empty, so '' represents an absent one. */
 export function toBucketName({ id }: LimitRule, address: BucketAddress): BucketName {
   const { kind, trust } = address;
   switch (kind) {

@@ -18,7 +18,7 @@ export type KeyEntry = {
   readonly isOverflow: boolean;
 };
 
-/** Stands for the values of all keys that share an overflow bucket. */
+/** Placeholder for the values of all keys that share an overflow bucket. */
 export const OVERFLOW = '(overflow)';
 
 type OverflowBucket = { readonly sharer: Sharer; readonly slot: Slot };
@@ -26,7 +26,7 @@ type OverflowBucket = { readonly sharer: Sharer; readonly slot: Slot };
 /** Evicts a bucket if possible. True if it did. */
 type Forget = (slot: Slot) => boolean;
 
-/** Only storage: key-table.ts decides which keys get a bucket. */
+/** Stores buckets by key. key-table.ts decides which keys get one. */
 export class KeyPool {
   readonly #trust: Trust;
   readonly #own = new Map<string, { readonly key: OwnKey; readonly slot: Slot }>();
@@ -41,7 +41,7 @@ export class KeyPool {
     this.#trust = trust;
   }
 
-  /** Keys with a bucket of their own. */
+  /** The number of keys with their own bucket. */
   get size(): number {
     return this.#own.size;
   }
@@ -61,7 +61,7 @@ export class KeyPool {
     return this.#own.get(keyText(key))?.slot;
   }
 
-  /** The keys with a bucket of their own. */
+  /** The keys with their own bucket. */
   *keys(): Iterable<OwnKey> {
     for (const { key } of this.#own.values()) yield key;
   }

@@ -1,7 +1,8 @@
 // Maps keys to buckets, in bounded memory. Reaching the bound can never reset or loosen a limit:
 //
 // - A bucket is evicted only if it is full and nothing can change it any more.
-// - A key that finds no room shares an overflow bucket. If it gets its own bucket later, that inherits the level.
+// - If there is no room, a key shares an overflow bucket. If it gets its own bucket later, the new bucket inherits the
+//   level.
 // - Verified and unverified keys (key.ts) have separate pools, so a flood of one kind does not affect the other.
 // - A bucket has the amount of its key (overrides.ts). An overflow bucket has the lowest amount above 0.
 
@@ -22,23 +23,24 @@ import { WithheldSlots } from './withheld-slots.ts';
 /** Bounds of the key table. */
 export type KeyBounds = {
   /**
-   * Most buckets for unverified keys, over all limits. Verified keys may have as many again. Overflow buckets do not
-   * count.
+   * Maximum number of buckets for unverified keys, over all limits. Verified keys may have as many again. Overflow
+   * buckets do not count.
    */
   readonly maxBuckets: number;
   /**
-   * Most client-supplied keys of one agent in one limit. Further keys share an overflow bucket. Each pool of a limit
-   * has at most this many overflow buckets, never more than 1,000, plus the last resort.
+   * Maximum number of client-supplied keys of one agent in one limit. Further keys share an overflow bucket. Each pool
+   * of a limit has at most this many overflow buckets, never more than 1,000, plus the last resort.
    */
   readonly maxKeysPerAgent: number;
   /** Buckets of other tables in this process, which count towards `maxBuckets`. */
   readonly bucketsElsewhere?: ((trust: Trust) => number) | undefined;
-  /** The most keys of one pool that a periodic sweep visits. Default: SWEPT_AT_ONCE. */
+  /** Maximum number of keys of one pool that a periodic sweep visits. Default: SWEPT_AT_ONCE. */
   readonly sweptAtOnce?: number;
 };
 
 /**
- * Most client-supplied sessions, tools and models of one verified user in one limit, unless `maxKeysPerAgent` is lower.
+ * Maximum number of client-supplied sessions, tools and models of one verified user in one limit, unless
+ * `maxKeysPerAgent` is lower.
  */
 const MAX_KEYS_PER_USER = 100;
 
@@ -51,48 +53,54 @@ const KEYS_PER_FREE = 4;
 /** Buckets for verified keys, and as many for unverified ones, that other tables cannot take from this table. */
 const OWN_BUCKETS = 2_048;
 
-/** Callbacks for the other holders of slots, so that no bucket is evicted while it is in use. */
+/** Callbacks for other components that refer to bucket rows, so that no bucket is evicted while it is in use. */
 export type SlotUse = {
   /** True if the bucket must stay although it is full, for example because calls are held on it. */
   isPinned(slot: Slot): boolean;
-  /** A bucket was created. `saved` is its saved use. */
+  /** Called when a bucket is created. `saved` is its saved usage. */
   made(slot: Slot, name: BucketName, saved: SavedUse | undefined): void;
-  /** The sweep is about to check the bucket, and to evict it if it is full. */
+  /** Called before the sweep checks the bucket, and evicts it if it is full. */
   swept?(slot: Slot, rule: LimitRule, nowMs: number): void;
-  /** The bucket was evicted. Its slot may soon belong to another key. */
+  /** Called when the bucket is evicted. Its row may then be reused for another key. */
   forget(slot: Slot): void;
-  /** The limit of the bucket in this slot has changed. */
+  /** Called when the bucket's limit has changed. */
   reshaped(slot: Slot): void;
 };
 
-/** What is known about the time before a key table was created. */
+/** State inherited from before the key table was created. */
 export type Past = {
-  /** The use of slow buckets and budgets, as it was saved. */
+  /** The usage of slow buckets and budgets, as it was saved. */
   readonly saved?: readonly UseRecord[] | undefined;
   /** True if other processes spend the saved budgets too. See `Decider.adoptUse`. */
   readonly isShared?: boolean;
-  /** The use of other buckets, as far as a predecessor has handed it over. It is not saved anywhere. */
+  /** The usage of other buckets, if a predecessor handed it over. It is not persisted. */
   readonly handedOver?: readonly UseRecord[] | undefined;
-  /** When the unsaved buckets that refill count as empty, possibly in the future. Undefined: they start full. */
+  /**
+   * The time at which unsaved refilling buckets count as empty, possibly in the future. If undefined, they start full.
+   */
   readonly emptyAtMs?: number | undefined;
 };
 
-/** Most overflow buckets in one pool. Each verified user may have one, and each agent if `per` has the agent. */
+/**
+ * Maximum number of overflow buckets in one pool. Each verified user may have one, and each agent if `per` has the
+ * agent.
+ */
 const MAX_SHARERS = 1_000;
 
-/** The least time between sweeps, so that a flood of new keys cannot cause a scan for each key. */
+/** The minimum time between sweeps, so that a flood of new keys cannot cause a scan for each key. */
 const SWEEP_INTERVAL_MS = 1_000;
 
 /** The keys of one pool that a sweep visits: about two milliseconds of work. */
 const SWEPT_AT_ONCE = 8_192;
 
-/** A bucket's use in an earlier run, and its saved use. */
+/** A bucket's usage in an earlier run, and its saved usage. */
 type EarlierUse = { readonly use: UseRecord; readonly saved?: SavedUse };
 
 type RuleKeys = {
   rule: LimitRule;
   /**
-   * False once no policy has the rule. Its buckets stay until they are full, so a rule that comes back keeps its usage.
+   * Whether any policy still has the rule. Its buckets stay until they are full, so a rule that comes back keeps its
+   * usage.
    */
   live: boolean;
   readonly pools: Readonly<Record<Trust, KeyPool>>;
@@ -100,18 +108,18 @@ type RuleKeys = {
 
 /** The buckets of every rule by key. */
 export class KeyTable {
-  /** Rises whenever buckets are evicted or rules are applied. Cached slots must then be resolved again. */
+  /** Incremented whenever buckets are evicted or rules are applied. Cached rows must then be resolved again. */
   generation = 0;
   readonly #buckets: BucketTable;
   readonly #bounds: KeyBounds;
   readonly #use: SlotUse;
   readonly #rules = new Map<string, RuleKeys>();
-  /** Use of an earlier run, by rule, until the rule is applied. */
+  /** Usage of an earlier run, by rule, until the rule is applied. */
   readonly #earlier = new Map<string, EarlierUse[]>();
-  /** Keys with a bucket of their own, over all rules. */
+  /** Keys with their own bucket, over all rules. */
   readonly #sizes: Record<Trust, number> = { trusted: 0, claimed: 0 };
   readonly #overflowSlots = new Set<Slot>();
-  /** For each bucket under an override: the position of that among the overrides of its rule. */
+  /** For each bucket with an override: the index of that override in its rule. */
   readonly #overrides = new Map<Slot, number>();
   readonly #withheld: WithheldSlots;
   #lastSweepMs = Number.NEGATIVE_INFINITY;
@@ -132,7 +140,7 @@ export class KeyTable {
     this.#remember([...saved.map((use) => ({ use, saved: use })), ...handedOver.map((use) => ({ use }))]);
   }
 
-  /** Replaces the earlier use with `saved`, for rules that are applied from now on. */
+  /** Replaces the earlier usage with `saved`, for rules that are applied from now on. */
   remember(saved: readonly UseRecord[]): void {
     this.#earlier.clear();
     this.#remember(saved.map((use) => ({ use, saved: use })));
@@ -153,7 +161,7 @@ export class KeyTable {
     return count;
   }
 
-  /** True if several keys share this bucket because they found no room. */
+  /** Whether this is an overflow bucket, shared by the keys for which the table had no room. */
   isOverflow(slot: Slot): boolean {
     return this.#overflowSlots.has(slot);
   }
@@ -199,7 +207,7 @@ export class KeyTable {
     return overrides?.[this.#overrides.get(slot) ?? -1]?.rule ?? rule;
   }
 
-  /** The keys that have a bucket of their own under this rule. */
+  /** The keys that have their own bucket under this rule. */
   *namesOf(ruleId: string): Iterable<BucketName> {
     const keys = this.#rules.get(ruleId);
     if (keys === undefined) return;
@@ -216,7 +224,7 @@ export class KeyTable {
     return keys.pools[address.trust].find(address);
   }
 
-  /** The overflow bucket of a key that has no room for its own. Returns undefined unless `name` is that of a key. */
+  /** The overflow bucket of a key that has no room for its own. Returns undefined unless `name` identifies a key. */
   overflowOfName(rule: LimitRule, name: BucketName, nowMs: number): Slot | undefined {
     const [keys, address] = [this.#rules.get(rule.id), fromBucketName(name)];
     if (keys === undefined || address.kind !== 'key') return undefined;
@@ -230,8 +238,8 @@ export class KeyTable {
     if (known !== undefined) return known;
     if (this.#isFull(pool, key)) this.sweep(nowMs, SWEPT_AT_ONCE);
     if (this.#isFull(pool, key)) return undefined;
-    // An agent may have become listed or unlisted since an earlier run. It keeps its usage, except of a gauge:
-    // that may be idle slots that are leased for the other key, and the new one would lack them as long.
+    // An agent may have become listed or unlisted since an earlier run. It keeps its usage, except for gauges: their
+    // usage may be idle slots leased under the other key, which the new key would lack for as long as that lease lasts.
     const other = keys.pools[key.trust === 'trusted' ? 'claimed' : 'trusted'];
     const earlier = keys.rule.shape.windowMs === 0 ? undefined : other.own(key);
     const from = [pool.overflow(key.sharer), pool.lastResort, earlier];
@@ -277,8 +285,8 @@ export class KeyTable {
   }
 
   /**
-   * Creates a bucket for keys that may have spent from an overflow bucket before. So it starts with the most use
-   * of the `earlier` buckets that they could have used.
+   * Creates a bucket for keys that may have spent from an overflow bucket before. So it starts with the highest usage
+   * among the `earlier` buckets that they could have used.
    */
   #allocate(
     { rule }: RuleKeys,
@@ -341,7 +349,7 @@ export class KeyTable {
     this.#earlier.delete(rule.id);
   }
 
-  /** `added`: the ids of the new rules, each with the time of its own saved use. */
+  /** `added`: the ids of the new rules, each with the time of its own saved usage. */
   #inheritAll(added: ReadonlyMap<string, number>, removed: ReplacedRates, nowMs: number): void {
     const unclaimed = new ReplacedRates(this.#earlier.keys());
     const keysOf = (id: string): RuleKeys => this.#rules.get(id) as RuleKeys; // Only the sweep deletes rules.
@@ -352,7 +360,7 @@ export class KeyTable {
         continue;
       }
       const saved = unclaimed.of(id).flatMap((other) => this.#earlier.get(other) ?? []);
-      // The rule's own saved use includes all that was saved before it.
+      // The rule's own saved usage includes everything saved before it.
       for (const { use } of saved.filter((each) => each.use.wallMs > savedAtMs))
         this.#inherit(keysOf(id), fromBucketName(use), use, nowMs);
     }
@@ -362,7 +370,7 @@ export class KeyTable {
     const buckets = this.#buckets;
     for (const trust of TRUSTS)
       for (const [address, from] of replaced.pools[trust].addresses()) {
-        // The owner passes on the use of a shared bucket.
+        // The owner passes on the usage of a shared bucket.
         if (buckets.shares.has(from) || isForgettable(buckets, from, nowMs)) continue;
         buckets.refill(from, nowMs);
         const slot = this.#inherit(keys, address, useOf(buckets, from, nowMs), nowMs);
@@ -370,7 +378,7 @@ export class KeyTable {
       }
   }
 
-  /** Raises the use of a bucket to `use`. It has a use of its own if an edit was undone. */
+  /** Raises the bucket's usage to `use`. The bucket already has usage if a policy edit was reverted. */
   #inherit(keys: RuleKeys, address: BucketAddress, use: SavedUse, nowMs: number): Slot {
     const buckets = this.#buckets;
     const shape = ruleAtAddress(keys.rule, address).shape;
@@ -436,7 +444,7 @@ function hasSameAmounts(a: LimitRule, b: LimitRule): boolean {
   return isSameShape(a.shape, b.shape) && textOf(a) === textOf(b);
 }
 
-/** When the newest of these uses was saved; -Infinity if there is none. */
+/** When the newest of these records was saved; -Infinity if there is none. */
 function newestOf(earlier: readonly EarlierUse[]): number {
   return earlier.reduce((newest, { use }) => Math.max(newest, use.wallMs), Number.NEGATIVE_INFINITY);
 }
@@ -450,7 +458,7 @@ const RATE_ID = /^(?<limit>.*)\/(?<windowMs>[1-9]\d*)$/;
 // Finds the rate that an edit of a window has replaced.
 //
 // The window is the last part of a rule's id, because one limit may have several rates. So an edited window makes a new
-// rule, which must take over the use of the old one.
+// rule, which must take over the usage of the old one.
 
 /** The ids of rates that the policies no longer have. */
 class ReplacedRates {
@@ -465,7 +473,7 @@ class ReplacedRates {
     }
   }
 
-  /** Those that belong to the same limit as the rate `id`, the nearest window first. */
+  /** The replaced rates of the same limit as rate `id`, closest window first. */
   of(id: string): string[] {
     if (this.#byLimit.size === 0) return [];
     const { limit = '', windowMs } = RATE_ID.exec(id)?.groups ?? {};
@@ -476,7 +484,7 @@ class ReplacedRates {
   }
 }
 
-/** The use that a bucket of this capacity takes over. As with a lowered limit, the edit adds no debt. */
+/** The usage that a bucket of this capacity takes over. As with a lowered limit, the edit adds no debt. */
 function fitUse(use: SavedUse, capacity: number): SavedUse {
   return { ...use, used: Math.min(use.used, capacity + Math.max(0, use.used - use.mostAllowed)) };
 }

@@ -30,7 +30,7 @@ export type Trust = (typeof TRUSTS)[number];
 
 /** The group of keys that share an overflow bucket. */
 export type Sharer = {
-  /** Undefined if `per` has no agent. Keys of all agents then share the bucket. */
+  /** The agent, or undefined if `per` has none, in which case keys of all agents share the bucket. */
   readonly agent: string | undefined;
   /** Set if the bucket is only for the keys of this verified user. */
   readonly verifiedUser: string | undefined;
@@ -104,7 +104,7 @@ export function sharerText({ agent, verifiedUser }: Sharer): string {
   return textOf([agent, verifiedUser]);
 }
 
-/** No value has a line break, and none is empty. */
+/** Values are never empty and never contain line breaks, so the encoding is unambiguous. */
 function textOf(values: readonly (string | undefined)[]): string {
   return values.join('\n');
 }

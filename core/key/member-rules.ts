@@ -1,7 +1,7 @@
 // Expands a rule whose `per` names a list claim into one rule for each member, so that each of them has one bucket.
 //
-// A call is charged to the buckets of all its members. No single bucket would do: whichever one was chosen, a user
-// could leave a used-up bucket by joining another group.
+// A call is charged to the buckets of all its members. Charging only one bucket would not work: whichever one was
+// chosen, a user could leave a used-up bucket by joining another group.
 
 import { type Call, type CallKeys, type KeyPart, UNKNOWN } from '../call/call.ts';
 import { ClaimList, combinationsOf } from '../call/claim-list.ts';
@@ -12,8 +12,8 @@ import { matchesValue } from '../policy/value/glob.ts';
 const UNREADABLE = new ClaimList([], 'unreadable', UNKNOWN);
 
 /**
- * The rule once for each bucket of this call, with `members` set; the rule itself if its `per` names no list. Members
- * that `match.keys` does not select are left out. `match.when` is not evaluated: see `toMemberCall`.
+ * Returns a copy of the rule for each bucket of this call, with `members` set; the rule itself if its `per` names no
+ * list. Members that `match.keys` does not select are omitted. `match.when` is not evaluated: see `toMemberCall`.
  */
 export function memberRulesOf(rule: LimitRule, { keys }: Pick<Call, 'keys'>): readonly LimitRule[] {
   const lists = rule.per.flatMap((part) => {

@@ -1,4 +1,4 @@
-// The amount that a key has under a rule with overrides.
+// Resolves the limit of a key under a rule with overrides.
 // Invariant: it depends only on the rule, the key's values and the wall clock. So every process derives the same one,
 // and no message carries it.
 
@@ -14,7 +14,7 @@ export function overrideOf({ per, overrides = [] }: LimitRule, values: readonly 
   );
 }
 
-/** The position of the override for overflow buckets, which have the lowest amount above 0; -1 for the written one. */
+/** The position of the override for overflow buckets, which have the lowest amount above 0; -1 for the base amount. */
 function overflowOverrideOf(rule: LimitRule): number {
   const quotas = variantsOf(rule).map(({ quota }) => quota || Number.POSITIVE_INFINITY);
   return quotas.indexOf(Math.min(...quotas)) - 1;
@@ -57,7 +57,7 @@ export function smallestOf(rule: LimitRule): LimitRule {
 export function unexpiredAt(rule: LimitRule, wallMs: number): LimitRule {
   if (rule.overrides === undefined) return rule;
   const { overrides, ...written } = rule;
-  // Planned rules are copied with other fields, as for a payer. Their variants must have those too.
+  // Planned rules may be copied with modified fields, for example for a payer. Their variants need the same fields.
   const unexpired = overrides
     .filter(({ untilMs }) => untilMs > wallMs)
     .map((each) => ({ ...each, rule: { ...written, shape: each.rule.shape, quota: each.rule.quota } }));

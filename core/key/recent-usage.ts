@@ -1,9 +1,9 @@
-// What calls have used of each budget in the last minutes. It bounds what is saved ahead, and so what a crash costs.
+// Each budget's usage in the last few minutes. It bounds the save-ahead margin, and therefore the cost of a crash.
 // Invariant: nothing that was used more than two windows ago is counted, provided that `advance` is called regularly.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 
-/** Two windows and the interval of the sweep are less than five minutes. */
+/** Chosen so that two windows plus the sweep interval are under five minutes. */
 const WINDOW_MS = 140_000;
 
 export class RecentUsage {

@@ -1,5 +1,5 @@
-// The part of a budget's saved record that says what its usage consists of. With it, the next owner can tell what was
-// spent from what was only saved ahead, leased or reserved. See core/lease/owner/reconciliation.ts.
+// The breakdown of the usage in a budget's saved record. With it, the next owner can tell what was spent from what was
+// only saved ahead, leased or reserved. See core/lease/owner/reconciliation.ts.
 
 import { isMap, isWhole } from '../common/plain-value.ts';
 
@@ -12,9 +12,9 @@ export type ShareMark = readonly [sidecar: string, share: number, settled: numbe
 export type SavedBooks = {
   /** The units that finished calls have used, and those that were written off. */
   readonly settled: number;
-  /** One for each share. Left out if there are too many, or if they are unknown. */
+  /** One for each share. Omitted if there are too many, or if they are unknown. */
   readonly marks?: readonly ShareMark[] | undefined;
-  /** Nothing was saved ahead, and the sidecars in `marks` can account for all units beyond `settled`. */
+  /** Set if nothing was saved ahead, and the sidecars in `marks` can account for all units beyond `settled`. */
   readonly isComplete?: true | undefined;
   /** Units that a restore has set aside until all sidecars have reported what they hold. */
   readonly margin?: number | undefined;

@@ -1,20 +1,21 @@
-// The slots that a new gauge starts without, because calls of its key may still run in an overflow bucket. Those calls
-// end there, so nothing else would give the slots back.
-// Invariant: a gauge gets a slot back only when fewer calls run in its overflow buckets than it lacks slots.
+// Tracks the slots withheld from a new gauge because calls for its key may still be running in an overflow bucket.
+// Those calls are settled there, so nothing else would release the slots.
+// Invariant: a slot is released only when the gauge's overflow buckets have fewer running calls than it has withheld
+// slots.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 
 export class WithheldSlots {
   readonly #buckets: BucketTable;
-  /** By gauge. It is not full, so it is not evicted. */
+  /** Keyed by gauge. These gauges are not full, so they cannot be evicted. */
   readonly #withheld = new Map<Slot, { slots: number; readonly overflows: readonly Slot[] }>();
 
   constructor(buckets: BucketTable) {
     this.#buckets = buckets;
   }
 
-  /** Call this for a new gauge, with the buckets whose level it has taken. */
+  /** Call this for a new gauge, with the buckets whose level it inherited. */
   add(slot: Slot, overflows: readonly Slot[]): void {
     const slots = this.#usedOf(slot);
     if (slots > 0) this.#withheld.set(slot, { slots, overflows });

@@ -1,4 +1,4 @@
-// What a call is charged until its usage is known, and where.
+// The provisional charge for a call whose usage is not known yet, and the buckets that it applies to.
 
 import { bucketOfCall } from '../budgets/budget-name.ts';
 import type { Call } from '../call/call.ts';
@@ -19,7 +19,7 @@ export type ReservedPart = {
   readonly group: ModelGroup | undefined;
 };
 
-/** What a running call has used so far, and what it holds under learned limits. */
+/** A running call's usage so far, and its current reservation under learned limits. */
 export type CallProgress = { readonly used: CostVector; readonly held: CostVector };
 
 const METERED_POSITIONS = [
@@ -51,7 +51,7 @@ export function toEstimate(parts: readonly ReservedPart[], progress?: CallProgre
   return estimate;
 }
 
-/** The buckets that a correction must reach. A rate that refills within a minute has forgotten the call by then. */
+/** The buckets that a correction applies to. A rate that refills within a minute has fully recovered by then. */
 export function toCharges(parts: readonly ReservedPart[]): LateCharge[] {
   return parts.flatMap(({ call, rules, group }) =>
     rules

@@ -1,6 +1,6 @@
 // A job whose cost is known only after the call that started it has ended: a background response or a batch.
 //
-// Its calls are charged an estimate at once. The stored job records where, so that whichever process sees the real
+// Its calls are charged an estimate immediately. The stored job records where, so that whichever process sees the real
 // usage can correct those charges:
 //
 //   charged = estimate + correction = actual usage
@@ -18,7 +18,7 @@ import type { BucketName } from '../key/durable-use.ts';
 /** The version of stored jobs, notes and corrections. */
 export const LATE_FORMAT = 1;
 
-/** The most open jobs of one namespace or state folder, and the most notes. */
+/** Maximum number of open jobs of one namespace or state folder, and the most notes. */
 export const MAX_OPEN_JOBS = 4_096;
 
 /** After this time a job may be closed at its estimate. */
@@ -27,7 +27,7 @@ export const JOB_LIFETIME_MS = 7 * 86_400_000;
 /** After this time, a job or a correction that no process has dealt with is deleted. */
 export const ABANDONED_MS = 90 * 86_400_000;
 
-/** How long a note is kept. It is as long as OpenAI keeps the input file of a batch. */
+/** How long a note is kept. Matches OpenAI's retention of batch input files. */
 export const NOTE_LIFETIME_MS = 30 * 86_400_000;
 
 /** The attributes by which usage is reported. */
@@ -41,7 +41,7 @@ export type LateCharge = {
   readonly bucket: BucketName;
   /** The position of its unit in a cost vector. */
   readonly unitIndex: number;
-  /** Set if the call can run several models. It says which of them the bucket counts. */
+  /** Which models the bucket counts. Set only if the call can run several models. */
   readonly group?: Omit<ModelGroup, 'buckets'> | undefined;
 };
 
@@ -49,7 +49,7 @@ export type LateCall = {
   /** The id of its decision. */
   readonly decision: string;
   readonly caller: LateCaller;
-  /** What each of `charges` was charged. */
+  /** The amounts charged to each bucket in `charges`. */
   readonly estimate: CostVector;
   readonly charges: readonly LateCharge[];
   /** JSON data with which the call's front end prices the usage. It contains no prompt and no key. */
@@ -59,12 +59,12 @@ export type LateCall = {
 export type LateJob = {
   /** The provider's id. */
   readonly id: string;
-  /** When it was allowed, by the wall clock. */
+  /** When it was allowed, in wall-clock time. */
   readonly startedMs: number;
   readonly calls: readonly [LateCall, ...LateCall[]];
 };
 
-/** What one call of a job has used. */
+/** The actual usage of one call in a job. */
 export type LateActual = {
   readonly actual: CostVector;
   readonly byModel?: readonly ModelUsage[] | undefined;

@@ -6,10 +6,12 @@ import type { LateJob } from './late-job.ts';
 /** Identifies a job or a note in a store: a digest of the provider's address and its id. */
 export const LATE_KEY = /^[0-9a-f]{32}$/;
 
-/** The most bytes of a stored job or note. A user with 200 groups has 200 buckets under each limit per group. */
+/**
+ * Maximum number of bytes of a stored job or note. A user with 200 groups has 200 buckets under each limit per group.
+ */
 export const MAX_STORED_BYTES = 256 * 1_024;
 
-/** The most expired jobs that one call of `capacity` returns. */
+/** Maximum number of expired jobs that one call of `capacity` returns. */
 export const EXPIRED_AT_ONCE = 16;
 
 export type StoredJob = { readonly key: string; readonly job: LateJob };
@@ -33,7 +35,14 @@ export type Closing = {
   readonly corrections: readonly Correction[];
 };
 
-/** Every method may reject with a Problem. A write that rejects may have happened, and can be retried. */
+/**
+ * Stores open jobs and notes.
+ *
+ * @throws Problem (as a rejection) from any method. A rejected write may have been applied, and is safe to retry.
+ * @example
+ * const { hasRoom } = await store.capacity();
+ * const result = hasRoom ? await store.put(key, job) : undefined;
+ */
 export interface LateStore {
   /** Whether another job may start, and some jobs that are older than JOB_LIFETIME_MS. */
   capacity(): Promise<{ readonly hasRoom: boolean; readonly expired: readonly StoredJob[] }>;

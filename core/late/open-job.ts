@@ -13,7 +13,7 @@ export type OpenJob = Readonly<
   Record<(typeof NAMES)[number], string> & Record<(typeof NUMBERS)[number], number>
 >;
 
-/** One row for each call of these jobs, the oldest first. */
+/** One row for each call of these jobs, oldest first. */
 export function toOpenJobs(jobs: readonly LateJob[]): OpenJob[] {
   return jobs
     .toSorted((a, b) => a.startedMs - b.startedMs)

@@ -1,4 +1,4 @@
-// Converts stored jobs to JSON and back. A control plane parses what sidecars send with it.
+// Converts stored jobs to JSON and back. The control plane also uses it to parse jobs from sidecars.
 
 import { parseBucketName } from '../budgets/budget-name.ts';
 import { VECTOR_LENGTH } from '../call/unit.ts';
@@ -11,7 +11,7 @@ export function formatJob(job: LateJob): string {
   return JSON.stringify({ format: LATE_FORMAT, job });
 }
 
-/** Returns undefined if the text is damaged, or has another format than this version's. */
+/** Parses a stored job. Returns undefined if it is malformed or has a different format version. */
 export function parseJob(text: string): LateJob | undefined {
   const { format, job } = mapOf(parseJsonText(text));
   return format === LATE_FORMAT && isJob(job) ? job : undefined;

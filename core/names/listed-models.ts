@@ -1,4 +1,4 @@
-// The models that the built-in price list knows, under the names that requests use for them.
+// The models in the built-in price list, under the names that requests use for them.
 
 import { BoundedMap } from '../common/bounded-map.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
@@ -6,7 +6,9 @@ import { BUILT_IN, catalogModelNames, PriceList } from '../prices/list/price-lis
 import { bedrockNames, undated } from '../prices/model-names.ts';
 import { nearestGlob } from './nearest-glob.ts';
 
-/** What the list says about a glob. `meant` is a similar glob that matches a model, if there is one. */
+/**
+ * The result of looking up a glob in the price list. `meant` is a similar glob that matches a model, if there is one.
+ */
 export type ModelLookup =
   | { readonly kind: 'listed' }
   | { readonly kind: 'unlisted'; readonly meant: string | undefined };
@@ -33,7 +35,7 @@ export class ListedModels {
     const isAmong = (known: readonly string[]): boolean =>
       forms.some((form) => known.some((name) => matchesGlob(form, name)));
     if (isAmong(names)) return { kind: 'listed' };
-    // These are thousands, so they are not searched for a suggestion.
+    // There are thousands of these, so they are not searched for suggestions.
     this.#catalogNames ??= catalogModelNames();
     if (isAmong(this.#catalogNames)) return { kind: 'listed' };
     // The name of a family, such as `opus`, lacks only its wildcards.
@@ -43,8 +45,8 @@ export class ListedModels {
 }
 
 /**
- * The glob, and the same without what requests add to a listed name: a date, the geography and revision at Bedrock, a
- * variant at OpenRouter, or the owner of a fine-tuned model. The list has all names in lower case.
+ * The glob, plus variants without the affixes that requests add to a listed name: a date, the geography and revision at
+ * Bedrock, a variant at OpenRouter, or the owner of a fine-tuned model. The list has all names in lower case.
  */
 function formsOf(glob: string): string[] {
   const lower = glob.toLowerCase();

@@ -16,7 +16,7 @@ const MAX_PARTS = 3;
  * correction makes it match one of `names`.
  */
 export function nearestGlob(glob: string, names: readonly string[]): string | undefined {
-  // The separators beside a wildcard stay as they are written.
+  // Separators next to a wildcard are preserved.
   const parts = [...glob.matchAll(/[a-z0-9](?:[^*]*[a-z0-9])?/gi)].slice(0, MAX_PARTS);
   for (const { 0: part, index } of parts) {
     const [before, after] = [glob.slice(0, index), glob.slice(index + part.length)];

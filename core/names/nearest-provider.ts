@@ -1,4 +1,4 @@
-// Recognizes a mistyped name of a provider.
+// Detects misspelled provider names.
 
 import { matchesGlob } from '../policy/value/glob.ts';
 import { PROVIDER_NAMES } from '../providers/names.ts';

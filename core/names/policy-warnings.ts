@@ -25,8 +25,8 @@ export type KnownNames = {
 const MAX_WARNINGS = 10;
 
 /**
- * One sentence for each of the first names that match nothing, at its first place.
- * `findKnown` is called only if the policy has a name.
+ * Returns one warning per name that matches nothing, at its first occurrence, up to MAX_WARNINGS.
+ * `findKnown` is called only if the policy refers to any names.
  */
 export function warnAboutNames(policy: Policy, findKnown: () => KnownNames): string[] {
   const warnings = new Map<string, string>();
@@ -72,7 +72,7 @@ function warnAboutAgentOrLabel(name: WrittenName, known: KnownNames): string | u
   return `${name.path} ${describe(name, known.isComplete)}${toHint(meant)}`;
 }
 
-/** Undefined for the value of an unknown label, which has a warning of its own. */
+/** The known names to match against. Undefined for the value of an unknown label, which gets its own warning. */
 function candidatesFor(name: WrittenName, { agents, labels }: KnownNames): readonly string[] | undefined {
   if (name.kind === 'label-value') return labels.get(name.label);
   return name.kind === 'label' ? [...labels.keys()] : agents;
@@ -93,7 +93,7 @@ function toHint(meant: string | undefined): string {
   return meant === undefined ? '' : ` (did you mean "${meant}"?)`;
 }
 
-/** One sentence for each of the first overrides and stops whose `until` has passed. */
+/** Returns one warning per expired override or stop, up to MAX_WARNINGS. */
 export function warnAboutExpired({ limits, stops }: Policy, wallMs: number): string[] {
   const entries = [
     ...limits.flatMap(({ overrides = [] }, position) =>

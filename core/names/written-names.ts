@@ -13,7 +13,7 @@ export type WrittenName = { readonly path: string; readonly glob: string } & (
 
 const LABEL = 'label:';
 
-/** In the order of the policy. `unknown`, which stands for a missing value, is left out. */
+/** The names in policy order, excluding `unknown`, which represents a missing value. */
 export function writtenNames(policy: Policy): WrittenName[] {
   const { limits, stops, restrictedCalls, requireApproval = [], customParts = [] } = policy;
   const names = [
@@ -51,7 +51,7 @@ function namesInLimit(
           namesOfPart(part, glob, `${path}.overrides[${at}].key`),
         ),
       )
-      // `per` has the same labels.
+      // Skip labels, which `per` already lists.
       .filter(({ kind }) => kind !== 'label'),
     ...cheaperModels.flatMap((entry, at) =>
       (['replace', 'with'] as const).flatMap((field) =>
@@ -72,7 +72,7 @@ function namesOfPart(part: string, glob: string | undefined, path: string): Writ
 
 /** A string that is compared with a part of a name, as by `startsWith`, may be anywhere in it. */
 function namesInExpression(source: string | undefined, path: string): WrittenName[] {
-  // Saves most expressions a second parse.
+  // Avoids parsing most expressions a second time.
   if (source === undefined || !/model|agent/.test(source)) return [];
   return (textsIn(source) ?? [])
     .filter(({ text }) => text !== '')

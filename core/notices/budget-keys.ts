@@ -22,7 +22,7 @@ export function* walkBudgets(
   for (const rule of rules) {
     const take = begin(rule);
     for (const entry of source.standingsByKey(rule)) {
-      // An amount of 0 forbids calls. It is not used up by them.
+      // A limit of 0 forbids calls, but does not count as used up.
       if (entry.standing.rule.quota > 0) take(entry);
       keys += 1;
       if (keys % KEYS_OF_STEP === 0) yield;

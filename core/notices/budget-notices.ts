@@ -56,7 +56,7 @@ function toNotices(levels: readonly Level[], context: BudgetContext): Notice[] {
   });
 }
 
-/** `levels`: the highest first. */
+/** `levels` must be sorted highest first. */
 function countAt(levels: readonly Level[], entry: KeyStanding, wallMs: number): void {
   // The period is over, and the budget is about to reset.
   if (untilOf(entry) <= wallMs) return;
@@ -84,7 +84,7 @@ function toNotice(entry: KeyStanding, percent: number, context: BudgetContext): 
       ...toKeyByPart(rule, entry.key),
       ...(verifiedUser && { verified_user: verifiedUser }),
     },
-    // A key that got an extra amount and has spent that too gets a new notice.
+    // A key that got a top-up and has spent that too gets a new notice.
     occasion: `${common.occasion} ${whole}`,
     cause: `The budget ${ruleLabel(rule)}${whose} ${state}: ${used}.`,
   };
@@ -138,7 +138,7 @@ function toAllowance({ unit, per, shape }: LimitRule, quota: number): string {
   return describeAllowance({ unit, per, quota, windowSeconds: 0, period: shape.calendar?.period ?? 'Total' });
 }
 
-/** `agent coder, user ann`. */
+/** Formats a key, such as `agent coder, user ann`. */
 function nameOf({ key, standing }: KeyStanding): string {
   return standing.rule.per.map((part, at) => `${part} ${key[at]}`).join(', ');
 }

@@ -1,7 +1,7 @@
 // A notice: a condition that people should know about while it lasts. Notices are derived from the state of budgets and
 // stops, so every process that sees the same state creates the same notices.
 
-/** The severity of each kind. A kind's name is also that of its alert, and of its section in the runbook. */
+/** The severity of each kind. A kind's name is also the name of its alert, and of its section in the runbook. */
 export const NOTICE_KINDS = {
   FlyballBudgetWarning: 'info',
   FlyballBudgetUsedUp: 'warning',
@@ -22,9 +22,9 @@ export type Notice = {
   readonly occasion: string;
   /** What happened. */
   readonly cause: string;
-  /** When it is over, and what a person can do. */
+  /** Describes when the condition ends, and how to resolve it. */
   readonly wayOut: string;
-  /** By the wall clock; Infinity if it has no end. */
+  /** The wall-clock expiry time; Infinity if it has no end. */
   readonly untilMs: number;
   /** If a group has many notices, one summary replaces them. */
   readonly group?: string;
@@ -37,12 +37,12 @@ export type Notice = {
 /** Turns `VERB FLAGS` into the full command with which a user reaches the process that keeps budgets and stops. */
 export type ToCommand = (words: string) => string;
 
-/** The same for notices with the same kind and labels. */
+/** An id shared by notices with the same kind and labels. */
 export function subjectOf({ kind, labels }: Notice): string {
   return JSON.stringify([kind, labels]);
 }
 
-/** The same for the same event, whichever process sees it. */
+/** An event id that is identical in every process. */
 export function eventOf(notice: Notice): string {
   return JSON.stringify([notice.kind, notice.labels, notice.occasion]);
 }

@@ -10,7 +10,7 @@ export const NOTICED_RULES = [...RUNAWAY_RULES, 'creep', 'cache_misses'] as cons
 
 export type RunawayReport = {
   readonly rule: (typeof NOTICED_RULES)[number];
-  /** '' for a creep. */
+  /** The agent's name, or '' for a creep. */
   readonly agent: string;
   /** What was detected, and its consequence. */
   readonly sentences: string;
@@ -18,12 +18,12 @@ export type RunawayReport = {
 
 export const RUNAWAY_NOTICE_MS = 900_000;
 
-/** The most reports that are kept per namespace. */
+/** Maximum number of reports that are kept per namespace. */
 const MAX_REPORTS = 1_000;
 
 const WAY_OUT = 'Look at what the agent does, and stop it if that is not meant.';
 
-/** One notice an hour for an agent and a rule, however many conversations and sidecars report it. */
+/** Emits one notice per hour for each agent and rule, regardless of how many conversations and sidecars report it. */
 export class RunawayNotices {
   readonly #byNamespace = new Map<string, Map<string, Notice>>();
 

@@ -1,4 +1,4 @@
-// Notices about stops that people or runaway rules have made.
+// Notices about stops created by users or runaway rules.
 
 import { toTimestamp } from '../common/timestamp.ts';
 import { activeAt, type StopAction } from '../stops/stop-action.ts';
@@ -6,7 +6,7 @@ import { partsOf, targetAsFlags, targetInWords } from '../stops/target-words.ts'
 import type { Notice, ToCommand } from './notice.ts';
 import { sumUpByNamespace } from './storm.ts';
 
-/** One notice for each active stop. Many quarantines are summarized; stops by people never are. */
+/** One notice for each active stop. Many quarantines are summarized; manual stops never are. */
 export function toStopNotices(stops: readonly StopAction[], toCommand: ToCommand, wallMs: number): Notice[] {
   const notices = activeAt(stops, wallMs).map((stop) => toNotice(stop, toCommand));
   const quarantines = notices.filter(({ kind }) => kind === 'FlyballRunawayStopped');
@@ -23,7 +23,7 @@ function toNotice({ target, by, reason, atMs, untilMs }: StopAction, toCommand: 
   return {
     kind: target.runaway === undefined ? 'FlyballStop' : 'FlyballRunawayStopped',
     labels: Object.fromEntries(partsOf(target)),
-    // Whole seconds, as a stop is stored.
+    // Rounded to seconds, the precision at which stops are stored.
     occasion: `${Math.floor(atMs / 1_000)} ${Math.ceil(untilMs / 1_000)} ${by} ${reason}`,
     cause: `Stopped by ${by}: ${what}.${reason === '' ? '' : ` Reason: ${reason.replace(/\.$/, '')}.`}`,
     wayOut: Number.isFinite(untilMs)

@@ -9,7 +9,7 @@ export const MAX_SINGLE = 10;
 
 const NAMED = 3;
 
-/** The same for 11 to 99, for 100 to 999, and so on. */
+/** The order of magnitude of a count: equal for 11 to 99, for 100 to 999, and so on. */
 export function stepOf(count: number): number {
   return String(count).length;
 }
@@ -19,14 +19,15 @@ export function hourOf(wallMs: number): number {
   return Math.floor(wallMs / HOUR_MS);
 }
 
-/** `a; b; c and 9,997 more`. */
+/** Formats a truncated list, such as `a; b; c and 9,997 more`. */
 export function toExamples(names: readonly string[], count: number): string {
   const named = names.slice(0, NAMED);
   return `${named.join('; ')} and ${withCommas(String(count - named.length))} more`;
 }
 
 /**
- * Replaces the notices, all of one kind, of each namespace that has many with one summary. `words` is the text after their count.
+ * In each namespace with many notices, replaces them with one summary. All must be of one kind. `words` is the text
+ * after the count.
  */
 export function sumUpByNamespace(
   notices: readonly Notice[],

@@ -1,4 +1,4 @@
-// Notices about write-offs. No state shows a loss afterwards, so each notice lasts for a fixed time.
+// Notices about write-offs. A loss leaves no state to observe, so each notice lasts for a fixed time.
 
 import { partsOfRule } from '../budgets/budget-name.ts';
 import { toGiveBackWords, type WriteOff } from '../budgets/write-off.ts';
@@ -9,13 +9,16 @@ import { sumUpByNamespace } from './storm.ts';
 
 const NOTICE_MS = 900_000;
 
-/** All that was written off of one budget on one occasion: one write-off for each key. `sidecar` is NAMESPACE/NAME. */
+/** The write-offs of one budget in one incident, one per key. `sidecar` is NAMESPACE/NAME. */
 export type BudgetLoss = {
   readonly sidecar: string | undefined;
   readonly writeOffs: readonly [WriteOff, ...WriteOff[]];
 };
 
-/** What happened, and what a person can do. The command names the key only if there is one, and `mayNameKey`. */
+/**
+ * Describes the loss and how to resolve it. The command includes the key only if there is exactly one and `mayNameKey`
+ * is set.
+ */
 export function describeLoss(
   { writeOffs }: BudgetLoss,
   toCommand: ToCommand,

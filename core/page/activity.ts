@@ -1,4 +1,4 @@
-// The rows of the Activity view: what people, policies and runaway rules have done.
+// The rows of the Activity view: actions by users, policies and runaway rules.
 
 import type { Approval } from '../approvals/approval.ts';
 import { isDone } from '../budgets/budget-action.ts';
@@ -23,7 +23,8 @@ type ActionEntry = {
 };
 
 /**
- * The visible acts from `offset` on, newest first, and their total number. With `agent`: only acts about that agent.
+ * The visible actions from `offset` on, newest first, and their total number. With `agent`: only actions about that
+ * agent.
  */
 export function toActionRows(
   past: ActionHistory,
@@ -38,7 +39,7 @@ export function toActionRows(
   const entries = [
     ...past.policies.map(ofPolicy),
     ...past.answers.map(ofAnswer),
-    // Skip extra amounts from approvals: the answer's own row already shows them.
+    // Skip top-ups from approvals: the verdict's own row already shows them.
     ...past.budgets.filter(({ act: action }) => !action.id.startsWith('approval-')).flatMap(ofBudget),
     ...past.stops.map((action) => ofStop(action, context)),
   ]
@@ -104,7 +105,7 @@ function ofPolicy({ atMs, by, policy, change, revision }: PolicyEdit): ActionEnt
   return { atMs, namespace: namespaceOfPolicy(policy), agent: undefined, toLine };
 }
 
-/** `coder`, `user ann`, `all agents`. */
+/** Formats a key, such as `coder`, `user ann` or `all agents`. */
 export function describeKey(values: Readonly<Record<string, string>>): string {
   const parts = Object.entries(values).map(([part, value]) =>
     part === 'agent' ? value : `${part} ${value}`,

@@ -4,7 +4,7 @@
 import type { CustomValues } from '../call/call.ts';
 import type { Reason, Violation } from '../denial/denial.ts';
 
-/** A call that was denied or held. It has no prompt, argument or path. Times are by the wall clock. */
+/** A call that was denied or held. It has no prompt, argument or path. Timestamps are wall-clock times. */
 export type LimitedDecision = {
   readonly id: string;
   readonly atMs: number;
@@ -12,7 +12,7 @@ export type LimitedDecision = {
   readonly user: string;
   readonly session: string;
   readonly keys?: CustomValues | undefined;
-  /** The model; for calls without one the tool. */
+  /** The model, or the tool for calls without a model. */
   readonly subject: string;
   /** The reason of a denial. */
   readonly reason?: Reason | undefined;
@@ -22,7 +22,7 @@ export type LimitedDecision = {
   readonly policy: string;
   /** The name of the limit that decided; '' if none did. */
   readonly limit: string;
-  /** The numbers of that limit, for a denial. */
+  /** The details of the violated limit, for a denial. */
   readonly violation?: Violation | undefined;
   /** One plain sentence of the denial; '' if it has none. */
   readonly detail: string;
@@ -36,6 +36,6 @@ export type AgentActivity = {
   /** Calls in progress, and how many of them are held. */
   readonly openCalls: number;
   readonly heldCalls: number;
-  /** The newest first, 50 at most. */
+  /** Newest first, 50 at most. */
   readonly decisions: readonly LimitedDecision[];
 };

@@ -76,7 +76,7 @@ function findOwnCause({ namespace, name }: NamedAgent, { blocked, agents, state,
  */
 function findSharedLimits({ namespace, name }: NamedAgent, { limits, state, agents }: Scene): LimitRow[] {
   const { pod, policiesWithSelectors, savedNote } = state;
-  // Saved budgets do not say which calls they count.
+  // Saved budgets do not record which calls they count.
   if (savedNote !== undefined) return [];
   // The history of one machine also has the agents of other processes, which have their own policies.
   if (pod !== undefined && !agents.has(toNameKey(namespace, name))) return [];

@@ -49,7 +49,7 @@ export function compareCauses(a: BlockCause, b: BlockCause): number {
 }
 
 /**
- * The requests, answered or not, that a line's id stands for. Leaves out requests that were opened after the line was
+ * The requests, answered or not, that a line's id represents. Excludes requests that were opened after the line was
  * made, or were outside its view.
  */
 export function requestsOf(id: string, all: readonly Approval[], { toId }: ViewerContext): Approval[] {
@@ -126,7 +126,7 @@ function toAsks({ requests, limit, untilMs }: Of<'asks'>, context: ViewerContext
     sentence: toAsksSentence(first, limit && { ...limit.row, per }, context),
     limit: limit?.row ?? null,
     asks: budget === undefined ? null : { unit: budget.unit, amount },
-    // A sidecar has escaped them, but a replica cannot rely on that.
+    // The sidecar has already escaped the arguments, but a replica cannot rely on that.
     toolArguments: budget === undefined ? toVisible(first.shown) : null,
     mayAct: reaches(context.acts, namespaceOfRequest(first)),
   };
@@ -150,7 +150,7 @@ function toDenied(
     id: context.toId([reason, denial.policy, denial.limit].join('\n')),
     sentence: toDeniedSentence({ ...denial, untilMs }, allowance, context),
     limit: limit?.row ?? null,
-    // An extra amount goes to one key. With several keys, each agent has the button in its own view.
+    // A top-up goes to one key. With several keys, each agent has the button in its own view.
     mayAct: hasOneKey && limit?.row.mayAdd === true,
   };
 }

@@ -36,7 +36,7 @@ export type BlockCause = { readonly agents: readonly NamedAgent[]; readonly unti
     }
 );
 
-/** The part of the page state in which causes are found. */
+/** The part of the web UI state in which causes are found. */
 export type CauseInputs = Pick<PageState, 'agents' | 'stops' | 'approvals' | 'omittedKeys'> & {
   readonly limits: ShownLimits;
 };
@@ -49,7 +49,10 @@ const BLOCKING: ReadonlySet<Reason | undefined> = new Set<Reason>([
   ...['OWNER_MISSING', 'POLICIES_MISSING', 'STATE_NOT_SAVED', 'APPROVAL_UNAVAILABLE'],
 ] as Reason[]); // Spread lists are inferred as strings.
 
-/** Stops, then requests, then denials. An agent's state is that of its first cause. Pass only the visible agents. */
+/**
+ * Returns stops, then approval requests, then denials. An agent's first cause determines its state. Pass only the
+ * visible agents.
+ */
 export function findCauses(seen: CauseInputs, context: ViewerContext): BlockCause[] {
   const first = [...findStops(seen, context), ...findRequests(seen, context)];
   const taken = new Set(
@@ -72,7 +75,7 @@ export function namespaceOfRequest({ budget, policy, namespace }: Approval): str
   return budget === undefined ? namespace : namespaceOfPolicy(policy);
 }
 
-/** Groups the requests that one answer can cover. Each tool call needs its own answer. */
+/** Groups the requests that one verdict can cover. Each tool call needs its own verdict. */
 export function groupOfRequest({ budget, id }: Approval): string {
   return budget?.rule ?? id;
 }
@@ -143,7 +146,7 @@ function findRequests(
   const open = approvals.filter(
     ({ state, untilMs, namespace }) => state === 'open' && untilMs > wallMs && reaches(shown, namespace),
   );
-  // One request stands for all agents that share its budget. Their denials name it.
+  // One request covers all agents that share its budget. Their denials name it.
   const waiting = groupBy(
     agents.filter(({ decisions }) => decisions[0]?.reason === 'APPROVAL_PENDING'),
     ({ decisions }) => /request (\w+)/.exec(decisions[0]?.detail ?? '')?.[1] ?? '',

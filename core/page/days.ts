@@ -1,4 +1,4 @@
-// The days that the page shows, on the viewer's calendar.
+// The days that the web UI shows, on the viewer's calendar.
 
 import type { Span } from '../history/usage-history.ts';
 import type { ZonedMoment } from './viewer-context.ts';
@@ -10,11 +10,15 @@ export type Days = {
   readonly today: Day;
   /** The 30 days before today, yesterday last. They include the start of the month. */
   readonly past: readonly Day[];
-  /** From today to the last of the month. */
+  /** The days from today to the end of the month. */
   readonly coming: readonly Day[];
 };
 
-/** Throws a RangeError for a zone that does not exist. */
+/**
+ * The displayed days in the viewer's time zone.
+ *
+ * @throws RangeError if the time zone is unknown.
+ */
 export function daysAt({ wallMs, timeZone }: ZonedMoment): Days {
   const date = Temporal.Instant.fromEpochMilliseconds(wallMs).toZonedDateTimeISO(timeZone).toPlainDate();
   const startOf = (days: number): number => date.add({ days }).toZonedDateTime(timeZone).epochMilliseconds;

@@ -12,7 +12,7 @@ export function toDecisionRow(decision: LimitedDecision): DecisionRow {
   return { id, at: toTime(atMs), outcome, call: subject, why: toDecisionSentence(decision) };
 }
 
-/** Pass only the visible agents. */
+/** Builds the rows of denied calls. Pass only the agents that the viewer may see. */
 export function toDeniedCalls(
   agents: Iterable<AgentActivity>,
 ): Pick<ActivityReply, 'denials' | 'denialsNotListed'> {

@@ -18,7 +18,7 @@ export type ComingDay = { readonly share: number; readonly isWeekend: boolean };
 
 /**
  * The cumulative spend from now to the end of each coming day. `past` ends with yesterday. The first day with spending
- * was not a full day, so it and earlier days are left out. Null with fewer than 3 days. Deterministic.
+ * was not a full day, so it and earlier days are omitted. Null with fewer than 3 days. Deterministic.
  */
 export function forecastRest(past: readonly PastDay[], coming: readonly ComingDay[]): Forecast | null {
   const first = past.findIndex(({ spent }) => spent > 0);
@@ -34,7 +34,7 @@ export function forecastRest(past: readonly PastDay[], coming: readonly ComingDa
   const draw = (days: readonly number[] = []): number => days[Math.floor(random() * days.length)] ?? 0;
   const ends = coming.map(() => new Float64Array(REPLAYS));
   for (let replay = 0; replay < REPLAYS; replay++) {
-    // Box and Muller: normally distributed.
+    // The Box-Muller transform yields a normally distributed value.
     const factor = Math.exp(change * Math.sqrt(-2 * Math.log(random())) * Math.cos(2 * Math.PI * random()));
     const own = kinds.map((days) => days.map(() => draw(days)));
     let sum = 0;
@@ -48,7 +48,7 @@ export function forecastRest(past: readonly PastDay[], coming: readonly ComingDa
   return { low: percentile(0.1), mid: percentile(0.5), high: percentile(0.9) };
 }
 
-/** The root mean square of the logarithm of each whole week against the one before. */
+/** The root mean square of the log ratios between consecutive full weeks. */
 function weeklyChange(history: readonly PastDay[]): number {
   const weeks: number[] = [];
   for (let end = history.length; end >= 7; end -= 7)
@@ -58,7 +58,7 @@ function weeklyChange(history: readonly PastDay[]): number {
   return Math.min(MAX_CHANGE, Math.max(MIN_CHANGE, change));
 }
 
-/** Park and Miller's generator, always from one seed: numbers between 0 and 1, both excluded. */
+/** A Park-Miller generator with a fixed seed. Returns numbers in (0, 1). */
 function createRandom(): () => number {
   let state = 123_456_789;
   return () => {

@@ -30,7 +30,7 @@ function toUsedUpAt({ row: { used, quota }, view, endMs = 0 }: ShownLimit, wallM
 }
 
 /**
- * Whether an agent can continue at its pace, by `toNameKey`; '' stands for any namespace or any agent. A stop or a
+ * Whether an agent can continue at its pace, by `toNameKey`; '' represents any namespace or any agent. A stop or a
  * budget halts an agent, but a rate only slows it, and its pace shows that.
  */
 function findSpenders(agents: readonly AgentActivity[], causes: readonly BlockCause[]): Map<string, boolean> {

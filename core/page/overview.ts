@@ -1,4 +1,4 @@
-// Builds the overview, the first screen of the page.
+// Builds the overview, the first screen of the web UI.
 
 import { compareCauses, toBlocked } from './blocked.ts';
 import type { Days } from './days.ts';
@@ -7,7 +7,7 @@ import type { Scene } from './scene.ts';
 import { countsAll, isCommon, type ShownLimit } from './shown-limits.ts';
 import { reaches, toTime } from './viewer-context.ts';
 
-/** The most lines of "Blocked now". */
+/** Maximum number of lines of "Blocked now". */
 const MAX_LINES = 12;
 
 /**
@@ -19,7 +19,7 @@ const COVERED = 0.9;
 /** The spend from the usage history, for the same viewer and namespaces. */
 export type Spending = Pick<Overview, 'agents' | 'namespaces' | 'hours'> & {
   readonly days: Days;
-  /** Spent on each of `days.past`. */
+  /** The spend on each of `days.past`. */
   readonly past: readonly number[];
   /** The part whose price is a guess, for each of `days.past` and then today. */
   readonly guessed: readonly number[];

@@ -1,4 +1,4 @@
-// The API between the page and its server, under /v1/page/. Amounts are in the smallest step of their unit (dollars:
+// The API between the web UI and its server, under /v1/page/. Amounts are in the smallest step of their unit (dollars:
 // millionths), and times in ISO 8601. Every GET takes `namespace` and `timeZone`, and responds with an ETag. The IANA
 // time zone defines where days begin, and the times in sentences.
 
@@ -9,17 +9,17 @@ import type { PeriodName } from '../common/calendar.ts';
 
 /** `GET session`. It needs no sign-in. A signed-in user who may read nothing gets 403, and is signed out. */
 export type SessionReply = {
-  /** Null if no user is signed in. */
+  /** The signed-in user's name, or null. */
   readonly name: string | null;
-  /** False: every other route answers 401. */
+  /** Whether the viewer may read. If false, every other route returns 401. */
   readonly mayRead: boolean;
   /**
-   * The proof that acts need.
-   * - code: the header `flyball-code`, with the code of the terminal.
+   * The authentication that actions require.
+   * - code: the header `flyball-code`, with the code printed in the terminal.
    * - sign-in: `POST session {token}`, with the token of a link (`#link=TOKEN`) or of the cluster. `DELETE session`
    *   signs out.
    * - none: no proof.
-   * - never: the page is read-only.
+   * - never: the web UI is read-only.
    */
   readonly proof: 'code' | 'sign-in' | 'none' | 'never';
 };
@@ -40,7 +40,7 @@ export type LimitRow = {
   readonly per: readonly string[];
   readonly unit: Unit;
   readonly used: number;
-  /** Includes extra amounts that people have added. */
+  /** The limit, including top-ups. */
   readonly quota: number;
   /** The period of a budget; null for a rate or a concurrency limit. */
   readonly period: PeriodName | null;
@@ -50,7 +50,7 @@ export type LimitRow = {
   readonly isBlocking: boolean;
   /** When the budget is expected to be used up; null if it is used up or blocks, will last, or too little is known. */
   readonly usedUpAt: string | null;
-  /** Whether the viewer may add an extra amount. */
+  /** Whether the viewer may add a top-up. */
   readonly mayAdd: boolean;
 };
 
@@ -58,9 +58,9 @@ export type LimitRow = {
 export type Blocked = {
   /** For `POST answers/ID` in state `asks`, and for `DELETE stops/ID` in state `stopped`. */
   readonly id: string;
-  /** The first three. */
+  /** The first three blocked agents. */
   readonly agents: readonly { readonly name: string; readonly namespace: string }[];
-  /** 0 for a stop that matches no agent at the moment, or only a tool. */
+  /** The number of blocked agents; 0 for a stop that currently matches no agent, or only a tool. */
   readonly count: number;
   /** For a stop: its target in words. */
   readonly target?: string;
@@ -83,7 +83,7 @@ export type Blocked = {
    * none. Whoever may read the agent's namespace gets them. Null for all other lines.
    */
   readonly toolArguments: string | null;
-  /** The viewer can answer, resume, or allow more. */
+  /** Whether the viewer may decide the request, resume the agents or add a top-up. */
   readonly mayAct: boolean;
 };
 
@@ -99,11 +99,11 @@ export type Forecast = {
 /** `GET overview`. */
 export type Overview = {
   readonly at: string;
-  /** Set if the page shows only saved usage: where that is from, and what is missing. */
+  /** Set if the web UI shows only saved usage: where that is from, and what is missing. */
   readonly savedNote?: string | undefined;
   readonly sidecars: { readonly connected: number; readonly silent: number };
   readonly may: { readonly answer: boolean; readonly stop: boolean };
-  /** Those that the viewer may see, 200 at most. */
+  /** The namespaces that the viewer may see, at most 200. */
   readonly namespaces: readonly string[];
   /** The custom key parts that the viewer's policies name. Rows can be grouped by them. */
   readonly customParts: readonly CustomPart[];
@@ -120,17 +120,17 @@ export type Overview = {
     readonly to: string;
     readonly spent: number;
     readonly budget: number | null;
-    /** Spent on each day so far, today last. */
+    /** The spend per day so far, ending with today. */
     readonly days: readonly number[];
     readonly forecast: Forecast | null;
     /** The part of each of `days` whose price is a guess. Absent if there is none. */
     readonly guessedDays?: readonly number[] | undefined;
   };
-  /** Spent in each hour of today so far. */
+  /** The spend per hour so far today. */
   readonly hours: readonly number[];
   /** Approval requests first, then by the soonest end. */
   readonly blocked: readonly Blocked[];
-  /** The number of blocked agents that `blocked` leaves out. */
+  /** The number of blocked agents that `blocked` excludes. */
   readonly blockedNotListed: number;
   readonly next: { readonly name: string; readonly limit: LimitRow; readonly at: string } | null;
 };
@@ -219,7 +219,7 @@ export type LimitsReply = {
   readonly after: string | null;
 };
 
-/** What an agent used today of one model or tool, or in one session. */
+/** An agent's usage today for one model, tool or session. */
 export type PartRow = {
   readonly name: string;
   readonly today: number;
@@ -227,7 +227,7 @@ export type PartRow = {
   readonly denied: number;
   /** The part of `today` whose price is a guess. Absent if there is none. */
   readonly guessed?: number | undefined;
-  /** The share of cached input, as `toCachedShare` words it. */
+  /** The share of cached input, as `toCachedShare` formats it. */
   readonly cached: string;
 };
 
@@ -243,7 +243,7 @@ export type AgentReply = SpendRow & {
   readonly models: readonly PartRow[];
   readonly tools: readonly PartRow[];
   readonly sessions: readonly PartRow[];
-  /** The last 50 that were denied or held. */
+  /** The last 50 denied or held calls. */
   readonly decisions: readonly DecisionRow[];
   readonly acts: readonly ActionRow[];
 };
@@ -258,7 +258,7 @@ export type StopRequest = {
   readonly reason: string;
 };
 
-/** `POST extras`: adds an extra amount to a budget, for this period. */
+/** `POST extras`: adds a top-up to a budget, for this period. */
 export type ExtraRequest = { readonly limit: string; readonly amount: number };
 
 /** The response to every action. `undo` is the token for `POST undo {undo}`; null if the action cannot be undone. */

@@ -1,4 +1,4 @@
-// What the page reads. It is the same for one process and for a control plane.
+// The data source of the web UI, which is the same for a single process and a control plane.
 
 import type { Approval } from '../approvals/approval.ts';
 import type { HistoryRecord } from '../budgets/write-off.ts';
@@ -24,7 +24,7 @@ export type PageLimits = { readonly limits: readonly PageLimit[]; readonly omitt
 
 /** The current state of limits, agents, stops and approvals, in all namespaces. */
 export type PageState = PageLimits & {
-  /** Set if this is only what is saved in a state folder, and what agents do now is unknown. It says so, in sentences. */
+  /** A note for the user, set if the data comes only from a state folder and current agent activity is unknown. */
   readonly savedNote?: string;
   /** The revision of the active policies. */
   readonly revision: number;
@@ -39,7 +39,7 @@ export type PageState = PageLimits & {
   readonly sidecarsIn?: ReadonlyMap<string, SidecarCounts>;
   /** Each agent once, regardless of its number of sidecars. */
   readonly agents: readonly AgentActivity[];
-  /** The active stops: `StopAction`s of people and runaway rules, and `Stop`s of policies. */
+  /** The active stops: `StopAction`s from users and runaway rules, and `Stop`s from policies. */
   readonly stops: readonly (Stop | StopAction)[];
   /** Open requests. */
   readonly approvals: readonly Approval[];
@@ -54,7 +54,7 @@ export type PolicyEdit = {
   readonly revision: number;
 };
 
-/** Past acts, as far as they are kept. Each list has the oldest first. */
+/** The retained history of actions. Each list is ordered oldest first. */
 export type ActionHistory = {
   readonly stops: readonly StopAction[];
   readonly answers: readonly Approval[];

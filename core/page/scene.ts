@@ -1,4 +1,4 @@
-// The page state as one viewer sees it. All views of one second are built from the same scene.
+// The web UI state as one viewer sees it. All views of one second are built from the same scene.
 
 import { matchesAny } from '../policy/value/glob.ts';
 import type { AgentActivity } from './agent-activity.ts';
@@ -52,7 +52,7 @@ export class Scene {
     return { connected: sumOf('connected'), silent: sumOf('silent'), behind: sumOf('behind') };
   }
 
-  /** Null if it is unknown, as in saved usage. */
+  /** The agent's state, or null if it is unknown, as with saved usage. */
   stateOf(namespace: string, name: string): AgentState | null {
     const place = toNameKey(namespace, name);
     const blocked = this.blocked.get(place);

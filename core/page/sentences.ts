@@ -1,5 +1,5 @@
-// Sentences for people on why an agent is blocked: what happened, then how to unblock it. Only budgets can be raised
-// here.
+// Human-readable explanations of why an agent is blocked: what happened, then how to unblock it. Only budgets can be
+// raised here.
 
 import type { Approval } from '../approvals/approval.ts';
 import { toVisible } from '../approvals/shown-call.ts';
@@ -17,7 +17,7 @@ import type { ZonedMoment } from './viewer-context.ts';
 export type Allowance = Pick<Violation, 'unit' | 'quota' | 'windowSeconds'> & {
   readonly period?: PeriodName | null;
   readonly per: readonly string[];
-  /** Undefined if the usage is unknown. */
+  /** The current usage, or undefined if it is unknown. */
   readonly used?: number | undefined;
 };
 
@@ -43,18 +43,20 @@ const FAILURES: Readonly<Partial<Record<Reason, string>>> = {
   STATE_NOT_SAVED: 'cannot be saved at the moment',
 };
 
-/** The `by` that records this person's acts on the page. */
+/** The `by` that records this person's actions on the web UI. */
 export function toPageAuthor(name: string): string {
   return name + ON_PAGE;
 }
 
-/** The person in any `by`, and whether they used the page. */
+/** Parses a `by` value into the user's name and whether they used the web UI. */
 export function fromAuthor(by: string): { readonly who: string; readonly isPage: boolean } {
   const isPage = by.endsWith(ON_PAGE);
   return { who: isPage ? by.slice(0, -ON_PAGE.length) : by, isPage };
 }
 
-/** `$25.00`, `2M tokens`. Dollars are rounded to cents, unless they are less than a cent. */
+/**
+ * Formats an amount, such as `$25.00` or `2M tokens`. Dollars are rounded to cents, unless they are less than a cent.
+ */
 export function describeAmount(unit: Unit, steps: number): string {
   if (unit === 'USD')
     return `$${withCommas(toWords(unit, steps < 10_000 ? steps : Math.round(steps / 10_000) * 10_000))}`;
@@ -65,7 +67,7 @@ export function describeAmount(unit: Unit, steps: number): string {
   return `${short} ${amount === '1' ? words.slice(0, -1) : words}`;
 }
 
-/** `14:50` up to the coming midnight, else `14:50 on 3 Jan`. */
+/** Formats a time as `14:50` up to the next midnight, and otherwise as `14:50 on 3 Jan`. */
 export function describeTime(atMs: number, { wallMs, timeZone }: ZonedMoment): string {
   const zoned = (ms: number) =>
     Temporal.Instant.fromEpochMilliseconds(Math.floor(ms)).toZonedDateTimeISO(timeZone);
@@ -76,7 +78,7 @@ export function describeTime(atMs: number, { wallMs, timeZone }: ZonedMoment): s
   return `${clock} on ${at.day} ${MONTHS[at.month - 1]}${at.year === now.year ? '' : ` ${at.year}`}`;
 }
 
-/** `agent coder, tool Bash`, or `everything`. */
+/** Formats a stop's target, such as `agent coder, tool Bash` or `everything`. */
 export function describeTarget(target: StopTarget): string {
   const parts = TARGET_PARTS.filter((part) => target[part] !== undefined);
   const named = parts.length > 1 ? parts.filter((part) => part !== 'namespace') : parts;
@@ -184,7 +186,10 @@ function toUsedUp(limit: Allowance, context: SentenceContext): string {
   return `${context.isMany ? 'Each' : 'It'} ${verb} its ${describeAllowance(limit)}.`;
 }
 
-/** What is left of a budget; undefined if nothing is. `differs`: each agent of the sentence has its own amount. */
+/**
+ * Describes the remaining budget, or returns undefined if it is used up. `differs`: each agent of the sentence has its
+ * own amount.
+ */
 function describeRest(
   { unit, period, quota, used = quota }: Allowance,
   differs: boolean,
@@ -193,7 +198,7 @@ function describeRest(
   return differs ? 'what is left' : `the ${describeAmount(unit, quota - used)} that is left`;
 }
 
-/** `$25.00 for today`, `2M tokens per hour`. */
+/** Formats a limit, such as `$25.00 for today` or `2M tokens per hour`. */
 export function describeAllowance({ unit, quota, period, windowSeconds }: Allowance): string {
   const amount = describeAmount(unit, quota);
   if (period) return `${amount} ${PERIOD_WORDS[period] ?? `for this ${period.toLowerCase()}`}`;

@@ -9,7 +9,7 @@ import type { PageLimit } from './page-source.ts';
 import { namespaceOfPolicy, reaches, sees, toNameKey, type ViewerContext } from './viewer-context.ts';
 
 export type ShownLimit = {
-  /** `addOutlook` completes it, once it is known who is blocked. */
+  /** Completed by `addOutlook` once the blocked agents are known. */
   row: LimitRow;
   readonly view: PageLimit;
   /** The namespace whose usage it counts; undefined if that may be any namespace. */
@@ -18,11 +18,11 @@ export type ShownLimit = {
   readonly endMs: number | undefined;
 };
 
-/** The key parts that a decision contains, beside the custom ones. */
+/** The key parts that a decision contains, in addition to the custom ones. */
 const DECISION_PARTS = ['tenant', 'agent', 'user', 'session', 'tool', 'model'];
 
 export class ShownLimits {
-  /** The fullest first. */
+  /** All limits, most used first. */
   readonly all: readonly ShownLimit[];
   readonly #byName = new Map<string, { readonly parts: string[]; readonly keys: Map<string, ShownLimit> }>();
   readonly #byValue = new Map<string, ShownLimit[]>();

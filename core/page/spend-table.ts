@@ -10,7 +10,7 @@ export const PAGE_ROWS = 50;
 /** Days before today that a row shows. */
 export const PAST_DAYS = 13;
 
-/** What a name has spent before today. `namespace` is '' unless the name is an agent. */
+/** A row's spend before today. `namespace` is '' unless the name is an agent. */
 export type PastSpend = {
   readonly namespace: string;
   readonly name: string;
@@ -20,7 +20,7 @@ export type PastSpend = {
   guessedInMonth: number;
 };
 
-/** What a name has used in one span. */
+/** A row's usage in one time span. */
 export type SpanUse = Pick<SpendRow, 'namespace' | 'name' | 'calls' | 'denied'> & {
   readonly spent: number;
   readonly guessed: number;

@@ -17,7 +17,7 @@ type Sample = { readonly atMs: number; readonly spent: number };
 /** Keeps 15 minutes of samples for the most used keys, which bounds its memory. Times are monotonic. */
 export class UseTrend {
   #samples = new Map<string, Sample[]>();
-  /** For each rule of which the last sample had every key: since when every sample has. */
+  /** For each rule whose keys were all in the last sample: the time since which every sample has been complete. */
   #completeSinceMs = new Map<string, number>();
   #sampledMs = 0;
 
@@ -55,7 +55,7 @@ export class UseTrend {
 
   /**
    * A key that is new under a known rule had spent nothing, unless it comes with the usage of another process, of the
-   * shard's previous owner or of other clusters. Of any other new key the past is unknown.
+   * shard's previous owner or of other clusters. The history of any other new key is unknown.
    */
   #beforeFirstCall(rule: LimitRule, { budget }: KeyStanding): Sample[] {
     const sinceMs = this.#completeSinceMs.get(rule.id);
@@ -73,7 +73,7 @@ function idOf(rule: LimitRule, { trust, verifiedUser, key }: KeyStanding): strin
   return JSON.stringify([rule.id, trust, verifiedUser, key]);
 }
 
-/** Leaves out what open calls may refund: one large reservation is not a runaway. */
+/** The spent amount, excluding refundable reservations, so that one large reservation does not look like a runaway. */
 function spentOf({ standing: { rule, remaining, extra = 0 }, budget }: KeyStanding): number {
   return rule.shape.capacity + extra - remaining - (budget?.reserved ?? 0);
 }
@@ -86,15 +86,15 @@ function withSample(before: readonly Sample[], now: Sample): Sample[] {
   return since(samples, now.atMs - TREND_MS);
 }
 
-/** From the newest sample that is not after `fromMs`; all samples if none is that old. */
+/** The samples starting with the newest one at or before `fromMs`, or all samples if none is that old. */
 function since(samples: readonly Sample[], fromMs: number): Sample[] {
   const first = samples.findLastIndex(({ atMs }) => atMs <= fromMs);
   return samples.slice(Math.max(0, first));
 }
 
 /**
- * Steps per minute: those of the last 15 minutes, or those of the last minute if that is faster. A single burst in that
- * minute counts only if it would use up what is `left` within 15 minutes.
+ * The spending rate in steps per minute, over the last 15 minutes or the last minute, whichever is higher. A single
+ * burst in that minute counts only if it would use up what is `left` within 15 minutes.
  */
 function paceOf(samples: readonly Sample[], now: Sample, left: number): number {
   const paceSince = ([first = now]: readonly Sample[]): number =>

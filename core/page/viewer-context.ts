@@ -11,7 +11,7 @@ export type ViewerContext = ZonedMoment & {
   readonly acts: NamespaceScope;
   /** The shown part of `reads`: all of it, or the namespace that the viewer has chosen. */
   readonly shown: NamespaceScope;
-  /** A short, collision-resistant id for a text, safe to use in a path. */
+  /** A short, collision-resistant id for a string, safe to use in a path. */
   toId(text: string): string;
 };
 
@@ -45,7 +45,7 @@ export function isTime(wallMs: number): boolean {
   return Math.abs(wallMs) <= 8.64e15;
 }
 
-/** ISO 8601; null for a time that never comes. */
+/** Formats a time as ISO 8601. Returns null for "never". */
 export function toIso(wallMs: number): string | null {
   return isTime(wallMs) ? toTime(wallMs) : null;
 }

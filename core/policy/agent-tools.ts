@@ -30,7 +30,7 @@ export function coversTool(globs: readonly string[], agentTools: AgentTools, cal
 
 type Counting = Pick<Limit, 'unit' | 'per' | 'match'>;
 
-/** Whether the limit is about tools, rather than about calls of every kind. */
+/** Whether the limit targets tools, rather than calls of every kind. */
 export function speaksOfTools({ unit, per, match: { tools, kinds } }: Counting): boolean {
   const isToolUnit = unit === 'ToolCalls' || unit === 'ComputeSeconds';
   return isToolUnit || tools !== undefined || kinds?.includes('Tool') === true || per.includes('tool');

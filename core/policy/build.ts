@@ -16,7 +16,11 @@ import { EVERYTHING, type Requirement, type Selector } from './value/selector.ts
 
 type FilledRate = NonNullable<FilledLimit['rates']>[number];
 
-/** The valid policy; throws when `filled` breaks a rule that the parser should have found. */
+/**
+ * Builds the policy.
+ *
+ * @throws Error if `filled` violates a rule that the parser should have caught.
+ */
 export function buildPolicy(filled: FilledPolicy): Policy {
   const { metadata, spec } = filled;
   const customParts = customPartsOf(spec);
@@ -160,7 +164,7 @@ function buildRate(rate: FilledRate, unit: Unit, limit = steps(unit, rate.limit)
   return { limit, windowMs: milliseconds(rate.window), burst, strict };
 }
 
-/** The burst that is to the limit `to` what `burst` is to `from`, rounded down to at least one step. */
+/** Scales `burst` by `to / from`, rounded down but to at least one step. */
 function scale(burst: number, from: number, to: number): number {
   if (from === 0 || to === 0) return to;
   return Math.min(Math.max(1, Number((BigInt(burst) * BigInt(to)) / BigInt(from))), MAX_STEPS);

@@ -19,7 +19,7 @@ export function planPayerPolicies(
   return new Map(others.map((policy) => [policyLabel(policy), () => toDelegated(policy, revision)]));
 }
 
-/** Only the amounts apply. The agent's models, and its pace towards them, stay its own. */
+/** Only the payer's amounts apply. Its model substitution and adaptive pacing do not affect this agent. */
 function toDelegated(policy: Policy, revision: number): LimitRule[] {
   return policy.limits
     .flatMap((limit) => toRules(policy, limit, revision, isShareable(limit)))

@@ -1,6 +1,6 @@
 // Building blocks of the policy description: scalars, lists, and functions that make fields of them. Each has a `form`,
-// a noun phrase that completes "must be ..." and "is required: write ...". `title` names it in the field reference. The
-// schema library's functional variant needs half the memory of the one with methods.
+// a noun phrase that completes "must be ..." and "is required: specify ...". `title` names it in the field reference.
+// The schema library's functional variant needs half the memory of the one with methods.
 
 import * as z from 'zod/mini';
 import { KEY_PARTS } from '../call/call.ts';
@@ -25,7 +25,7 @@ export function text(form: string, maxLength: number, pattern: RegExp) {
     );
 }
 
-/** A whole number between two bounds, both allowed. */
+/** An integer between `min` and `max`, inclusive. */
 export function integer(min: number, max: number) {
   const error = `a whole number from ${min} to ${max}`;
   return z.int({ error }).check(z.minimum(min, { error }), z.maximum(max, { error }));
@@ -117,7 +117,7 @@ export function byPart<Value extends z.ZodMiniType>(part: typeof keyPart, value:
   );
 }
 
-/** A glob without the characters that only other kinds of pattern have. */
+/** A glob. Metacharacters of other pattern syntaxes are rejected. */
 export const glob = text(
   'a glob of at most 128 characters: * is any run of characters, ? is one, and no other is special',
   128,
@@ -146,7 +146,7 @@ export const amount = z
   )
   .check(z.meta({ title: 'amount' }));
 
-/** A field that must be given. */
+/** A required field. */
 export function required<Part extends z.ZodMiniType>(part: Part, description: string): Part {
   return part.check(z.meta({ description }));
 }
@@ -164,7 +164,7 @@ export function defaulted<Part extends z.ZodMiniType>(
   preset: z.output<Part>,
   description: string,
 ) {
-  // The library's type forbids an undefined default; a default that is written down is not undefined.
+  // The library's type forbids an undefined default. The cast is safe because the default is always explicit.
   return z._default(part, preset as z.core.util.NoUndefined<z.output<Part>>).check(z.meta({ description }));
 }
 

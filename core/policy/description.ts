@@ -1,6 +1,6 @@
 // The single description of a policy document. Types, parser, JSON Schema and field reference are derived from it. Each
-// field has a text for the reference. Rules that a shape cannot express are in `rules/`: rules across fields, sums, and
-// the meaning of units.
+// field has a description for the reference. Rules that a schema cannot express are in `rules/`: rules across fields,
+// sums, and the meaning of units.
 
 import * as z from 'zod/mini';
 import { ACTIONS } from '../action/actions.ts';
@@ -578,13 +578,13 @@ const clusterPolicy = z
   })
   .check(z.meta({ title: 'ClusterRateLimitPolicy' }));
 
-/** The shape of each kind. Rules across fields are not part of it. */
+/** The schema of each kind, excluding cross-field rules. */
 export const DESCRIPTIONS = {
   RateLimitPolicy: namespacedPolicy,
   ClusterRateLimitPolicy: clusterPolicy,
 } as const;
 
-/** A policy of one namespace as people write it. */
+/** A namespaced policy as written by the user. */
 export type RawPolicy = z.input<typeof namespacedPolicy>;
 
 /** A policy of the right shape with all fixed defaults filled in; `kind` discriminates the two. */

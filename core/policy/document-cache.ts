@@ -1,9 +1,9 @@
-// What the documents of the last revision were parsed to. Most revisions change few of them.
+// Caches the parsed documents of the last revision, since most revisions change only a few.
 
 /** A few milliseconds of parsing. */
 const CHARACTERS_AT_ONCE = 4_096;
 
-/** Looking a document up takes about as long as parsing so many characters. */
+/** The cost of a cache lookup, expressed in parsed characters. */
 const LOOKUP_CHARACTERS = 2;
 
 /** Caches a pure function of a document's text. */
@@ -15,7 +15,10 @@ export class DocumentCache<Parsed extends object> {
     this.#parse = parse;
   }
 
-  /** The result for each text, in short steps. Few new texts take one step. Forgets all other texts. */
+  /**
+   * Maps each document to its result, yielding between short steps. A few new documents take a single step. Evicts all
+   * other entries.
+   */
   *mapAll(texts: readonly string[]): Generator<undefined, Parsed[]> {
     const known = new Map<string, Parsed>();
     const all: Parsed[] = [];

@@ -1,4 +1,4 @@
-// A finding: one error in a policy document, with its path and its fix. `problem.ts` formats findings for people.
+// A finding: one error in a policy document, with its path and its fix. `problem.ts` formats findings for display.
 
 import { isMap } from '../common/plain-value.ts';
 
@@ -10,11 +10,11 @@ export type Finding = {
   readonly path: Path;
   readonly message: string;
   /**
-   * Set only if an earlier version accepted the value. Says what a stored policy does until it is changed, such as
-   * `until then UTC counts`. If absent, a stored policy is invalid too.
+   * Set only if an earlier version accepted the value. Describes how a stored policy behaves until it is changed, such
+   * as `until then UTC is used`. If absent, a stored policy is invalid too.
    */
   readonly meanwhile?: string;
-  /** The value is valid, but probably not meant. Only a warning, whatever the age of the policy. */
+  /** Set if the value is valid but probably unintended. It is only a warning, in both new and stored policies. */
   readonly isDoubt?: true;
   /** For an unknown field: the field of the same map that was probably meant. */
   readonly meant?: string;
@@ -33,7 +33,7 @@ export function outdated(path: Path, message: string, meanwhile: string): Findin
   return { path, message, meanwhile };
 }
 
-/** Creates a finding for a value that is valid, but probably not meant. */
+/** Creates a finding for a value that is valid, but probably unintended. */
 export function doubtful(path: Path, message: string): Finding {
   return { path, message, isDoubt: true };
 }

@@ -8,7 +8,7 @@ export type SchemaNode = {
   readonly type?: string;
   readonly title?: string;
   readonly description?: string;
-  /** Written by the cluster, not by people. */
+  /** Whether the field is set by the cluster rather than by users. */
   readonly readOnly?: boolean;
   readonly default?: unknown;
   /** A default that depends on other fields, in words. */

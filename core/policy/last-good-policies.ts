@@ -1,4 +1,4 @@
-// Reads the documents of a published revision one by one, so that one that cannot be read keeps no other from loading.
+// Parses the documents of a published revision individually, so that an invalid one does not block the others.
 
 import { parseJsonText } from '../common/json-text.ts';
 import { policyLabel } from '../denial/denial.ts';
@@ -26,15 +26,15 @@ function readDocument(text: string): Read {
 
 /** Remembers the last version of each policy that could be read. */
 export class LastGoodPolicies {
-  /** By identity; undefined before the first load. */
+  /** Keyed by identity; undefined before the first load. */
   #good: ReadonlyMap<string | undefined, Good> | undefined;
   readonly #documents = new DocumentCache(readDocument);
 
   /**
-   * The policies to enforce. For one that cannot be read, `unread` says why, and its last good version stands in, if
-   * there is one. The first good document of a policy counts. The load is broken if nothing is left of the documents.
-   * Each warning is about a value that only earlier versions accepted, and begins with the label of its policy.
-   * Only changed documents are parsed, in short steps.
+   * The policies to enforce. For one that cannot be read, `unread` says why, and its last good version is used instead,
+   * if there is one. The first good document of a policy wins. The load is broken if no document yields a policy. Each
+   * warning is about a value that only earlier versions accepted, and begins with the label of its policy. Only changed
+   * documents are parsed, in short steps.
    */
   *read(revision: number, documents: readonly string[]): Generator<undefined, PolicyLoad> {
     const good = new Map<string | undefined, Good>();

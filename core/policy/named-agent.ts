@@ -1,4 +1,5 @@
-// Whether a policy may depend on the name of an agent. In doubt it does: under another name, the agent could escape it.
+// Checks whether a policy may depend on an agent's name. Errs towards yes, because a renamed agent could evade the
+// policy.
 
 import type { Policy } from './policy.ts';
 import type { StopTarget } from './stop-rule.ts';

@@ -18,7 +18,7 @@ export type PolicyAge = 'new' | 'stored';
 
 type Examined = Findings & { readonly data: unknown };
 
-/** `filled` is present when the shape is right. */
+/** `filled` is present when the document matches the schema. */
 type Findings = { readonly findings: readonly Finding[]; readonly filled: FilledPolicy | undefined };
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -31,8 +31,8 @@ export const MAX_DEPTH = 32;
 const MAX_KEY_LENGTH = 512;
 
 /**
- * `copied`: `data` holds only maps, lists and scalars, at most MAX_VALUES of them; `findings` name the places that
- * were left out (too deep, unusable field names). `rejected`: the whole document cannot be read.
+ * `copied`: `data` holds only maps, lists and scalars, at most MAX_VALUES of them; `findings` name the places that were
+ * omitted (too deep, unusable field names). `rejected`: the whole document cannot be read.
  */
 export type PlainCopy =
   | { readonly kind: 'copied'; readonly data: unknown; readonly findings: readonly Finding[] }
@@ -116,7 +116,7 @@ export function identityOf(data: unknown): string | undefined {
 
 /**
  * All findings about a document in plain data, with the paths as they are written. A misspelt field is also checked as
- * the field that was meant. `known` are findings that go before others of the same place.
+ * the field that was meant. `known` are findings that take precedence over others at the same path.
  */
 function collectFindings(data: Fields, known: readonly Finding[]): Findings {
   const shape = checkShape(kindOf(data), data);
@@ -155,8 +155,8 @@ function toWritten(path: Path, slip: Finding): Path {
 }
 
 /**
- * Keeps the first finding of each place, because those of rules are more specific than those of the shape. It is
- * as severe as the most severe one.
+ * Keeps the first finding per path, because rule findings are more specific than schema findings. It gets the highest
+ * severity among them.
  */
 function onePerPlace(findings: readonly Finding[]): Finding[] {
   const byPlace = new Map<string, Finding>();
@@ -174,8 +174,8 @@ function onePerPlace(findings: readonly Finding[]): Finding[] {
 // getters or foreign prototypes, and only a known number of values.
 
 /**
- * Copies own enumerable string-keyed properties; undefined fields are dropped, as in JSON. Never throws, whatever
- * the document is. Time is linear in MAX_VALUES and in the number of keys of the maps that it meets.
+ * Copies own enumerable string-keyed properties; undefined fields are dropped, as in JSON. Never throws, for any input.
+ * Time is linear in MAX_VALUES and in the number of keys of the maps that it visits.
  */
 export function copyPlainData(document: unknown): PlainCopy {
   const progress: Progress = { valuesLeft: MAX_VALUES, findings: [] };

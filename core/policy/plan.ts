@@ -34,7 +34,7 @@ export type LimitRule = TenantScope & {
    * window, see core/key/key-table.ts.
    */
   readonly id: string;
-  /** Undefined for a ClusterRateLimitPolicy. */
+  /** The policy's namespace, or undefined for a ClusterRateLimitPolicy. */
   readonly namespace: string | undefined;
   readonly policy: string;
   readonly revision: number;
@@ -59,11 +59,11 @@ export type LimitRule = TenantScope & {
   /** If true, a call's maximum cost is not clamped to the bucket size. */
   readonly strict: boolean;
   readonly reserve: 'Strict' | 'Learned';
-  /** Longest hold in milliseconds; 0 denies at once. */
+  /** Longest hold in milliseconds; 0 denies immediately. */
   readonly maxWaitMs: number;
   /** Longest hold of a call that only waits for other calls to end, if its client sent a deadline. */
   readonly maxEndWaitMs: number;
-  /** For a budget: a person is asked when it is used up. */
+  /** Set if approval is requested when this budget is used up. */
   readonly needsApproval?: true;
   /** Warning thresholds in percent, ascending. */
   readonly warnAt: readonly number[];
@@ -72,9 +72,9 @@ export type LimitRule = TenantScope & {
   readonly shared: boolean;
   /** Applies to shared rules only. A budget is always Closed. */
   readonly failureMode: FailureMode;
-  /** Set on the one rule of a limit that shrinks when its targets are in trouble. */
+  /** Set on the one rule of a limit that shrinks when its targets are unhealthy. */
   readonly adaptive?: Adaptive;
-  /** The rule is another agent's. It applies only to the calls that are made for that agent. */
+  /** Set if the rule belongs to another agent. It then applies only to calls made on that agent's behalf. */
   readonly isDelegated?: true;
   /** An enforced budget with scope AllClusters: a hub owns it, and clusters draw from it. */
   readonly spansClusters?: true;
@@ -86,7 +86,7 @@ export type LimitRule = TenantScope & {
   readonly keyProblem?: 'omitted' | 'too-many';
 };
 
-/** `rule` has the id of the written rule, and so its buckets, but another `shape` and `quota`, and no overrides. */
+/** `rule` shares the base rule's id and buckets, but has a different `shape` and `quota`, and no overrides. */
 export type RuleOverride = Pick<Override, 'key' | 'untilMs'> & { readonly rule: LimitRule };
 
 /** The session bounds of one policy. */
@@ -97,7 +97,7 @@ export function policyOf({ namespace, policy, revision }: LimitRule | ToolRule):
   return { namespace, name: policy, revision };
 }
 
-/** The name of a rule's limit in text for people: see `limitLabel`. */
+/** The display name of a rule's limit. See `limitLabel`. */
 export function ruleLabel(rule: LimitRule): string {
   return limitLabel(policyLabel(policyOf(rule)), rule.limit);
 }
@@ -108,7 +108,7 @@ export type ToolRule = Pick<
   'restrictedCalls' | 'restrictedActions' | 'longRunning' | 'requireApproval'
 > &
   TenantScope & {
-    /** Undefined for a ClusterRateLimitPolicy. */
+    /** The policy's namespace, or undefined for a ClusterRateLimitPolicy. */
     readonly namespace: string | undefined;
     readonly policy: string;
     readonly revision: number;
@@ -123,7 +123,7 @@ export type ToolRule = Pick<
 /** Everything that applies to one agent process, ready to enforce. Immutable. */
 export type PolicySet = {
   readonly revision: number;
-  /** For a sidecar: changes with every new plan, also if only the labels have changed and the revision has not. */
+  /** For a sidecar: changes with every new plan, even if only the labels have changed and the revision has not. */
   readonly generation?: number;
   readonly rules: readonly LimitRule[];
   readonly tools: readonly ToolRule[];
@@ -131,7 +131,10 @@ export type PolicySet = {
   readonly sessions?: readonly SessionRule[];
   /** The agent's priorities. Default: Normal. */
   readonly priorities?: Priorities;
-  /** For an owner: it cannot read some policy of the revision, so a sidecar may know limits that it does not. */
+  /**
+   * For an owner: whether it failed to read some policy of the revision, so that sidecars may have limits that it
+   * lacks.
+   */
   readonly isPartial?: boolean;
   /** For an owner: the priority rules of all agents. */
   readonly priorityRules?: readonly PriorityRule[];

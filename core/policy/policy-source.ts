@@ -36,14 +36,23 @@ export type PolicyLoad =
   | {
       readonly kind: 'broken';
       readonly problems: readonly SourceProblem[];
-      /** What may explain the problems, such as files that were left out. */
+      /** Hints that may explain the problems, such as skipped files. */
       readonly warnings?: readonly string[];
       /** The resources that are valid, as JSON. A replica publishes them. */
       readonly documents?: readonly string[];
       readonly outdated?: readonly OutdatedText[];
     };
 
-/** A source of policies: a directory, the control plane, or a cluster. */
+/**
+ * A source of policies: a folder, the control plane or a cluster.
+ *
+ * @example
+ * const onLoad = (load: PolicyLoad) => {
+ *   if (load.kind === 'loaded') enforce(load.policies);
+ * };
+ * onLoad(await source.load());
+ * source.watch(onLoad);
+ */
 export interface PolicySource {
   /** Reads all policies now. Never rejects: a read error becomes a problem of the load. */
   load(): Promise<PolicyLoad>;

@@ -17,7 +17,7 @@ export type Rate = {
   readonly windowMs: number;
   /** Bucket size; defaults to `limit`. Equals `limit` for a strict rate that is logged call by call. */
   readonly burst: number;
-  /** Never more than `limit` in any window: see strict.ts. */
+  /** If true, no window ever allows more than `limit`. See strict.ts. */
   readonly strict: boolean;
 };
 
@@ -54,7 +54,7 @@ export type FailureMode = 'Closed' | 'Share' | 'Open';
 
 export type OnLimit =
   | { readonly kind: 'Deny' }
-  /** A person is asked when the budget is used up. Until then it acts as Hold. */
+  /** Requests approval when the budget is used up. Until then it behaves like Hold. */
   | { readonly kind: 'Ask' }
   /** `maxWaitMs` is undefined if the policy sets no `maxWait`. */
   | { readonly kind: 'Hold'; readonly maxWaitMs: number | undefined };
@@ -66,12 +66,12 @@ export type CheaperModel = {
   readonly with: string;
 };
 
-/** Another amount for the keys that match all of these globs. */
+/** A different amount for the keys that match all of these globs. */
 export type Override = {
   readonly key: Readonly<Partial<Record<KeyPart, string>>>;
   /** The limit's bound with that amount. */
   readonly bound: Bound;
-  /** By the wall clock; Infinity if it has no end. */
+  /** The wall-clock expiry time; Infinity if it has no end. */
   readonly untilMs: number;
 };
 
@@ -137,7 +137,7 @@ export type Adaptive = {
   readonly mode: Mode;
 };
 
-/** What is done about an agent that runs away. */
+/** The action taken on a runaway agent. */
 export type AnomalyAction = 'None' | 'Alert' | 'Throttle' | 'Quarantine';
 
 /** Bounds on each session. At least one is given. */
@@ -147,7 +147,7 @@ export type Sessions = {
 };
 
 export type Policy = {
-  /** Undefined for a ClusterRateLimitPolicy. */
+  /** The policy's namespace, or undefined for a ClusterRateLimitPolicy. */
   readonly namespace: string | undefined;
   readonly name: string;
   /** Which agents it governs, by the labels of their pods. */
@@ -157,7 +157,7 @@ export type Policy = {
   readonly mode: Mode;
   readonly failureMode: FailureMode;
   readonly limits: readonly Limit[];
-  /** Those that `per`, `match` or an expression names; undefined if there are none. */
+  /** The custom parts used in `per`, `match` or an expression; undefined if there are none. */
   readonly customParts?: readonly CustomPart[];
   /** Globs of tools that are always denied. */
   readonly restrictedTools: readonly string[];
@@ -166,7 +166,7 @@ export type Policy = {
   readonly requireApproval?: readonly RequiredApproval[] | undefined;
   /** Globs of tools that are allowed; undefined = all. */
   readonly allowedTools: readonly string[] | undefined;
-  /** Undefined if the policy does not set it. That acts as Named, with a warning about what All would change. */
+  /** The `governAgentTools` setting. Undefined behaves like Named, with a warning about what All would change. */
   readonly agentTools: AgentTools | undefined;
   readonly hideRestrictedTools: boolean;
   readonly longRunning: readonly LongRunning[];
@@ -177,7 +177,7 @@ export type Policy = {
   readonly anomaly: AnomalyAction;
 };
 
-/** One thing that is wrong with a policy. */
+/** A validation error in a policy. */
 export type PolicyProblem = {
   /** The path as a person writes it: `spec.limits[0].rates[1].window`; '' for the whole document. */
   readonly path: string;
@@ -195,7 +195,7 @@ export type ParsedPolicy =
       readonly kind: 'valid';
       readonly policy: Policy;
       readonly warnings: readonly string[];
-      /** Those of the warnings that are errors in a new policy. */
+      /** The warnings that would be errors in a new policy. */
       readonly outdated?: readonly OutdatedProblem[];
     }
   | { readonly kind: 'invalid'; readonly problems: readonly PolicyProblem[] };

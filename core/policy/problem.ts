@@ -1,10 +1,10 @@
-// Formats findings as problems for people: path and value as text, in document order, and limited in number.
+// Formats findings as problems for display: path and value as text, in document order, and limited in number.
 
 import { isMap } from '../common/plain-value.ts';
 import { type Finding, type Path, valueAt } from './finding.ts';
 import type { OutdatedProblem, PolicyProblem } from './policy.ts';
 
-/** The most problems that are listed. One last problem counts the rest. */
+/** Maximum number of problems that are listed. One last problem counts the rest. */
 export const MAX_PROBLEMS = 100;
 const MAX_VALUE_LENGTH = 80;
 const MAX_PLAIN_KEY_LENGTH = 64;

@@ -12,7 +12,7 @@ import { type CallCondition, compileWhen, readsAttribute, readWhen } from './whe
 /** Forbids the calls that it covers and for which its condition is true. */
 export type Restriction = {
   readonly rule: ToolRule;
-  /** Completes "does not allow". */
+  /** The phrase that follows "does not allow" in a denial. */
   readonly what: string;
   /** Reads only `kind`, `tool`, `pathTool`, `toolNames`, `isFromModel` and `isWrapper`. */
   covers(call: Call): boolean;
@@ -41,7 +41,7 @@ function isUnlisted({ allowed, agentTools }: ToolRule, call: Call): boolean {
   return !matchesTool(allowed, ownNamesOf(call));
 }
 
-/** The names that `allowedTools` tests. Later path segments are left out: they must not allow the tool before them. */
+/** The names that `allowedTools` tests. Later path segments are omitted: they must not allow the tool before them. */
 function ownNamesOf({ kind, tool, toolNames, pathTool }: Call): readonly string[] {
   if (pathTool !== undefined) return [...toolNames.slice(0, 2), pathTool];
   return kind === 'Tool' ? toolNames : [tool];

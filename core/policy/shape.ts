@@ -1,5 +1,5 @@
-// Checks a document against the described shape. The schema library finds the mismatches, and this file words each one
-// as a finding.
+// Checks a document against the schema. The schema library finds the mismatches, and this file formats each one as a
+// finding.
 
 import type { core } from 'zod/mini';
 import { readNumbers, spellDurations, toFix } from '../common/spelling.ts';
@@ -51,7 +51,7 @@ function explainIssue(kind: PolicyKind, issue: core.$ZodIssue, path: Path, value
   return `must be ${form}${issue.code === 'invalid_value' ? hintFor(issue.values, value) : toFix(spell(form, value))}`;
 }
 
-/** What to write for a duration or a whole number that is written otherwise. */
+/** Suggests the correct syntax for a duration or integer in an unsupported notation. */
 function spell(form: string, value: unknown): string[] {
   if (form === DURATION_FORM) return spellDurations(value).filter((text) => DURATION_PATTERN.test(text));
   const [, min, max] = /^a whole number from (\d+) to (\d+)$/.exec(form) ?? [];
@@ -69,7 +69,7 @@ function formOf(kind: PolicyKind, issue: core.$ZodIssue, path: Path): string {
   return issue.message;
 }
 
-/** `A`, `A or B`, `one of A, B, C`. */
+/** Formats alternatives as `A`, `A or B` or `one of A, B, C`. */
 export function oneOf(values: readonly unknown[]): string {
   return values.length <= 2 ? values.join(' or ') : `one of ${values.join(', ')}`;
 }

@@ -1,9 +1,9 @@
 // The documents that a replica sends to sidecars of any version.
 //
-// A sidecar enforces nothing of a policy that it cannot read, and every version takes the first good document of a
-// policy. So a field that only owners need is removed. A policy that older sidecars still cannot read is followed by a
-// stand-in, which they can: it selects the same agents, and denies their calls. A field that only adds a note is
-// left out of a second copy, so that older sidecars still enforce the budget.
+// A sidecar ignores a policy that it cannot read, and every version takes the first good document of a policy. So a
+// field that only owners need is removed. A policy that older sidecars still cannot read is followed by a fallback that
+// they can read: it selects the same agents, and denies their calls. A field that only adds a note is omitted from a
+// second copy, so that older sidecars still enforce the budget.
 
 import { parseJsonText } from '../common/json-text.ts';
 import { listOf, mapOf } from '../common/plain-value.ts';
@@ -19,10 +19,10 @@ const DENY_ALL = {
   rates: [{ limit: 0, window: '1s' }],
 };
 
-/** Saves most documents a parse. */
+/** Avoids parsing most documents. */
 const MAY_BE_NEW = /"scope"|"tellModelAtPercent"|"overrides"|(label|claim|tag):|keys/;
 
-/** What is sent for one published document. A policy without these fields is sent as it is. */
+/** The documents to send for one published document. A policy without these fields is sent unchanged. */
 export function toSidecarDocuments(text: string): string[] {
   if (!MAY_BE_NEW.test(text)) return [text];
   const document = mapOf(parseJsonText(text));

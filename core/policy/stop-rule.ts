@@ -17,9 +17,9 @@ export const MAX_REASON_LENGTH = 120;
 
 export type Stop = TenantScope & {
   readonly target: StopTarget;
-  /** By the wall clock; Infinity if the stop has no end. */
+  /** The wall-clock expiry time; Infinity if the stop has no end. */
   readonly untilMs: number;
-  /** Shown to the agent and to people; '' if none was given. */
+  /** Shown to the agent and to users; '' if none was given. */
   readonly reason: string;
   /** The name that a person gave (unverified), or the policy that contains the stop. */
   readonly by: string | PolicyName;

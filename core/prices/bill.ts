@@ -1,4 +1,4 @@
-// What a call costs: the tokens and searches that the provider reports, at the price of how they were served.
+// Computes a call's cost from the reported tokens and searches, at the prices for how the call was served.
 
 import { wholeInputTokens } from '../call/counted-tokens.ts';
 import type { Usage } from '../call/usage.ts';
@@ -9,9 +9,9 @@ const TOKENS_PER_MTOK = 1_000_000;
 const MOST = Number.MAX_SAFE_INTEGER;
 
 /**
- * The exact cost of a usage in micro-dollars, rounded up once. Whole and at least 0; at most Number.MAX_SAFE_INTEGER,
- * where absurd counts are capped. Tier, region, long context, one-hour caching and searches count as the usage reports
- * them, and so do the tokens of each medium. A tier without its own price costs the same as the standard tier.
+ * The exact cost of a usage in micro-dollars, rounded up once. A non-negative integer, capped at
+ * Number.MAX_SAFE_INTEGER. Tier, region, long context, one-hour caching and searches count as the usage reports them,
+ * and so do the tokens of each medium. A tier without its own price costs the same as the standard tier.
  */
 export function costMicros(price: Price, usage: Usage): number {
   const rates = ratesOf(price, usage);
@@ -59,8 +59,7 @@ function exactMicros(rates: Rates, usage: Usage, hourWrites: number, media: numb
 
 /**
  * Like `costMicros`, for a call that the provider may have run in several parts, each priced by the model that served
- * it, and for what it sold by the unit. `priceOf` gets that model's name from the response. Undefined if a price is
- * missing.
+ * it, and for non-token units. `priceOf` gets that model's name from the response. Undefined if a price is missing.
  */
 export function billMicros(
   usage: Usage,

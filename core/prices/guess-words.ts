@@ -1,8 +1,8 @@
-// How people are told that a cost was computed from a guessed price.
+// Marks displayed costs that are based on a guessed price.
 
 export const GUESS_FIX = 'run flyball prices update, or give the price in a price file';
 
-/** The amount, after `~` if any of it was guessed. */
+/** Prefixes the amount with `~` if any part of it was guessed. */
 export function markGuess(amount: string, guessedMicros: number | undefined): string {
   return guessedMicros ? `~${amount}` : amount;
 }

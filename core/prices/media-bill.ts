@@ -1,4 +1,4 @@
-// What audio, images and video cost: tokens at the price of their medium, and what is sold by the unit.
+// Computes the cost of audio, images and video, billed by media tokens or per unit.
 
 import { MEDIA, type MediaTokens, type Medium, type Sold, type SoldUnit, type Usage } from '../call/usage.ts';
 import { ANY_VARIANT, type MediumRates, type Price, type Rates } from './price.ts';
@@ -42,8 +42,8 @@ export function splitMedia(rates: Rates, usage: Usage): { readonly text: Usage; 
 }
 
 /**
- * A usage that is only estimated, with its output in the model's most expensive medium. With `hasMediaInput`, so is its
- * input. The same usage if text costs the most.
+ * Attributes the output of an estimated usage to the model's most expensive medium, and the input too if
+ * `hasMediaInput`. Returns it unchanged if text is the most expensive.
  */
 export function inDearestMedia(price: Price, usage: Usage, hasMediaInput: boolean): Usage {
   if (price.media === undefined) return usage;

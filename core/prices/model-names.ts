@@ -1,9 +1,11 @@
 // The names under which a table may list a model, besides the one that a caller wrote.
 
-/** What providers append to a name for the same model at the same price: a date, a release, or `latest`. */
+/** Suffixes that providers append to a name for the same model at the same price: a date, a release, or `latest`. */
 const DATED = /[-@](?:latest|\d{4}-\d{2}-\d{2}|\d{2}-\d{4}|\d{2}-\d{2}|\d{8}|\d{4}|\d{3})$/;
 
-/** The prefix of an inference profile, and the maker and model after it. An answer may name the profile by its ARN. */
+/**
+ * The prefix of an inference profile, and the vendor and model after it. A response may name the profile by its ARN.
+ */
 const BEDROCK_ID =
   /^(?:arn:[^/]*\/)?(?:(global|us|us-gov|eu|apac|jp|au|ca|in)\.)?([a-z][a-z0-9]*\.[a-z][\w.-]*?)(?:-\d{8})?(?:-v\d+(?::\d+)?|-\d+:\d+)?(?::\d+k)?$/;
 
@@ -29,8 +31,8 @@ export function bedrockProfile(model: string): string | undefined {
 }
 
 /**
- * The one of a request's model names that a response means by `served`; undefined if it means none of them. Responses
- * add dates, and drop the maker, the region or a variant such as `:nitro`.
+ * Returns the requested model that corresponds to the response's `served` name, or undefined if none does. Responses
+ * add dates, and drop the vendor, the region or a variant such as `:nitro`.
  */
 export function findRequested(served: string, requested: readonly string[]): string | undefined {
   if (requested.includes(served)) return served;

@@ -20,7 +20,7 @@ import {
 } from './price.ts';
 import type { PriceTable, TableEntry } from './price-table.ts';
 
-/** One thing that is wrong with a price table; `path` is such as `models["gpt-4o"].inputPerMTok`. */
+/** A validation error in a price table. `path` looks like `models["gpt-4o"].inputPerMTok`. */
 export type PriceProblem = Omit<PolicyProblem, 'kind'>;
 
 export type ParsedPriceTable =
@@ -284,7 +284,7 @@ class PriceReader {
     );
   }
 
-  /** A whole number; undefined if the field is absent. */
+  /** An integer; undefined if the field is absent. */
   #count(path: string, raw: RawObject, field: string, most: number): number | undefined {
     const value = raw[field];
     if (value === undefined) return undefined;

@@ -3,23 +3,23 @@
 import { bedrockNames, undated } from './model-names.ts';
 import type { Price } from './price.ts';
 
-/** A price, or the name of the model of the price list whose price applies, on whichever date. */
+/** A price, or the name of a listed model whose price applies at any given date. */
 export type TableEntry = Price | string;
 
 /** Made by `parsePriceTable`. */
 export type PriceTable = {
-  /** The day on which the prices were true, YYYY-MM-DD. */
+  /** The as-of date of the prices (YYYY-MM-DD). */
   readonly date: string;
   readonly models: ReadonlyMap<string, TableEntry>;
-  /** The names that ended in `*`, without it, the longest first. */
+  /** The prefixes of the names that end in `*`, longest first. */
   readonly prefixes: readonly (readonly [prefix: string, entry: TableEntry])[];
-  /** Models that are not in this table have the prices of the price list. Otherwise they have none. */
+  /** Whether models that are missing from this table fall back to the price list. */
   readonly extendsList: boolean;
 };
 
 /**
- * The entry of a model as callers write it: its own, else that of the name without date, else the longest entry ending
- * in `*` that the name begins with, else that of one of its `bedrockNames`.
+ * Looks up a model by its exact name, then its undated name, then the longest matching `*` prefix, then its
+ * `bedrockNames`.
  */
 export function entryOf({ models, prefixes }: PriceTable, model: string): TableEntry | undefined {
   return (

@@ -1,6 +1,6 @@
-// What a model costs at one moment.
+// A model's price at a point in time.
 //
-// Token prices are whole micro-dollars per million tokens, so that a cost is a whole number divided once, at the end.
+// Token prices are whole micro-dollars per million tokens, so that a cost is an integer divided once, at the end.
 
 import { MEDIA, type Medium, type SoldUnit } from '../call/usage.ts';
 
@@ -30,7 +30,7 @@ export type TierPrice = Rates & { readonly longContext: readonly LongContextRate
 export type Price = TierPrice & {
   /** The other service tiers, by name. */
   readonly tiers: ReadonlyMap<string, TierPrice>;
-  /** What is added to the price of tokens that are processed in one region. */
+  /** The surcharge on tokens that are processed within a single region. */
   readonly regionalSurchargePercent: number;
   /** Whole micro-dollars for one search. */
   readonly webSearchMicros: number;
@@ -41,20 +41,20 @@ export type Price = TierPrice & {
    * if only tokens are sold.
    */
   readonly unitMicros?: { readonly [Unit in SoldUnit]?: ReadonlyMap<string, number> };
-  /** The model is sold by the unit alone. Its token prices are 0, and do not say what a token costs. */
+  /** Set if the model is billed only in non-token units. Its token prices are then 0 and meaningless. */
   readonly isWithoutTokens?: true;
-  /** The most tokens of one response; undefined if not stated. */
+  /** Maximum number of tokens of one response; undefined if not stated. */
   readonly maxOutputTokens: number | undefined;
-  /** The most tokens of one prompt, cached or not; undefined if not stated. */
+  /** Maximum number of tokens of one prompt, cached or not; undefined if not stated. */
   readonly maxInputTokens: number | undefined;
-  /** Set if the model has no price of its own, and this is the price of the named one. */
+  /** The model whose price was used as a guess, if this model has none of its own. */
   readonly guessedFrom?: string;
 };
 
 /** Prices must be below this, so that the cost of a call is exact. */
 export const MOST_MICROS = 1e12;
 
-/** In `unitMicros`, stands for every variant that is not listed. */
+/** In `unitMicros`, representsevery variant that is not listed. */
 export const ANY_VARIANT = '*';
 
 /** The price of a model whose tokens cost nothing. */
@@ -74,20 +74,20 @@ export const FREE: Price = {
   maxInputTokens: undefined,
 };
 
-/** Whether a call in this tier is charged by a guess: its model or its tier has no price of its own. */
+/** Whether a call in this tier is charged at a guessed price: its model or its tier has no price of its own. */
 export function isGuess(price: Price, tier: string | undefined): boolean {
   return price.guessedFrom !== undefined || lacksTier(price, tier);
 }
 
-/** Whether this tier is charged as the standard one for lack of a price. What is free has no tiers to lack. */
+/** Whether this tier has no price and is charged at the standard rate. Always false for free models. */
 export function lacksTier(price: Price, tier: string | undefined): boolean {
   return tier !== undefined && !price.tiers.has(tier) && price.inputMicrosPerMTok > 0;
 }
 
-/** What prices are multiplied by. Cache writes follow the input. */
+/** Price multipliers. Cache writes use the input multiplier. */
 export type Factors = readonly [input: number, cachedInput: number, output: number];
 
-/** The rates multiplied, media too, and rounded to whole micro-dollars. */
+/** Scales all rates, including media, and rounds them to integer micro-dollars. */
 export function scaleRates(rates: Rates, factors: Factors): Rates {
   const [input, cachedInput, output] = factors;
   const scaled = {
@@ -111,7 +111,7 @@ export function scaleRates(rates: Rates, factors: Factors): Rates {
   return { ...scaled, media };
 }
 
-/** Like `scaleRates`, for a tier with its steps. */
+/** Like `scaleRates`, for a tier and its long-context rates. */
 export function scaleTier(tier: TierPrice, factors: Factors): TierPrice {
   const longContext = tier.longContext.map((step) => ({ ...step, ...scaleRates(step, factors) }));
   return { ...scaleRates(tier, factors), longContext };

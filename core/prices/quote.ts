@@ -11,13 +11,16 @@ export type Quoted<Amount> = {
   readonly whyUnbounded?: string | undefined;
 };
 
-/** What a request would buy. Models of one API are sold in different ways, so the model's price chooses. */
+/**
+ * The billable quantities of a request. Models of one API are billed differently, so the model's price determines which
+ * apply.
+ */
 export type Quote = {
-  /** Absent if the answer will report no tokens. */
+  /** The expected tokens. Absent if the response will not report any. */
   readonly tokens?: Quoted<Usage> | undefined;
-  /** Absent if the API sells no units, or their number will stay unknown. */
+  /** The expected non-token units. Absent if the API bills none, or their count cannot be determined. */
   readonly sold?: Quoted<Sold> | undefined;
-  /** The answer may have a report for each of several results. Otherwise its first report is the whole usage. */
+  /** Whether the response may report usage separately for several results. Otherwise its first report is the total. */
   readonly hasSeveralReports?: boolean;
   /** One sentence on why the cost is unknown if the model is sold in neither way, with the fix. */
   readonly why?: string | undefined;
@@ -27,11 +30,11 @@ export const NO_TOKENS: Usage = { inputTokens: 0, cacheReadTokens: 0, cacheWrite
 
 /** A quote as it applies to one model. */
 export type Purchase = Quoted<Usage> & {
-  /** No tokens are counted. Unless the answer reports other units, the call costs `most`. */
+  /** If true, no tokens are counted, and the call costs `most` unless the response reports other units. */
   readonly isWithoutTokens: boolean;
 };
 
-/** What a call buys from a model with this price. Undefined if that cannot be known. */
+/** A call's billable usage for a model with this price, or undefined if it cannot be determined. */
 export function purchaseOf({ tokens, sold, why }: Quote, price: Price | undefined): Purchase | undefined {
   const isByUnit = sold !== undefined && price?.unitMicros?.[sold.expected.unit] !== undefined;
   const counted = price?.isWithoutTokens ? undefined : tokens;
@@ -45,7 +48,7 @@ export function purchaseOf({ tokens, sold, why }: Quote, price: Price | undefine
   };
 }
 
-/** The quote of units whose number the request fixes. */
+/** A quote for a unit count that the request determines exactly. */
 export function exactly(sold: Sold): Quoted<Sold> {
   return { expected: sold, most: sold };
 }

@@ -1,4 +1,4 @@
-// The models whose price an unknown one is guessed from: new models come out faster than price lists.
+// Finds similar models from which to guess an unknown model's price, since price lists lag behind releases.
 
 import { bedrockNames, undated } from './model-names.ts';
 
@@ -8,7 +8,7 @@ const STAGES = new Set(['exp', 'latest', 'preview']);
 /** Words that name a model for one medium. Its prices say nothing about a model without that word. */
 const SPECIAL = /^(?:audio|banana|embedding|image|live|omni|realtime|transcribe|translate|tts|whisper)$/;
 
-/** A name, taken apart. */
+/** A parsed model name. */
 export type Relative = {
   readonly name: string;
   /** `gpt-4o-mini-2024-07-18` -> gpt, mini. */
@@ -53,7 +53,7 @@ export function nearestRelatives(
   return nearest;
 }
 
-/** The higher the nearer, and the first number counts most. Undefined if `other` is no relative. */
+/** A similarity rank, compared lexicographically; higher is closer. Undefined if `other` is unrelated. */
 function rankOf(other: Relative, own: Relative, versions: Versions): readonly number[] | undefined {
   const nearness = nearnessOf(own.words, other.words);
   if (nearness === 0 || other.words.some((word) => SPECIAL.test(word) && !own.words.includes(word)))
@@ -72,7 +72,7 @@ export function mediaWordsOf(name: string): readonly string[] {
   return name.split(/[-_:@]/).filter((word) => SPECIAL.test(word));
 }
 
-/** Takes a name apart. */
+/** Parses a model name. */
 export function toRelative(name: string): Relative {
   const lower = name.toLowerCase().replace(/^regional\./, '');
   const plain = undated(bedrockNames(lower).at(-1) ?? lower.slice(lower.lastIndexOf('/') + 1));

@@ -1,4 +1,4 @@
-// The dollars of a call before it runs, from its token estimate.
+// Estimates a call's cost in dollars from its token estimate.
 
 import type { OutputPrice, SpendEstimate } from '../call/cost.ts';
 import type { InputTokens } from '../call/counted-tokens.ts';
@@ -8,9 +8,9 @@ import { costMicros } from './bill.ts';
 import { inDearestMedia } from './media-bill.ts';
 import type { Price } from './price.ts';
 
-/** What is known of how a call will be served. */
+/** How a call is expected to be served. */
 export type ServiceClass = Pick<Usage, 'tier' | 'isRegional'> & {
-  /** The input may have audio, images or video. */
+  /** Whether the input may contain audio, images or video. */
   readonly hasMediaInput?: boolean;
 };
 

@@ -1,4 +1,4 @@
-// The hosts of the providers that have code of their own in sidecar/protocol/.
+// The hosts of the providers that have a dedicated implementation in sidecar/protocol/.
 //
 // A certificate can have a wildcard only as its first label, so regions are listed.
 
@@ -6,7 +6,7 @@ import { AWS_PARTITIONS } from './catalog.ts';
 
 /** Hosts that serve the same APIs. */
 export type BuiltInSite = {
-  /** On port 443. A name may begin with `*.`, which stands for one label. */
+  /** On port 443. A name may begin with `*.`, which represents one label. */
   readonly hosts: readonly string[];
   /** Matches further hosts of this kind. They cannot be listed, so their calls are reported instead of captured. */
   readonly unlistedHosts?: RegExp;
@@ -14,11 +14,11 @@ export type BuiltInSite = {
   readonly apis: readonly (readonly [provider: string, path: string])[];
   /** The paths at which no model is called. They are forwarded without being counted. */
   readonly otherPaths?: RegExp;
-  /** The hosts also serve gRPC, which the sidecar cannot read. */
+  /** Set if the hosts also serve gRPC, which the sidecar cannot read. */
   readonly hasGrpc?: true;
 };
 
-/** Matches the environment variables of these providers, including ones with a prefix of the user's. */
+/** Matches the environment variables of these providers, including ones with a user-defined prefix. */
 export const BUILT_IN_VARIABLE =
   /(?:^|_)(?:OPENAI|ANTHROPIC|GEMINI|GROQ|MISTRAL|OPENROUTER|XAI|GENAI|VERTEX)_|_BEDROCK(?:_|$)|^(?:OLLAMA|VLLM)_BASE_URL$/;
 
@@ -129,7 +129,7 @@ export const builtInSites = (): readonly BuiltInSite[] => [
     unlistedHosts: /\.(?:openai|(?:services|models)\.ai)\.azure\.(?:com|us|cn)$/,
     apis: AT_AZURE,
   },
-  // Speech, translation and more are there too.
+  // These hosts also serve speech, translation and other APIs.
   {
     hosts: inAzure('cognitiveservices.azure', 'api.cognitive.microsoft'),
     apis: AT_AZURE,

@@ -1,4 +1,4 @@
-// The providers that `make providers` generates from public catalogs. None of them has code of its own.
+// The providers that `make providers` generates from public catalogs. None of them has a dedicated implementation.
 
 import data from './data/catalog.json' with { type: 'json' };
 
@@ -6,21 +6,24 @@ export type CatalogProvider = {
   /** The name in paths, policies and records. */
   readonly name: string;
   /**
-   * Its base URLs without `https://`; the first has its default host. In a path, `*` stands for one segment. In a host,
-   * `${NAME}` stands for the value of that environment variable.
+   * Its base URLs without `https://`; the first has its default host. In a path, `*` represents one segment. In a host,
+   * `${NAME}` represents the value of that environment variable.
    */
   readonly urls: readonly string[];
   /** The environment variables from which clients read its API key. */
   readonly keys?: readonly string[];
-  /** Absent for OpenAI's and Anthropic's APIs. `other` is an API that Flyball cannot read, so its calls are only reported. */
+  /**
+   * The API protocol; absent for OpenAI's and Anthropic's APIs. `other` is an API that Flyball cannot read, so its
+   * calls are only reported.
+   */
   readonly protocol?: 'vercel' | 'other';
-  /** Its hosts also serve unrelated APIs, so only the paths below `urls` are governed. */
+  /** Whether its hosts also serve unrelated APIs, so only the paths below `urls` are governed. */
   readonly isShared?: boolean;
-  /** Its hosts are an agent's own service, which also manages accounts and serves tools. */
+  /** Whether its hosts are an agent's own service, which also manages accounts and serves tools. */
   readonly isMixed?: boolean;
   /** Set if the user's account determines the host. It is captured only when all these variables are set. */
   readonly hostVariables?: readonly string[];
-  /** Its responses report their cost in dollars, which includes fees that no token count shows. */
+  /** Whether its responses report their cost in dollars, which includes fees that no token count shows. */
   readonly reportsCost?: boolean;
   readonly isSubscription?: boolean;
 };
@@ -37,7 +40,7 @@ export function splitUrl(url: string): { readonly host: string; readonly path: s
   return slash < 0 ? { host: url, path: '' } : { host: url.slice(0, slash), path: url.slice(slash) };
 }
 
-/** The origin that `$FLYBALL_URL/NAME` stands for, or undefined if the provider has no host that serves only models. */
+/** The origin that `$FLYBALL_URL/NAME` represents, or undefined if the provider has no host that serves only models. */
 export function defaultOrigin({
   urls: [url = ''],
   isShared,

@@ -1,4 +1,4 @@
-// Finds the providers at a host name. Capture, the forward proxy, prices and the reports of bypasses all ask here.
+// Looks up providers by host name. Used by capture, the forward proxy, pricing and bypass reports.
 
 import { type BuiltInSite, builtInSites } from './built-in.ts';
 import { CATALOG, type CatalogProvider, splitUrl } from './catalog.ts';
@@ -19,7 +19,7 @@ type Variables = Readonly<Record<string, string | undefined>>;
  * sidecar at rest has little memory to spare.
  */
 export class GovernedHosts {
-  /** A name may begin with `*.`, which stands for one label. Some occur twice. */
+  /** A name may begin with `*.`, which represents one label. Some occur twice. */
   readonly names: readonly string[];
   readonly #env: Variables;
   readonly #catalog: readonly CatalogProvider[];
@@ -36,7 +36,7 @@ export class GovernedHosts {
       .filter((host) => host !== undefined);
   }
 
-  /** What a host in lower case serves, or undefined if it is none of these. */
+  /** Looks up a lowercase host name. Returns undefined if it is not governed. */
   find(host: string): ModelHost | undefined {
     const site = builtInSites().find(({ hosts }) => coversHost(hosts, host));
     if (site !== undefined) return { kind: 'built-in', site };
@@ -54,7 +54,7 @@ export class GovernedHosts {
   }
 }
 
-/** The host that the environment names, or undefined if it names none that a certificate can have. */
+/** Expands the host from the environment. Returns undefined unless the result is valid in a certificate. */
 function expandHost(
   template: string,
   { hostVariables = [] }: CatalogProvider,
@@ -74,7 +74,7 @@ function wildcardOf(host: string): string {
   return host.replace(/^[^.]+/, '*');
 }
 
-/** Whether `path` is `prefix` or lies below it. In `prefix`, `*` stands for one segment. */
+/** Whether `path` is `prefix` or lies below it. In `prefix`, `*` represents one segment. */
 export function isBelowPrefix(path: string, prefix: string): boolean {
   const segments = path.split('/');
   return prefix
@@ -110,7 +110,7 @@ export type ProviderAtHost = {
   readonly name: string;
   /** The path of its base URL. */
   readonly path: string;
-  /** False if Flyball cannot read its API. */
+  /** Whether Flyball can parse the provider's API. */
   readonly isGoverned: boolean;
 };
 

@@ -3,7 +3,7 @@
 import { BUILT_IN_VARIABLE } from './built-in.ts';
 import { CATALOG, type CatalogProvider } from './catalog.ts';
 
-/** The providers that have code of their own. A test compares the list with sidecar/protocol/providers.ts. */
+/** The providers that have a dedicated implementation. A test compares the list with sidecar/protocol/providers.ts. */
 export const BUILT_IN_NAMES: readonly string[] = [
   ...['openai', 'anthropic', 'gemini', 'vertex', 'vertex-anthropic', 'azure', 'azure-anthropic', 'groq'],
   ...['mistral', 'openrouter', 'xai', 'ollama', 'vllm', 'llamacpp', 'chatgpt'],

@@ -33,9 +33,9 @@ type WaitPlan = {
   readonly binding: Demand;
   readonly waitMs: number;
   readonly maxHoldMs: number;
-  /** The call is a retry that arrives at its promised time. */
+  /** Whether the call is a retry that arrives at its promised time. */
   readonly isReturning: boolean;
-  /** The hold is allowed and short enough. */
+  /** Whether the hold is allowed and short enough. */
   readonly isHeld: boolean;
 };
 
@@ -97,13 +97,13 @@ export class AdmissionQueue {
     return this.#holds.hasQueue(slot);
   }
 
-  /** The bucket was evicted. */
+  /** Call when the bucket is evicted. */
   forget(slot: Slot): void {
     this.#retries.forget(slot);
     this.#newCalls.forget(slot);
   }
 
-  /** The bucket's limit has changed. Its promises are dropped, so their retries count as new calls. */
+  /** Call when the bucket's limit has changed. Its promises are dropped, so their retries count as new calls. */
   reshaped(slot: Slot): void {
     this.#retries.forget(slot);
   }
@@ -151,14 +151,14 @@ export class AdmissionQueue {
     return Math.max(1, this.#newCalls.waitMs(demand));
   }
 
-  /** A call was allowed. This fulfils the promises to its caller. */
+  /** Call when a call is allowed, to fulfil the promises to its caller. */
   allowed(chain: Chain, request: Pick<DecideRequest, 'callerHash'>, nowMs: number): void {
     if (this.#retries.size === 0) return;
     for (const slot of chain.slots)
       if (this.#retries.has(slot)) this.#retries.keep(slot, request.callerHash(), nowMs);
   }
 
-  /** A call under this chain has ended. Calls that wait for its buckets are tried at the next `wake`. */
+  /** Records that a call under this chain has ended. Calls that wait for its buckets are tried at the next `wake`. */
   ended(chain: Chain, tookMs: number, nowMs: number): void {
     for (const slot of chain.freedByEnds) this.#newCalls.learn(slot, tookMs);
     if (this.#holds.size > 0) for (const slot of chain.slots) this.#holds.tryAt(slot, nowMs);
@@ -334,7 +334,7 @@ export class AdmissionQueue {
     };
   }
 
-  /** Chooses between holding and denying. Changes nothing. */
+  /** Chooses between holding and denying. Has no side effects. */
   #plan(request: DecideRequest, chain: Chain, demands: readonly Demand[], nowMs: number): WaitPlan {
     const waiting = demands.filter(({ slot, missing }) => missing > 0 || this.#holds.hasQueue(slot));
     const isReturning = waiting.some(
@@ -359,7 +359,8 @@ export class AdmissionQueue {
     const share = this.#holds.shareBefore(slot, subjectOf(call), weightOf(request, rule));
     const waitMs = this.#newCalls.waitMs(demand, share);
     const isForEnds = missing + share * this.#holds.heldAmount(slot) <= returnable;
-    // For tokens and dollars, the time and size of refunds are unknown. That they are possible is enough for a hold.
+    // For tokens and dollars, the time and size of refunds are unknown. The possibility of a refund is enough for a
+    // hold.
     const isUnknown = isForEnds && !this.#buckets.isGauge(slot);
     // A retry that arrives on time goes first, so it does not wait for held calls.
     const ownMs = isReturning ? Math.min(waitMs, demand.waitMs) : waitMs;

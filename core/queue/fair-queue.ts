@@ -5,7 +5,10 @@
 import type { FairnessSubject } from '../call/subject.ts';
 import { type Tag, TagTree } from './tag-tree.ts';
 
-/** Most groups without a waiting call that are remembered. Beyond it the longest idle ones count as new again. */
+/**
+ * Maximum number of groups without a waiting call that are remembered. Beyond it the longest idle ones count as new
+ * again.
+ */
 export const MAX_RESTING = 4_096;
 
 /** In a group this small, new members cannot keep the others waiting for long. */
@@ -76,7 +79,7 @@ class Group<Item> {
     return Math.max(this.virtualTime, isNew ? this.newTime : member.startTag);
   }
 
-  /** A call of this member was served. */
+  /** Charges the member for a served call. */
   charge(member: Group<Item>, amount: number): void {
     member.startTag += amount / member.weight;
     if (member.isNew && (this.members?.size ?? 0) > FEW_MEMBERS) {
@@ -102,8 +105,8 @@ class Group<Item> {
   }
 
   /**
-   * The units that other members get before this member has got `units` more. Assumes each member's calls are of equal
-   * size.
+   * The units that other members receive before this member receives `units` more. Assumes each member's calls are of
+   * equal size.
    */
   othersBefore(member: Group<Item> | undefined, weight: number, units: number): number {
     const tag = this.startOf(member) + units / weight;

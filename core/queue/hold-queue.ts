@@ -49,7 +49,7 @@ type BucketQueue = {
   leader: HeldCall | undefined;
   /** True if a call has jumped to the front, and no call has been served in fair order since. */
   wasJumped: boolean;
-  /** Since when the current head is known to wait. */
+  /** When the current head was first seen waiting. */
   headSinceMs: number | undefined;
 };
 
@@ -61,7 +61,7 @@ type HeldEntry = {
   readonly hasJumped: boolean;
 };
 
-/** Tried at the next opportunity. */
+/** Marks a queue to be tried at the next opportunity. */
 const AT_ONCE = Number.NEGATIVE_INFINITY;
 
 /** Queues of held calls, by the bucket that they wait for. Operations on one call take O(log n) time. */
@@ -117,7 +117,7 @@ export class HoldQueue {
     return this.#queues.get(slot)?.largestAmount ?? 0;
   }
 
-  /** Adds a call to a bucket's queue, with its party's weight. A queue whose head changes is tried at once. */
+  /** Adds a call to a bucket's queue, with its party's weight. A queue whose head changes is tried immediately. */
   join(slot: Slot, held: HeldCall, amount: number, weight: number): void {
     this.#insert(slot, held, { amount, weight, order: this.#arrivals++, hasJumped: false });
   }

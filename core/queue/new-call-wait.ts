@@ -12,7 +12,7 @@ import type { RetryRequest } from './retry-time.ts';
 /** The longest retry time while waiting for open calls to end. Clients treat longer waits as final. */
 const LONGEST_END_MS = 30_000;
 
-/** The most jitter that is added to a wait. */
+/** The maximum jitter added to a wait. */
 const MAX_SPREAD_MS = 5_000;
 
 /** Jitter that keeps callers with the same wait from retrying together. It is deterministic for each caller. */
@@ -37,7 +37,7 @@ export class NewCallWait {
     this.#serviceTime.learn(slot, tookMs);
   }
 
-  /** The bucket was evicted. */
+  /** Call when the bucket is evicted. */
   forget(slot: Slot): void {
     this.#serviceTime.forget(slot);
   }
@@ -128,7 +128,7 @@ export class NewCallWait {
   }
 }
 
-/** Assumed until a call has ended. */
+/** The default service time until a call has finished. */
 const INITIAL_MS = 1_000;
 
 /** Weight of the newest call in the moving average. */
@@ -138,7 +138,7 @@ const ALPHA = 0.2;
 class ServiceTime {
   readonly #meanMs = new Map<Slot, number>();
 
-  /** A call under this gauge took this long. */
+  /** Records the duration of a call under this gauge. */
   learn(slot: Slot, tookMs: number): void {
     const mean = this.#meanMs.get(slot);
     this.#meanMs.set(slot, mean === undefined ? tookMs : mean + ALPHA * (tookMs - mean));
@@ -149,7 +149,7 @@ class ServiceTime {
     return this.#meanMs.get(slot) ?? INITIAL_MS;
   }
 
-  /** The gauge was evicted. */
+  /** Call when the gauge is evicted. */
   forget(slot: Slot): void {
     this.#meanMs.delete(slot);
   }

@@ -8,10 +8,13 @@
 import type { Slot } from '../bucket/bucket-shape.ts';
 import { isKept, nextDueMs, type PromiseList, type RetryPromise, type RetryRequest } from './retry-time.ts';
 
-/** Most promises per bucket. Further callers get the time at the end of the queue, which then no longer moves. */
+/**
+ * Maximum number of promises per bucket. Further callers get the time at the end of the queue, which then no longer
+ * moves.
+ */
 export const MAX_PROMISES = 1_024;
 
-/** Most promises of all buckets together, apart from FEW_PROMISES for each: about 10 MB. */
+/** Maximum number of promises of all buckets together, apart from FEW_PROMISES for each: about 10 MB. */
 export const MAX_ALL_PROMISES = 65_536;
 
 /** Every bucket may keep this many promises, so that a flood at other buckets cannot take its queue away. */
@@ -20,10 +23,10 @@ export const FEW_PROMISES = 8;
 /** A retry that is later than this counts as a new call. */
 export const PROMISE_EXPIRY_MS = 5_000;
 
-/** New promises are tentative while more than one of the recent callers, and more than this share, stayed away. */
+/** New promises are tentative while more than one of the recent callers, and more than this share, never retried. */
 const MAX_ABSENT_SHARE = 0.25;
 
-/** The weight that earlier callers keep at each new one: about the last 64 count. */
+/** The decay applied per caller, so that roughly the last 64 count. */
 const DECAY = 63 / 64;
 
 /** The retry times promised to denied callers, by bucket. */
@@ -101,7 +104,7 @@ export class RetryQueue {
     return this.#queues.has(slot);
   }
 
-  /** The caller has come back and is held. If its promise expires meanwhile, it has not stayed away. */
+  /** Records that the caller has retried and is held, so that it does not count as a no-show if its promise expires. */
   noteHeld(slot: Slot, callerHash: number): void {
     const promised = this.#queues.get(slot)?.byCaller.get(callerHash);
     if (promised !== undefined) promised.hasCome = true;
@@ -114,7 +117,7 @@ export class RetryQueue {
     if (queue === undefined || promised === undefined) return;
     this.#counted(queue, () => {
       queue.redeem(promised);
-      // Left to the next sweep, the callers that stayed away would be counted in a row, and seem many.
+      // Drop expired promises now. The next sweep would count the no-shows consecutively, and overestimate their share.
       queue.dropExpired(nowMs);
     });
     if (queue.size === 0) this.#queues.delete(slot);
@@ -152,7 +155,7 @@ class BucketQueue implements PromiseList {
   end: PromiseList['end'] = undefined;
   readonly byCaller = new Map<number, RetryPromise>();
   readonly #tentative: RetryPromise[] = [];
-  /** Decaying counts of the promises that have ended, and of those whose caller stayed away. */
+  /** Decaying counts of the promises that have ended, and of those whose caller never retried. */
   #ended = 0;
   #absent = 0;
 
@@ -169,7 +172,7 @@ class BucketQueue implements PromiseList {
     }
   }
 
-  /** Removes the promise of a caller that has come back. */
+  /** Removes the promise of a caller that has retried. */
   redeem(promised: RetryPromise): void {
     const list = this.promises.includes(promised) ? this.promises : this.#tentative;
     list.splice(list.indexOf(promised), 1);
@@ -199,7 +202,7 @@ class BucketQueue implements PromiseList {
     return this.#absent > Math.max(1, MAX_ABSENT_SHARE * this.#ended);
   }
 
-  /** Drops overdue promises. If too many callers have stayed away by then, the unproven ones lose their positions. */
+  /** Drops overdue promises. If there were too many no-shows, callers that have never retried lose their positions. */
   #dropFirst(list: RetryPromise[], count: number): void {
     if (count === 0) return;
     const wereManyAbsent = this.#areManyAbsent;
@@ -213,7 +216,7 @@ class BucketQueue implements PromiseList {
     this.end = undefined;
   }
 
-  /** Without a position, only the announced time is left of a promise. */
+  /** A tentative promise has no queue position, and keeps only its announced time. */
   #addTentative(promised: RetryPromise): void {
     promised.dueMs = promised.announcedMs;
     insert(this.#tentative, promised);

@@ -47,7 +47,10 @@ export type RetryRequest = (EvenBucket | WindowBucket) & {
   readonly leastMs: number;
   /** When the bucket could serve the call if there were no other promises. */
   readonly earliestMs: number;
-  /** A caller whose position is later gets this time first. Absent if it would only be denied again then. */
+  /**
+   * The latest retry time to announce, even if the caller's position is later. Absent if it would just be denied again
+   * then.
+   */
   readonly latestMs?: number | undefined;
 };
 
@@ -63,13 +66,13 @@ export type RetryPromise = {
   readonly isReturning: boolean;
   /** The retry time that was announced: `dueMs`, or earlier while the position is far back. */
   announcedMs: number;
-  /** True if the caller has come back for this promise, and still waits: it is held, or its position is further back. */
+  /** True if the caller has retried for this promise, and still waits: it is held, or its position is further back. */
   hasCome: boolean;
 };
 
 /** The promises for one bucket. */
 export type PromiseList = {
-  /** Ascending by time. */
+  /** Sorted by time. */
   readonly promises: readonly RetryPromise[];
   /**
    * When the bucket would be empty after all promises. Cached, because a flood queries a long queue again and again.

@@ -54,7 +54,7 @@ export class TagTree<Item> {
     return this.#root?.weights ?? 0;
   }
 
-  /** Returns what `remove` needs. */
+  /** Inserts an item, and returns the handle to pass to `remove`. */
   add(item: Item, position: Position): Tag<Item> {
     const tag = new Tag(item, position);
     this.#root = withTag(this.#root, tag);

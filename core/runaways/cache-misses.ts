@@ -1,5 +1,5 @@
-// The rule "cache misses": a conversation keeps paying the full price for a prefix that it has just sent. It judges
-// calls after their end, so it can only report.
+// The rule "cache misses": a conversation keeps paying the full price for a prefix that it has just sent. It evaluates
+// calls after they finish, so it can only report.
 //
 // A call repeats the whole prompt of the call before it, and should read that much from the provider's cache. The rule
 // compares the two usage reports, and so finds a miss whatever its cause.
@@ -46,11 +46,14 @@ const MIN_MISSED_TOKENS = 4_096;
 /** At a tenth of the price for cached input, this much already doubles the cost of a prefix. */
 const MIN_MISSED_SHARE = 0.1;
 
-/** The shortest lifetime at those providers, and that of Anthropic's and Bedrock's longer cache. */
+/** The shortest cache lifetime at those providers, and the extended lifetime at Anthropic and Bedrock. */
 const LIFETIME_MS = 300_000;
 const HOUR_LIFETIME_MS = 3_600_000;
 
-/** A single miss is normal, for example after a new tool was loaded. So many of the last WINDOW calls are not. */
+/**
+ * The number of misses within the last WINDOW calls that triggers the rule. A single miss is normal, for example after
+ * loading a new tool.
+ */
 const MISSES = 3;
 const WINDOW = 5;
 
@@ -88,7 +91,7 @@ export class CacheMisses {
     return misses?.add(isMiss ? lostMicros(price, usage, missed) : 0);
   }
 
-  /** Conversations that are alike can share a key. The smaller prompt is kept, so that no loss is invented. */
+  /** Conversations that are alike can share a key. The smaller prompt is kept, so that losses are not overstated. */
   #remember(key: number, prompt: SentPrompt, nowMs: number): void {
     const other = this.#prompts.get(key);
     if (other === undefined || nowMs >= other.expiresMs || prompt.tokens <= other.tokens)
@@ -121,7 +124,7 @@ class Misses {
   }
 }
 
-/** False if the counts are sums over several prompts, or include what the provider's own tools have read. */
+/** Whether the counts cover exactly one prompt, and exclude input from the provider's own tools. */
 function isOnePrompt({ parts, summedChoices, webSearches, mapsSearches, fileSearches }: Usage): boolean {
   return parts === undefined && !summedChoices && !webSearches && !mapsSearches && !fileSearches;
 }

@@ -1,22 +1,24 @@
-// The rule "nothing new". Healthy agents repeat calls too, so a loop is detected by getting only known results.
+// The rule "nothing new". Healthy agents repeat calls too, so a loop is detected by repeated results.
 
 /** A tool result or a message that a model call adds to its conversation, as unsigned 32-bit hashes. */
 export type NewItem = {
-  /** Of its start, without numbers. */
+  /** A hash of the start of the call, ignoring numbers. */
   readonly call: number;
   /** Equal for the same call with the same result. */
   readonly same: number;
-  /** Equal for results that may be a loop or may be work, such as one failure for different items. */
+  /**
+   * Equal for similar results that may be either a loop or real progress, such as the same failure for different items.
+   */
   readonly alike: number;
-  /** Equal for the same failure, whatever the call; 0 for a result that says something about its own call alone. */
+  /** Equal for the same failure from any call; 0 for a result that is specific to its own call. */
   readonly failure: number;
-  /** Of the call that failed. Equal for calls that differ only in the item that they ask for. */
+  /** A hash of the failed call. Equal for calls that differ only in the requested item. */
   readonly wording: number;
-  /** Of the line numbers in a failure, which the other hashes leave out. */
+  /** A hash of the line numbers in a failure, which the other hashes ignore. */
   readonly lines: number;
 };
 
-/** What a model call shows of its conversation. */
+/** The conversation state visible in one model call. */
 export type ConversationTurn = {
   /** The number of items in its history. */
   readonly length: number;
@@ -28,10 +30,10 @@ export type ConversationTurn = {
 const MEMORY = 16;
 
 const HASHES = 5;
-/** Not 0, which is the hash of an empty text. */
+/** Marks an unused entry. It cannot be 0, which is the hash of the empty string. */
 const UNUSED = 2 ** 32 - 1;
 
-/** How well a result is known. A call is as well known as the least known of its results. */
+/** Familiarity levels of a result. A call has the lowest level among its results. */
 const NEW = 0;
 const ALIKE = 1;
 /** The same failure at another line, which may be a step forward. */
@@ -39,23 +41,23 @@ const MOVED = 2;
 const KNOWN = 3;
 
 export class Conversation {
-  /** Calls in a row that brought nothing new. */
+  /** The number of consecutive calls without a new result. */
   calls = 0;
   /** Like `calls`, but a failure that has moved counts half. */
   score = 0;
-  /** Like `calls`, but with those whose results were only like earlier ones. */
+  /** Like `calls`, but also counts calls whose results were merely similar to earlier ones. */
   alikeCalls = 0;
-  /** What `calls` have cost. */
+  /** The total cost of `calls`. */
   spentMicros = 0;
-  /** True once people have been notified of these calls. */
+  /** True once users have been notified of these calls. */
   isNotified = false;
   /** When the history first had its current length. */
   sinceMs = 0;
   /** The hashes of each result, in the order of `NewItem`, without `call`. */
   readonly #seen = new Uint32Array(HASHES * MEMORY).fill(UNUSED);
-  /** How often a failure has come back, whatever succeeded in between. */
+  /** How often a failure has recurred, regardless of successes in between. */
   #relapses = 0;
-  /** Calls in a row that only failed, in whatever way. */
+  /** The number of consecutive calls in which every result was a failure. */
   #failures = 0;
   #failedCall = 0;
   #next = 0;
@@ -83,7 +85,7 @@ export class Conversation {
     return Math.max(this.alikeCalls, failures);
   }
 
-  /** Ends the run of calls that brought nothing new. */
+  /** Resets the streak of calls without a new result. */
   resetCounts(): void {
     this.calls = 0;
     this.score = 0;

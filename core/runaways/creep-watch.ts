@@ -11,7 +11,7 @@ export const DAY_MS = 86_400_000;
 const CELL_BITS = 6;
 
 /**
- * How many of the fullest cells are left out of today's count, and of the usual count. So two subjects that become
+ * How many of the fullest cells are omitted from today's count, and of the usual count. So two subjects that become
  * heavy add nothing to today, and two that always were heavy do not mask the others.
  */
 export const HEAVY_TODAY = 4;

@@ -23,7 +23,7 @@ const CROWD_MS = 60_000;
 export type LadderVerdict = Extract<RunawayVerdict, { rule: 'ignored_wait' }>;
 
 type Steps = {
-  /** When the waits end that were announced for this call, the earliest first. */
+  /** The end times of the waits announced for this call, earliest first. */
   duesMs: number[];
   ignoredMs: number[];
   heldUntilMs: number;

@@ -17,7 +17,7 @@ export class RecentTable<Value, Key = number> {
     return old === undefined ? undefined : this.set(key, old);
   }
 
-  /** Returns the value. */
+  /** Stores the value and returns it. */
   set(key: Key, value: Value): Value {
     if (this.#young.size >= this.#size) {
       this.#old = this.#young;

@@ -18,16 +18,16 @@ export type HashedCall = {
   readonly conversation: number;
   /** Hash of the upstream and the model. */
   readonly target: number;
-  /** Undefined if the call's history cannot be read. */
+  /** The conversation turn, or undefined if the call's history cannot be parsed. */
   readonly turn: ConversationTurn | undefined;
-  /** Undefined unless a subagent calls. */
+  /** The subagent's lineage, or undefined for a main agent. */
   readonly lineage: Lineage | undefined;
 };
 
 /** Hashes that are distinct across sessions. `parent` need not be a subagent. */
 export type Lineage = { readonly family: number; readonly agent: number; readonly parent: number };
 
-/** A rule has matched a call. `isFirst`: people have not yet been notified of this runaway, or of its stop. */
+/** A rule has matched a call. `isFirst`: users have not yet been notified of this runaway, or of its stop. */
 export type RunawayVerdict = {
   /** The conversation, the family, or the call that is repeated. */
   readonly subject: number;
@@ -37,7 +37,9 @@ export type RunawayVerdict = {
       readonly rule: 'nothing_new';
       readonly act: 'note' | 'hold' | 'stop';
       readonly calls: number;
-      /** False if these calls only had a result like an earlier one, and may be work. The act is then a note. */
+      /**
+       * False if the results were merely similar to earlier ones, and may be real progress. The action is then a note.
+       */
       readonly isCertain: boolean;
       readonly spentMicros: number;
       /** For a retry: the time since this call was first sent. */
@@ -60,7 +62,7 @@ type RuleVerdict = Exclude<RunawayVerdict, { rule: 'ignored_wait' }>;
 const NOTE_AT = 4;
 const HOLD_AT = 8;
 const STOP_AT = 16;
-/** Calls whose results are only like earlier ones get a note this often, and nothing more. */
+/** Calls with merely similar results only get a note, at this interval. */
 const DOUBT_EVERY = 8;
 
 /** At least this many subjects of each kind are remembered, and at most twice as many. */
@@ -73,7 +75,10 @@ export class RunawayRules {
   /** For each agent, whether a subagent started it. Agents that started with or during an explosion are not listed. */
   readonly #isNested = new RecentTable<boolean>(MAX_SUBJECTS);
 
-  /** The subjects whose quarantine applies to this call. A family's spares agents that the main one began earlier. */
+  /**
+   * The subjects whose quarantine applies to this call. A family's quarantine exempts agents that the main agent
+   * started earlier.
+   */
   subjectsOf({ conversation, lineage }: HashedCall): number[] {
     const isSpared = lineage === undefined || this.#isNested.get(lineage.agent) === false;
     return isSpared ? [conversation] : [conversation, lineage.family];

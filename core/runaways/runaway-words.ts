@@ -1,5 +1,4 @@
-// The texts about a runaway for agents and people. Only a note names a tool from the prompt, and only the agent gets
-// it.
+// Messages about a runaway for agents and users. Only a note names a tool from the prompt, and only the agent gets it.
 
 import { toTimestamp } from '../common/timestamp.ts';
 import type { CacheLoss } from './cache-misses.ts';
@@ -36,13 +35,13 @@ export function toFinding(verdict: RunawayVerdict, agent: string): string {
   }
 }
 
-/** The notice about a creep, for people. `target` is a phrase such as "the tool search at crm". */
+/** The notice about a creep, for display. `target` is a phrase such as "the tool search at crm". */
 export function toCreepSentences({ calls, usualCalls }: Creep, target: string): string {
   const found = `Many callers together made ${calls} calls of ${target} within a day, where ${usualCalls} are usual.`;
   return `${found} The ${HEAVY_TODAY} heaviest are left out, so no single one explains it. No call was changed.`;
 }
 
-/** The notice about repeated cache misses, for people. */
+/** The notice about repeated cache misses, for display. */
 export function toCacheSentences({ calls, totalMicros }: CacheLoss, agent: string, model: string): string {
   const dollars = (totalMicros / 1_000_000).toFixed(2);
   const found = `${agent} missed the prompt cache of ${model} in ${calls} calls of one conversation, and lost ${dollars === '0.00' ? 'less than a cent' : `about $${dollars}`}.`;
@@ -52,7 +51,7 @@ export function toCacheSentences({ calls, totalMicros }: CacheLoss, agent: strin
 export type RunawayTextContext = {
   readonly agent: string;
   readonly wallMs: number;
-  /** False under Alert. */
+  /** Whether the action is enforced. False under Alert. */
   readonly isEnforced: boolean;
   /** The command that lifts its quarantine. */
   readonly resume: string;

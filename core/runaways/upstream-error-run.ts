@@ -1,4 +1,4 @@
-// The rule "hammering": an upstream responds with 429 or 5xx, and its client keeps retrying at once.
+// The rule "hammering": an upstream responds with 429 or 5xx, and its client keeps retrying immediately.
 
 /**
  * This many errors in a row within the window start a pause. Exponential backoff from half a second never reaches it.
@@ -14,7 +14,7 @@ const MAX_PAUSE_MS = 600_000;
 export class UpstreamErrorRun {
   /** Until then no call is sent to the upstream; 0 before the first pause. */
   pausedUntilMs = 0;
-  /** True once people have been notified. */
+  /** True once users have been notified. */
   isNotified = false;
   #timesMs: number[] = [];
 

@@ -20,7 +20,7 @@ export class Agenda<Item> {
     this.#items.add(item, { at: atMs, order: this.#added++ });
   }
 
-  /** Removes the first, and returns it. */
+  /** Removes and returns the first item. */
   take(): Item | undefined {
     const { first } = this.#items;
     this.#items.remove(first);

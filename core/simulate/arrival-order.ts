@@ -5,10 +5,10 @@ import type { Call } from '../call/call.ts';
 import { Agenda } from './agenda.ts';
 import type { SimulatedUse } from './simulated-call.ts';
 
-/** `use` is undefined if the log does not have it. Times are by the wall clock. */
+/** `use` is undefined if the log does not have it. Timestamps are wall-clock times. */
 export type Arrival = { readonly atMs: number; readonly call: Call; readonly use: SimulatedUse | undefined };
 
-/** The longest that a call waits for its decision, which is the wait for an approval. */
+/** The maximum time that a call waits for its decision, which is the wait for an approval. */
 const MAX_HELD_MS = 10 * 60_000;
 
 /** No call runs longer, so a later end comes from a damaged line. */

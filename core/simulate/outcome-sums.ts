@@ -16,9 +16,9 @@ export type Figures = {
   heldMs: number;
   longestHeldMs: number;
   denied: number;
-  /** Calls that were allowed with a cheaper model, or with a cut response. */
+  /** Calls that were allowed with a cheaper model, or with a truncated response. */
   changed: number;
-  /** When the first call arrived that was held, denied or changed, by the wall clock. */
+  /** The wall-clock arrival time of the first held, denied or changed call. */
   firstMs: number | undefined;
   /** The original cost of the calls, and how much of it denials and changes would have saved. */
   costMicros: number;

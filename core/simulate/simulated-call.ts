@@ -5,32 +5,32 @@ import type { Usage } from '../call/usage.ts';
 import { type Denial, type PolicyName, policyLabel, type Reason } from '../denial/denial.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
-/** What a call uses if it is allowed as it is. */
+/** A call's usage if it is allowed unchanged. */
 export type SimulatedUse = {
-  /** Undefined if the call uses no tokens. */
+  /** The token usage, or undefined if the call uses no tokens. */
   readonly usage: Usage | undefined;
   readonly costMicros: number;
   readonly durationMs: number;
-  /** False if the upstream is unreachable; the call is then not charged. */
+  /** Whether the call reaches the upstream. If not, it is not charged. */
   readonly isSent: boolean;
 };
 
 export type SimulatedCall = { readonly call: Call; readonly use: SimulatedUse };
 
-/** What has held, denied or changed a call: a limit by its name, or another part of a policy in brackets. */
+/** The rule that held, denied or changed a call: a limit by its name, or another part of a policy in brackets. */
 export type OutcomeCause = { readonly policy: string; readonly limit: string };
 
 export type SimulatedOutcome = {
   /** The limits that count the call. */
   readonly rules: readonly LimitRule[];
   readonly heldMs: number;
-  /** What first held the call. */
+  /** The rule that first held the call. */
   readonly heldBy: OutcomeCause | undefined;
 } & (
   | {
       readonly kind: 'allowed';
       readonly costMicros: number;
-      /** What gave the call a cheaper model, or cut its response. */
+      /** The rule that switched the call to a cheaper model, or truncated its response. */
       readonly changedBy: OutcomeCause | undefined;
     }
   | { readonly kind: 'denied'; readonly denial: Denial }

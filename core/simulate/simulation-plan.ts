@@ -20,7 +20,7 @@ export function unloggedIn(when: string | undefined): string | undefined {
   return name && `call.${name}`;
 }
 
-/** The attribute that a log lacks to evaluate this limit; undefined if it lacks none. */
+/** The attribute that this limit needs but that is not logged, if any. */
 export function lackOf({ unit, match }: Limit): string | undefined {
   return unit === 'ArgumentSum' ? 'call.args' : unloggedIn(match.when);
 }
@@ -57,14 +57,14 @@ export function holdsIn(policy: Policy, tenant: string, reach: Reach): boolean {
 }
 
 /**
- * Where a simulation's calls come from. An invented agent calls no tools, has no subagents, and declares what it
+ * Where a simulation's calls come from. A synthetic agent calls no tools, has no subagents, and declares what it
  * repeats.
  */
 export type Traffic = 'logged' | 'invented';
 
 /** One set of rules for the calls of all sidecars and namespaces. */
 export class SimulationPlan {
-  /** In the form that a sidecar's governor takes. */
+  /** The policies in the form that a sidecar's governor accepts. */
   readonly policies: PolicySet & {
     readonly stops: readonly Stop[];
     readonly anomaly: AnomalyPlan | undefined;
@@ -96,7 +96,7 @@ export class SimulationPlan {
     this.#missing = parts.length === 0 ? undefined : Object.fromEntries(parts.map((part) => [part, UNKNOWN]));
   }
 
-  /** The call with a value for each custom part of these policies, as a sidecar gives it. */
+  /** The call with a value for each custom part of these policies, as a sidecar would set it. */
   withKeys(call: Call): Call {
     return this.#missing === undefined ? call : { ...call, keys: { ...this.#missing, ...call.keys } };
   }

@@ -1,4 +1,4 @@
-// Lists the parts of policies that a simulation leaves out, so that a figure of 0 is not mistaken for their effect.
+// Lists the parts of policies that a simulation excludes, so that a figure of 0 is not mistaken for their effect.
 
 import { policyLabel } from '../denial/denial.ts';
 import type { Policy } from '../policy/policy.ts';
@@ -57,7 +57,7 @@ const OF_LOGS: readonly Part[] = [
   ],
 ];
 
-/** In the order of the policies. */
+/** Lists the rules that are not simulated, in policy order. */
 export function unjudgedRules(policies: readonly Policy[], traffic: Traffic): UnjudgedRule[] {
   const parts = traffic === 'logged' ? [...OF_ALL, ...OF_LOGS] : OF_ALL;
   const lacking = traffic === 'logged' ? 'A log has no' : 'The invented calls have no';

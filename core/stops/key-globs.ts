@@ -7,7 +7,7 @@ import { matchesValue } from '../policy/value/glob.ts';
 
 type KeyGlob = readonly [part: CustomPart, glob: string];
 
-/** Undefined unless each pair has a custom part and a glob. */
+/** Parses the pairs. Returns undefined unless each has a custom part and a glob. */
 export function parseKeyGlobs(key: string): KeyGlob[] | undefined {
   const pairs = key.split(',');
   const globs = pairs.flatMap((pair): KeyGlob[] => {
@@ -17,7 +17,7 @@ export function parseKeyGlobs(key: string): KeyGlob[] | undefined {
   return globs.length === pairs.length ? globs : undefined;
 }
 
-/** A call that began before anything named a part lacks it, and no glob matches that. */
+/** A call that started before any rule referred to a part has no value for it, and matches no glob. */
 export function coversKeys({ key }: StopTarget, keys: CallKeys | undefined): boolean {
   const matches = ([part, glob]: KeyGlob): boolean =>
     keys?.[part] !== undefined && matchesValue(glob, keys[part]);

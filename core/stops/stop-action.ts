@@ -1,15 +1,15 @@
-// The actions of `flyball stop` and `flyball resume`, as they are stored and sent. Its target identifies a stop.
+// The actions of `flyball stop` and `flyball resume`, as they are stored and sent. A stop is identified by its target.
 
 import { isMap } from '../common/plain-value.ts';
 import { parseTimestamp, toTimestamp } from '../common/timestamp.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 import { parseKeyGlobs } from './key-globs.ts';
 
-/** A resume has neither an end nor a reason. */
+/** A stop or a resume. A resume has no expiry and no reason. */
 export type StopAction = Stop & {
   readonly kind: 'stop' | 'resume';
   readonly by: string;
-  /** By the wall clock. */
+  /** Wall-clock time. */
   readonly atMs: number;
   /**
    * Set if the author had rights only in some namespaces. Without it the action counts as made with cluster-wide
@@ -20,7 +20,9 @@ export type StopAction = Stop & {
   readonly recoveredAtMs?: number;
 };
 
-/** The stops that are active after an action, the oldest first. It replaces or lifts the stop with its target, and no other. */
+/**
+ * The stops that are active after an action, oldest first. It replaces or lifts the stop with its target, and no other.
+ */
 export function applyAction(stops: readonly StopAction[], action: StopAction): StopAction[] {
   const others = activeAt(stops, action.atMs).filter(({ target }) => !isSameTarget(target, action.target));
   return action.kind === 'stop' ? [...others, action] : others;
@@ -31,7 +33,7 @@ export function activeAt<Each extends Stop>(stops: readonly Each[], wallMs: numb
   return stops.filter(({ untilMs }) => untilMs > wallMs);
 }
 
-/** False for a resume that finds no stop to lift. */
+/** Whether the action changes anything. False for a resume without a matching stop. */
 export function hasEffect(stops: readonly StopAction[], action: StopAction): boolean {
   return (
     action.kind === 'stop' ||
@@ -49,7 +51,7 @@ export function needsClusterRights(stop: Pick<StopAction, 'target' | 'by' | 'rig
   return stop.rights === undefined && !isQuarantine(stop);
 }
 
-/** The active stop that this action would lift or replace without the rights for that. */
+/** The active stop, if any, that this action would lift or replace without sufficient permissions. */
 export function findProtected(stops: readonly StopAction[], action: StopAction): StopAction | undefined {
   if (action.rights === undefined) return undefined;
   return activeAt(stops, action.atMs).find(
@@ -62,7 +64,10 @@ export function isSameTarget(a: StopTarget, b: StopTarget): boolean {
   return TARGET_PARTS.every((part) => a[part] === b[part]);
 }
 
-/** As JSON data, in format 1 of docs/reference/compatibility.md. Times are whole seconds, rounded so that no stop ends early. */
+/**
+ * Serializes an action as JSON data, in format 1 of docs/reference/compatibility.md. Times are whole seconds, rounded
+ * so that no stop ends early.
+ */
 export function toActionData(action: StopAction): object {
   const { kind, atMs, by, target, untilMs, reason, rights, recoveredAtMs } = action;
   return {
@@ -102,7 +107,7 @@ export function parseHistory(list: unknown): StopAction[] {
   });
 }
 
-/** The valid acts in a list; empty if the data is not a list. */
+/** The valid actions in a list; empty if the data is not a list. */
 export function parseActions(list: unknown): StopAction[] {
   return Array.isArray(list) ? list.flatMap((data) => parseAction(data) ?? []) : [];
 }

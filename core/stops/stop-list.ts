@@ -8,13 +8,13 @@ export type StopList = {
   /** Ascending; 0 before the first action. */
   readonly revision: number;
   readonly stops: readonly StopAction[];
-  /** Proof that a replica sent this list. The list in etcd has none, nor has one with unsaved stops. */
+  /** Proof that a replica sent this list. Absent in etcd, and if the list has unsaved stops. */
   readonly signatures?: readonly string[];
 };
 
 export const NO_STOPS: StopList = { revision: 0, stops: [] };
 
-/** As JSON, in format 1 of docs/reference/compatibility.md. */
+/** Serializes the list as JSON, in format 1 of docs/reference/compatibility.md. */
 export function formatStopList({ revision, stops, signatures }: StopList): string {
   return JSON.stringify({ revision, stops: stops.map(toActionData), signatures });
 }

@@ -15,7 +15,7 @@ const UNKNOWN_AUTHOR = 'an unknown user';
 
 /**
  * The actions that turn `current` into the stops that would be active had `lost` never been lost. `later` are the
- * actions since `lost.revision`, the oldest first, and they take precedence. A stop that `lost` lacks was lifted.
+ * actions since `lost.revision`, oldest first, and they take precedence. A stop that `lost` lacks was lifted.
  */
 export function planRecovery(
   lost: StopList,

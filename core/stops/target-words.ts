@@ -2,7 +2,7 @@
 
 import { type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 
-/** `agent coder, tool Bash`, or `everything`. */
+/** Formats a stop's target, such as `agent coder, tool Bash` or `everything`. */
 export function targetInWords(target: StopTarget): string {
   return (
     partsOf(target)

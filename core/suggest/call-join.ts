@@ -6,13 +6,13 @@ import { hasKey, KEY_KINDS, keyOf, type ObservedCall, type ObservedUse } from '.
 /** A call whose usage is known, or is no longer expected. */
 export type JoinedCall = {
   readonly call: ObservedCall;
-  /** Undefined if the log does not have it. */
+  /** The call's usage, or undefined if it is missing from the log. */
   readonly use: ObservedUse | undefined;
   /** For each of KEY_KINDS: the key's concurrent calls when this call was allowed, itself included; 0 without a key. */
   readonly atOnce: readonly number[];
 };
 
-/** The most calls to buffer, and how long to wait for a call's end: a log may lose lines. */
+/** Maximum number of calls to buffer, and how long to wait for a call's end: a log may lose lines. */
 export type JoinBounds = { readonly maxCalls: number; readonly maxMs: number };
 
 type Pending = {
@@ -30,13 +30,13 @@ export class CallJoin {
   #queue: Pending[] = [];
   #head = 0;
 
-  /** `take` gets every call once. */
+  /** `take` is called once for each call. */
   constructor(bounds: JoinBounds, take: (joined: JoinedCall) => void) {
     this.#bounds = bounds;
     this.#take = take;
   }
 
-  /** Calls that are not over. */
+  /** The number of unfinished calls. */
   get open(): number {
     return this.#byId.size;
   }

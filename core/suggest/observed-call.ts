@@ -2,7 +2,7 @@
 
 import type { Call, KeyPart } from '../call/call.ts';
 
-/** What is known of a call when it is allowed. */
+/** The data available about a call when it is allowed. */
 export type ObservedCall = Pick<Call, 'kind' | 'tenant' | 'agent' | 'user' | 'tool' | 'model'> & {
   /** Wall clock in milliseconds. */
   readonly atMs: number;

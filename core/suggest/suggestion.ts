@@ -12,7 +12,7 @@ import type { UseDistribution, UseProfile, WindowMs } from './use-profile.ts';
 export type SuggestedRate = {
   readonly windowMs: WindowMs;
   readonly limit: number;
-  /** Undefined = the limit itself. */
+  /** The burst. If undefined, it equals the limit. */
   readonly burst: number | undefined;
   readonly seen: UseDistribution;
 };
@@ -28,12 +28,12 @@ export type SuggestedLimit = {
     | { readonly kind: 'max'; readonly max: number; readonly seen: UseDistribution };
 };
 
-/** What to suggest. */
+/** Options for suggesting limits. */
 export type SuggestOptions = {
   readonly units: readonly Unit[];
   /** The factor on the observed usage; at least 1. */
   readonly headroom: number;
-  /** The time that the log covers, in milliseconds. A window that did not pass twice cannot predict the next one. */
+  /** The time that the log covers, in milliseconds. It must span two windows to support a prediction. */
   readonly spanMs: number;
 };
 
@@ -49,7 +49,7 @@ const LEAST_BURST_MS = 500;
 /** Tools are limited by calls, because tool calls cost no tokens or dollars. */
 const TOOL_UNITS: ReadonlySet<Unit> = new Set(['Requests', 'Concurrency']);
 
-/** A unit is left out if it would always deny more than this fraction of the observed calls. */
+/** A unit is omitted if it would always deny more than this fraction of the observed calls. */
 const DENIED_SHARE = 0.01;
 
 /**

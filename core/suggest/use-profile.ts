@@ -20,7 +20,7 @@ import {
 export const WINDOWS_MS = [10_000, 60_000, 3_600_000, 86_400_000] as const;
 export type WindowMs = (typeof WINDOWS_MS)[number];
 
-/** The distribution of what keys of one agent used in windows in which they used anything. */
+/** The distribution of per-key usage for one agent, over the windows in which the key was active. */
 export type UseDistribution = {
   readonly agent: string;
   readonly windows: number;
@@ -41,14 +41,14 @@ export type ProfileCounts = {
   readonly guessed: number;
   /** Calls to paid routes that Flyball does not parse: a limit in tokens or dollars denies them. */
   readonly unreadable: number;
-  /** How often a call was left out of a window that had too many keys. */
+  /** How often a call was omitted from a window that had too many keys. */
   readonly keysLeftOut: number;
 };
 
 /** Amounts from 1 to 1e15 in steps of 4.4 %. A profile forgets nothing: its memory is far longer than any log. */
 const SHAPE: SketchShape = { lowest: 1, octaves: 50, bucketsPerOctave: 16, memory: 1e12 };
 
-/** The most agents that are kept separate; later ones share a profile. */
+/** Maximum number of agents that are kept separate; later ones share a profile. */
 const MAX_AGENTS = 32;
 const OTHERS = '(other agents)';
 const MAX_KEYS_PER_WINDOW = 10_000;
@@ -128,7 +128,7 @@ export class UseProfile {
     for (const { windows } of this.#kinds) for (const sums of windows) sums.finish();
   }
 
-  /** What a single call used at most. */
+  /** The highest usage of any single call. */
   largestCall(unit: Unit): number {
     return unit === 'ArgumentSum' ? 0 : (this.#largest[UNIT_INDEX[unit]] ?? 0);
   }
@@ -179,7 +179,7 @@ export class UseProfile {
   }
 }
 
-/** A call whose use is not known is still a request. */
+/** A call whose usage is not known is still a request. */
 function toCost(use: ObservedUse | undefined): CostVector {
   const cost = createCostVector();
   cost[UNIT_INDEX.Requests] = 1;
@@ -207,7 +207,9 @@ export class WindowSums {
   readonly #keys = new Map<string, WindowUse>();
   #window = Number.NEGATIVE_INFINITY;
 
-  /** `take` gets the use of every key that was active in a window. Beyond `maxKeys` in one window, keys are left out. */
+  /**
+   * `take` gets the usage of every key that was active in a window. Beyond `maxKeys` in one window, keys are omitted.
+   */
   constructor(windowMs: number, maxKeys: number, take: (use: WindowUse) => void) {
     this.#windowMs = windowMs;
     this.#maxKeys = maxKeys;
@@ -215,8 +217,7 @@ export class WindowSums {
   }
 
   /**
-   * Adds a call's usage to its key. A call of an earlier window counts in the current one. False if the key is left
-   * out.
+   * Adds a call's usage to its key. A call of an earlier window counts in the current one. False if the key is omitted.
    */
   add({ group, key }: Omit<WindowUse, 'used'>, atMs: number, cost: CostVector): boolean {
     const window = Math.floor(atMs / this.#windowMs);

@@ -35,7 +35,7 @@ const CHECKS: Readonly<Record<keyof Task, ValueCheck>> = {
 
 const isTask = having(CHECKS);
 
-/** Undefined if the text is not a valid task. A later version may add fields, but no objects or lists. */
+/** Parses a task, or returns undefined if it is invalid. A later version may add fields, but no objects or lists. */
 export function parseTask(text: string): Task | undefined {
   if (text.length > MAX_TASK_LENGTH) return undefined;
   const value = parseJsonText(text);

@@ -10,8 +10,14 @@ export type StoredTask = { readonly task: Task; readonly revision: number };
 export type DueQuery = { readonly worker: WorkerId; readonly callbacks: readonly string[] };
 
 /**
- * Every method rejects with a Problem. EXHAUSTED: a bound is reached, and nothing was written. UNAVAILABLE: any other
- * failure, and a write may have happened. The store itself deletes expired data according to `retentionOf`.
+ * Stores tasks, and deletes expired data according to `retentionOf`.
+ *
+ * @throws Problem (as a rejection) from any method. EXHAUSTED: a bound was reached, and nothing was written.
+ * UNAVAILABLE: any other failure, and a write may have been applied.
+ * @example
+ * const stored = await store.get(key);
+ * const next = stored && renew(stored.task, 'running', nowMs);
+ * if (stored && next) await store.put(next, stored.revision); // Undefined on a conflict.
  */
 export interface TaskStore {
   get(key: TaskKey): Promise<StoredTask | undefined>;
@@ -50,7 +56,7 @@ export function fits(used: StoreSize, added: StoreSize, bounds: StoreSize): bool
   return (['tasks', 'bytes'] as const).every((of) => added[of] <= 0 || used[of] + added[of] <= bounds[of]);
 }
 
-/** Like `fits`, for a member of a team who has `held` of what is used. */
+/** Like `fits`, for a team member whose portion of `used` is `held`. */
 export function fitsShare(used: StoreSize, held: StoreSize, added: StoreSize): boolean {
   return (['tasks', 'bytes'] as const).every(
     (of) => added[of] <= freeForMember(NAMESPACE_BOUNDS[of] - used[of], held[of]),

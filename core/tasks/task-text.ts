@@ -1,4 +1,4 @@
-// The status of a task in words, for a person or a model. The texts contain nothing from the caller.
+// Task status messages for users and models. They contain no caller-supplied text.
 
 import { isOpen, type Task } from './task.ts';
 
@@ -47,7 +47,7 @@ export function pollIntervalMs({ createdMs }: Task, nowMs: number): number {
   return 1_000 * Math.min(Math.max(Math.round((nowMs - createdMs) / 10_000), 1), 5);
 }
 
-/** What a model is given in place of the result. */
+/** The text that a model receives in place of the result. */
 export function toAcceptedText(task: Task, nowMs: number): string {
   if (!isOpen(task))
     return `[TASK_ENDED task=${task.id} status=${task.state}]\n${toStatusMessage(task, true)}`;

@@ -1,4 +1,4 @@
-// A task: a tool call that continues without its caller. Times are by the wall clock, since several processes read
+// A task: a tool call that continues without its caller. Timestamps are wall-clock times, since several processes read
 // them.
 //
 //   queued <--> running --> succeeded | tool_failed | failed | cancelled | rejected --> expired --> deleted
@@ -47,7 +47,7 @@ export type TaskEnding = {
   readonly result?: ResultHead | undefined;
 };
 
-/** All that is stored of a call. It has neither arguments nor credentials, so the call cannot be run again from it. */
+/** The stored record of a call. It has neither arguments nor credentials, so the call cannot be run again from it. */
 export type Task = TaskKey &
   Omit<TaskEnding, 'state'> & {
     readonly state: OpenState | FinalState;
@@ -126,7 +126,7 @@ export function replay(task: Task): Task | undefined {
   return isOpen(task) && !task.isReplayed ? { ...task, isReplayed: true } : undefined;
 }
 
-/** Ends an open task. The first ending stays. */
+/** Ends an open task. A task that has already ended is not changed. */
 export function end(task: Task, ending: TaskEnding, nowMs: number): Task | undefined {
   return isOpen(task) ? { ...task, ...ending, updatedMs: nowMs, leaseEndMs: nowMs } : undefined;
 }

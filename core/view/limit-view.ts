@@ -1,4 +1,4 @@
-// The status of limits as people read it: in the words and units of policies.
+// A human-readable view of limit status, using the terms and units of policies.
 
 import { windowSecondsOf } from '../bucket/bucket-shape.ts';
 import type { Call } from '../call/call.ts';
@@ -27,7 +27,7 @@ export type LimitView = {
   readonly strict?: true;
   readonly burst: number | string;
   readonly remaining: number | string;
-  /** For a budget that a person has raised or reset: the extra amount, and the actual use. */
+  /** For a budget that a person has raised or reset: the top-up, and the actual usage. */
   readonly extra?: number | string;
   readonly used?: number | string;
   readonly usedPercent: number;
@@ -38,11 +38,11 @@ export type LimitView = {
 /** One limit for one key, with the key's verified user. The same values from an unverified caller are another key. */
 export type KeyView = LimitView & {
   readonly verifiedUser?: string;
-  /** The recent use per second. Only owners of shared limits measure it. */
+  /** The recent usage per second. Only owners of shared limits measure it. */
   readonly usedPerSecond?: number | string;
 };
 
-/** Keys with what is left of their limits. */
+/** The most used keys and their remaining amounts. */
 export type MostUsed = {
   /** Most used first. A limit that has not been used yet appears once, without a key. */
   readonly limits: readonly KeyView[];
@@ -50,7 +50,7 @@ export type MostUsed = {
   readonly omittedKeys: number;
 };
 
-/** What views read. Reading charges nothing and creates no bucket. */
+/** The data source for views. Reading charges nothing and creates no bucket. */
 export interface LimitsSource {
   readonly revision: number;
   readonly rules: readonly LimitRule[];
@@ -58,7 +58,7 @@ export interface LimitsSource {
   standingsByKey(rule: LimitRule, call?: Call): Iterable<KeyStanding>;
 }
 
-/** Most keys that a view shows. */
+/** Maximum number of keys that a view shows. */
 export const MAX_KEYS = 500;
 
 /** One key of a rule. `entry` is undefined for a rule that has no key yet. */
@@ -164,7 +164,7 @@ function toRate({ unit }: LimitRule, stepsPerS: number): number | string {
   );
 }
 
-/** Whole seconds, rounded up; null for a time that never comes. */
+/** Whole seconds, rounded up; null for "never". */
 function toSeconds(ms: number): number | null {
   return Number.isFinite(ms) ? Math.ceil(ms / 1_000) : null;
 }

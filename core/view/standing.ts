@@ -22,21 +22,21 @@ export type Standing = {
   readonly usedPercent: number;
   /** The time until the bucket is full again; 0 for concurrency, Infinity for a budget that never resets. */
   readonly resetMs: number;
-  /** Extra units that people have added to a budget that this process keeps. They are included in `remaining`. */
+  /** Top-ups of a budget that this process keeps. They are included in `remaining`. */
   readonly extra?: number;
 };
 
 /** The status of one limit for one key, or for the keys that share an overflow bucket. */
 export type KeyStanding = Omit<KeyEntry, 'slot'> & {
   readonly standing: Standing;
-  /** The recent use in units per second. Only owners measure it. */
+  /** The recent usage in units per second. Only owners measure it. */
   readonly usedPerS: number;
   /** Set for a budget that this process keeps. */
   readonly budget?: BudgetDetails | undefined;
 };
 
 type BudgetDetails = {
-  /** The end of the current period by the wall clock; Infinity for `Total`. */
+  /** The end of the current period in wall-clock time; Infinity for `Total`. */
   readonly endMs: number;
   /** True if at least half of the budget is spent, and the last call that it denied would still not fit. */
   readonly isUsedUp: boolean;
@@ -46,7 +46,7 @@ type BudgetDetails = {
   readonly isResumed: boolean;
 };
 
-/** What the bucket table does not know of a bucket. */
+/** Bucket data that is not stored in the bucket table. */
 type BucketFacts = {
   /** The units that open calls may refund. */
   readonly returnableOf: (slot: Slot) => number;
@@ -54,7 +54,7 @@ type BucketFacts = {
   readonly isResumed: (slot: Slot) => boolean;
 };
 
-/** The size of a budget, and the units that are left if open calls refund all that they may. */
+/** The size of a budget, and its remaining units assuming maximum refunds from open calls. */
 export type Balance = { readonly capacity: number; readonly left: number };
 
 /** A limit that has just reached a band of its `warnAt`, in percent. */
@@ -105,13 +105,19 @@ export class Standings {
     return typeof units === 'number' ? units : 0;
   }
 
-  /** Sets how many units of a drawn budget are left outside this cluster. Undefined: the hub has not told. */
+  /**
+   * Sets how many units of a drawn budget are omittedside this cluster. Undefined means that the hub has not reported
+   * it.
+   */
   setOutside(slot: Slot, units: number | undefined): void {
     if (units === undefined) this.#outside.delete(slot);
     else this.#outside.set(slot, units);
   }
 
-  /** Those units; 0 for other buckets. Until the hub has told them, all that this cluster has not drawn. */
+  /**
+   * The units left outside this cluster; 0 unless the budget is drawn. Until the hub reports them, this is the undrawn
+   * amount.
+   */
   outsideOf(slot: Slot): number {
     if (!this.#buckets.drawn.has(slot)) return 0;
     return this.#outside.get(slot) ?? Math.max(0, this.#buckets.undrawnOf(slot));
@@ -132,7 +138,7 @@ export class Standings {
     this.#use.add(slot, units, nowMs);
   }
 
-  /** The recent use in units per second, from `countUse`. */
+  /** The recent usage in units per second, from `countUse`. */
   usedPerS(slot: Slot, nowMs: number): number {
     return this.#use.perS(slot, nowMs);
   }
@@ -156,7 +162,7 @@ export class Standings {
     return rules.map((rule, at) => this.of(rule, slots[at] as Slot, nowMs));
   }
 
-  /** The status of the rule for one key, with its rate of use and its budget details. */
+  /** The status of the rule for one key, with its rate of usage and its budget details. */
   ofKey(
     rule: LimitRule,
     { slot, key, trust, verifiedUser, isOverflow }: KeyEntry,
@@ -180,11 +186,14 @@ export class Standings {
     this.#denied.set(slot, { amount, endMs: this.#buckets.periodEndMs(slot) });
   }
 
-  /** Why a bucket has little left. Nothing for concurrency and sessions, nor for a sum, whose arguments are private. */
+  /**
+   * The debt and reservations that explain a low level. Empty for concurrency, sessions and sums, whose arguments are
+   * private.
+   */
   debtAndReserved({ unit }: LimitRule, slot: Slot): WaitCauses {
     if (unit === 'Concurrency' || unit === 'Sessions' || unit === 'ArgumentSum') return {};
     const reserved = ESTIMATED_UNITS.has(unit) ? this.#returnableOf(slot) : 0;
-    // What an expired override or an earlier, higher limit allowed is not deducted from the next period.
+    // Usage allowed by an expired override or an earlier, higher limit is not deducted from the next period.
     const lowered = this.#buckets.isBudget(slot) ? this.#buckets.budgetOf(slot).lowered : 0;
     const left = this.#buckets.levelOf(slot) + this.elsewhereOf(slot) + this.unconfirmedOf(slot);
     return { reserved, debt: -(left + reserved + lowered) };
@@ -242,8 +251,8 @@ export class Standings {
   }
 
   /**
-   * What is left of a budget, with what open calls on this machine may refund. Undefined if only the owner knows.
-   * `granted`: the units that the owner reserved for the call before it reported the level just now.
+   * The remaining budget, including possible refunds from open calls on this machine. Undefined if only the owner
+   * knows. `granted`: the units that the owner reserved for the call before it reported the level just now.
    */
   balance({ rules, slots }: Chain, at: number, granted?: number): Balance | undefined {
     const [rule, slot] = [rules[at] as LimitRule, slots[at] as Slot];
@@ -257,7 +266,7 @@ export class Standings {
     return { capacity: this.#capacityOf(rule, slot), left };
   }
 
-  /** The bucket was evicted. The next key in this slot gets its own warnings. */
+  /** Call when the bucket is evicted, so that the next key in this row gets its own warnings. */
   forget(slot: Slot): void {
     this.#bands.forget(slot);
     this.#elsewhere.delete(slot);
@@ -325,13 +334,13 @@ class UseRateMeter {
     this.#flows.set(slot, { perS: this.perS(slot, nowMs) + (1_000 * units) / MEMORY_MS, atMs: nowMs });
   }
 
-  /** The current rate; 0 for a bucket without recorded use. */
+  /** The current rate; 0 for a bucket without recorded usage. */
   perS(slot: Slot, nowMs: number): number {
     const flow = this.#flows.get(slot);
     return flow === undefined ? 0 : flow.perS * Math.exp((flow.atMs - nowMs) / MEMORY_MS);
   }
 
-  /** The bucket was evicted. */
+  /** Call when the bucket is evicted. */
   forget(slot: Slot): void {
     this.#flows.delete(slot);
   }
@@ -345,8 +354,8 @@ export class WarningBands {
   readonly #reached = new Map<Slot, number>();
 
   /**
-   * The highest band that this use newly reaches; undefined when there is none. `bands` are ascending percentages.
-   * A bucket below its first band is not remembered.
+   * The highest band that this usage newly reaches; undefined when there is none. `bands` are ascending percentages. A
+   * bucket below its first band is not remembered.
    */
   reach(slot: Slot, bands: readonly number[], usedPercent: number): number | undefined {
     let band = 0;
@@ -358,7 +367,7 @@ export class WarningBands {
     return band > reached ? band : undefined;
   }
 
-  /** The bucket was evicted. */
+  /** Call when the bucket is evicted. */
   forget(slot: Slot): void {
     this.#reached.delete(slot);
   }

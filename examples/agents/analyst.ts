@@ -8,14 +8,14 @@ import { PATIENCE_MS } from '../governor/scenario.ts';
 import { post } from './post.ts';
 
 /**
- * An order from the parent process. Times are milliseconds since 1970. `loop` starts a conversation in addition to the
- * jobs. It has its own API key, so that it is billed separately.
+ * A command from the parent process. Times are Unix milliseconds. `loop` starts a conversation in addition to the jobs.
+ * It has its own API key, so that it is billed separately.
  */
 export type Order =
   | { readonly kind: 'work'; readonly fromMs: number; readonly toMs: number; readonly jobsPerS: number }
   | { readonly kind: 'loop'; readonly apiKey: string };
 
-/** A message to the parent process. The first one is `ready`. Times are milliseconds since 1970. */
+/** A message to the parent process. The first one is `ready`. Times are Unix milliseconds. */
 export type AnalystReport = 'ready' | Omit<Job, 'agent'>;
 
 const MODEL_EVERY = 5;

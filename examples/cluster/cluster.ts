@@ -173,7 +173,7 @@ async function findOwner(
   return replicas.find((_, at) => isOwner(at))?.name;
 }
 
-/** Is the sidecar of each agent connected, with the newest policies? */
+/** Whether every agent's sidecar is connected and has the newest policies. */
 async function areUpToDate(replicas: readonly Listening[], agents: readonly string[]): Promise<boolean> {
   const views = await askAll<ControlView>(replicas, '/v1/control');
   const newest = Math.max(...views.map((view) => view?.policies?.revision ?? 0));

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 
-/** The program of this repository. */
+/** The path of this repository's flyball executable. */
 export const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
 
 export type Member = {

@@ -15,7 +15,7 @@ type Line = {
   readonly limits?: readonly { readonly policy: string }[];
 };
 
-/** The times at which calls under this limit were allowed, in milliseconds since 1970, in ascending order. */
+/** The times at which calls under this limit were allowed, in Unix milliseconds, in ascending order. */
 export function readAllowedTimes(decisionLogs: readonly string[], { policy }: Limit): readonly number[] {
   return decisionLogs
     .flatMap((file) => readFileSync(file, 'utf8').split('\n'))

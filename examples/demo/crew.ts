@@ -5,8 +5,8 @@ import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
 /**
- * The task of each agent. Like coding agents, two request the longest answer that their model can give, and get short
- * answers. The last agent is a runaway: it ignores every denial.
+ * The task of each agent. Like coding agents, two request the longest response that their model can give, and get short
+ * responses. The last agent is a runaway: it ignores every denial.
  */
 const AGENTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   researcher: { AGENT_STEPS: '8', AGENT_PROMPT_WORDS: '60', AGENT_MAX_TOKENS: '128000' },

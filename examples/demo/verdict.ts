@@ -2,7 +2,7 @@
 
 import { renderColumns } from './columns.ts';
 
-/** One figure of both runs, in words. */
+/** One measurement from both runs, formatted as text. */
 export type Finding = {
   readonly what: string;
   readonly governed: string;
@@ -11,7 +11,7 @@ export type Finding = {
   readonly demand?: { readonly text: string; readonly isMet: boolean };
 };
 
-/** Is every demand met? */
+/** Whether all requirements are met. */
 export function isPassed(findings: readonly Finding[]): boolean {
   return findings.every(({ demand }) => demand?.isMet ?? true);
 }

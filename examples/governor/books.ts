@@ -25,7 +25,10 @@ export type Books = {
   readonly queries: readonly Query[];
   /** In ascending order of time. */
   readonly bills: readonly Bill[];
-  /** When `flyball stop` was started, and how many answers the model was streaming to the agent then. Undefined without Flyball. */
+  /**
+   * When `flyball stop` was started, and how many responses the model was streaming to the agent then. Undefined
+   * without Flyball.
+   */
   readonly stop: { readonly atMs: number; readonly openStreams: number } | undefined;
 };
 

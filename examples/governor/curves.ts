@@ -5,7 +5,7 @@ import { SLOW_MS } from './findings.ts';
 import { type Agent, capacityOf, FRAUD, MEMES, PATIENCE_MS, type Phase } from './scenario.ts';
 
 export type Curve = {
-  /** For the terminal, and for the report. */
+  /** The labels for the terminal and for the report. */
   readonly name: string;
   readonly title: string;
   readonly of: (books: Books, span: Span) => number;

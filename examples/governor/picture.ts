@@ -5,7 +5,7 @@ import { CURVES } from './curves.ts';
 import { PATIENCE_MS } from './scenario.ts';
 
 const BARS = ' ▁▂▃▄▅▆▇█';
-/** With these a line fits 80 columns. */
+/** Chosen so that a line fits in 80 columns. */
 const SHOWN_S = 21;
 const NAME_CHARS = 17;
 const VALUE_CHARS = 6;

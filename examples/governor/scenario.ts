@@ -9,7 +9,7 @@ export type Agent = (typeof AGENTS)[number];
 export const QUERY_MS = 200;
 export const WORKERS = 20;
 
-/** An agent gives up a job whose answers have not begun after this time. */
+/** An agent gives up a job whose responses have not begun after this time. */
 export const PATIENCE_MS = 2_000;
 
 export type Phase = {

@@ -1,4 +1,4 @@
-// One run of the scenario: a model, a database and both agents, each agent a process of its own.
+// One run of the scenario: a model, a database and both agents, each agent its own process.
 
 import { fork } from 'node:child_process';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ import { AGENTS, type Agent, LOOP, MEMES, type Phase, STOPPED } from './scenario
 export type Stage = {
   /** The current records. Empty until the scenario begins. */
   books(): Books;
-  /** Starts a phase. `startMs` is the start of the scenario, in milliseconds since 1970. */
+  /** Starts a phase. `startMs` is the start of the scenario, in Unix milliseconds. */
   play(phase: Phase, startMs: number): Promise<void>;
 };
 

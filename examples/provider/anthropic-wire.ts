@@ -18,7 +18,7 @@ export function toMessageReply(prompt: Prompt, generation: Generation): Reply {
   };
 }
 
-/** The answer of `/v1/messages/count_tokens`. It costs nothing. */
+/** The response of `/v1/messages/count_tokens`. It costs nothing. */
 export function toTokenCountReply(prompt: Prompt, number: number): Reply {
   return toPlainReply(200, { input_tokens: prompt.inputTokens }, number);
 }

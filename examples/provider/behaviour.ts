@@ -9,9 +9,9 @@ export type Behaviour = {
   readonly thinkMs: number;
   /** Time between two events of a stream. */
   readonly eventDelayMs: number;
-  /** Length of an answer per choice, unless the caller's cap is less. One streamed event carries one token. */
+  /** Length of a response per choice, unless the caller's cap is less. One streamed event carries one token. */
   readonly outputTokens: number;
-  /** The most input tokens that are reported as read from a cache. */
+  /** The maximum number of input tokens that are reported as read from a cache. */
   readonly cacheReadTokens: number;
   /** The most of the remaining input tokens that are reported as written to a cache. */
   readonly cacheWriteTokens: number;
@@ -29,7 +29,7 @@ export type Behaviour = {
   readonly usage: 'actual' | 'none' | 'zero';
   /** 200 answers the call. Any other status is answered with the provider's native error, and nothing is billed. */
   readonly status: number;
-  /** Headers added to the answer, for example `retry-after`. */
+  /** Headers added to the response, for example `retry-after`. */
   readonly headers: Readonly<Record<string, string>>;
   /** Encodes the body regardless of what the caller accepts. Each event of a stream is flushed separately. */
   readonly encoding: 'identity' | 'gzip' | 'br' | 'zstd';

@@ -1,6 +1,6 @@
 // Checks whether more calls were allowed than a limit permits, using only the send and arrival time of each call.
 
-/** A call that reached the provider, in milliseconds of one clock: when its caller sent it, and when it arrived. */
+/** A call that reached the provider, with its send and arrival times in milliseconds on the same clock. */
 export type Arrived = { readonly sentMs: number; readonly arrivedMs: number };
 
 /** A token bucket with a capacity of `burst` calls that refills at `perSecond`. */

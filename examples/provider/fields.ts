@@ -6,7 +6,7 @@ export function isFields(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Undefined unless the text is a JSON object. */
+/** Parses a JSON object. Returns undefined for any other input. */
 export function parseFields(json: Buffer | string): Fields | undefined {
   try {
     const value: unknown = JSON.parse(json.toString());
@@ -40,7 +40,9 @@ export function toCamelCase(name: string): string {
   return name.replaceAll(/_([a-z])/g, (_, letter: string) => letter.toUpperCase());
 }
 
-/** The fields of an object of Google's API, which takes their names in snake_case too. Empty for any other value. */
+/**
+ * Returns the fields of a Google API object in camelCase, since the API also accepts snake_case. Empty for non-objects.
+ */
 export function inCamelCase(value: unknown): Fields {
   return Object.fromEntries(Object.entries(fieldsOf(value)).map(([name, each]) => [toCamelCase(name), each]));
 }

@@ -27,7 +27,7 @@ export function toGeminiPathName(path: string): string {
   return call === undefined ? path : `models/ID:${call}`;
 }
 
-/** Answers a request for a path of this API. Google rejects a request without a key. */
+/** Responds to a request for a path of this API. Google rejects a request without a key. */
 export function answerGemini(request: Request, behaviour: Behaviour, models: readonly string[]): Reply {
   const { method, path, hasKey } = request;
   if (!hasKey)

@@ -11,8 +11,8 @@ const EMBEDDING_LENGTH = 8;
 const OLD_EMBEDDINGS = 'gemini-embedding-001';
 
 /**
- * The fixed text with thoughts in place of its first tokens, but of at most half of them: clients take an answer without
- * text for an error. Only a stream shows the thoughts.
+ * Replaces the first tokens of the fixed text with thoughts, but at most half of them, because clients treat a response
+ * without text as an error. Thoughts appear only in streams.
  */
 export function withThoughts(generation: Generation, { thoughtTokens, stream }: GeminiPrompt): Generation {
   const { tokensPerChoice, number } = generation;
@@ -24,7 +24,7 @@ export function withThoughts(generation: Generation, { thoughtTokens, stream }: 
   return { ...generation, outputs: stream ? [thoughts, text] : [text] };
 }
 
-/** An answer, plain or streamed as the prompt asks: as events, or as one list. */
+/** A response, plain or streamed as the prompt asks: as events, or as one list. */
 export function toContentReply(prompt: GeminiPrompt, generation: Generation, asEvents: boolean): Reply {
   const { tokensPerChoice, choices, charge, outputs } = generation;
   const thoughts = outputs.reduce(
@@ -66,7 +66,7 @@ export function toGeminiEmbeddingReply(
   };
 }
 
-/** The answer of countTokens. It costs nothing. */
+/** The response of countTokens. It costs nothing. */
 export function toGeminiCountReply(prompt: GeminiPrompt): Reply {
   return toPlainReply(200, { totalTokens: prompt.inputTokens });
 }
@@ -119,7 +119,7 @@ function* contentEvents(generation: Generation): Generator<SseEvent> {
   }
 }
 
-/** Of the calls in an answer only the first is signed. */
+/** Only the first tool call in a response is signed. */
 function toPart(output: Output, text: string, answer: readonly Output[]): Fields {
   if (!isCall(output)) return output.kind === 'thinking' ? { text, thought: true } : { text };
   const functionCall = { name: output.name, args: output.args };
@@ -143,7 +143,7 @@ function toContent(generation: Generation, parts: readonly Fields[], made: Made)
   };
 }
 
-/** Google's `promptTokenCount` includes the cached ones; counts of 0 are left out. */
+/** Google's `promptTokenCount` includes the cached ones; counts of 0 are omitted. */
 function toUsageField({ reported, choices }: Generation, made: Made): Readonly<Record<string, unknown>> {
   if (reported === undefined) return {};
   const counts = reported.output === 0 ? { tokens: 0, thoughts: 0 } : made;

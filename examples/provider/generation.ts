@@ -6,7 +6,7 @@ import type { Prompt } from './prompt.ts';
 import type { Charge, Tokens } from './reply.ts';
 
 export type Generation = {
-  /** Number within the life of the provider, from 1. Ids are made of it. */
+  /** A 1-based sequence number, from which ids are derived. */
   readonly number: number;
   readonly model: string;
   readonly choices: number;

@@ -5,7 +5,7 @@ import type { Charge } from './reply.ts';
 
 /** One call as it arrived. */
 export type Arrival = {
-  /** From 1, over the life of the provider. */
+  /** A 1-based sequence number. */
   readonly number: number;
   /** The API key that was sent, or ANONYMOUS. It is recorded, so use only fake keys. */
   readonly account: string;
@@ -17,12 +17,12 @@ export type Arrival = {
   readonly travelMs?: number;
 };
 
-/** Sums over some calls. `calls` is the calls that ended and the calls still open. */
+/** Aggregates over a set of calls. `calls` includes both finished and open calls. */
 export type Totals = {
   readonly calls: number;
-  /** Answers whose head was sent, by status. */
+  /** Responses whose head was sent, by status. */
   readonly answersByStatus: Readonly<Record<string, number>>;
-  /** Calls whose answer was sent to its end. */
+  /** Calls whose response was sent to its end. */
   readonly completed: number;
   /** Calls that ended early, because the caller disconnected or a fault was injected. */
   readonly cut: number;
@@ -30,7 +30,7 @@ export type Totals = {
   readonly inputTokens: number;
   readonly cacheReadTokens: number;
   readonly cacheWriteTokens: number;
-  /** Tokens that were generated, those of cut answers included. */
+  /** Generated tokens, including those of interrupted responses. */
   readonly outputTokens: number;
   /** Rounded up once, at the end. Models without a price cost nothing. */
   readonly costMicros: number;
@@ -41,7 +41,7 @@ export type MeterReport = {
   readonly accounts: Readonly<Record<string, Totals>>;
   readonly paths: Readonly<Record<string, Totals>>;
   readonly openCalls: number;
-  /** The most calls that were open at once. */
+  /** The peak number of concurrent calls. */
   readonly peakOpenCalls: number;
   /** The newest arrivals, oldest first, at most MAX_ARRIVALS. */
   readonly arrivals: readonly Arrival[];
@@ -63,7 +63,7 @@ export interface Meter {
 /** Records one call in the meter. The provider calls `end` exactly once, last. */
 export interface OpenCall {
   readonly arrival: Arrival;
-  /** The head of an answer is being sent. */
+  /** Call when the response headers are sent. */
   answer(status: number): void;
   /** Input is being processed, or output was generated: add it to the bill. */
   bill(charge: Charge): void;

@@ -80,7 +80,7 @@ const ERRORS: Readonly<Record<number, { readonly type: string; readonly code: st
   429: { type: 'requests', code: 'rate_limit_exceeded' },
 };
 
-/** The headers of any answer. */
+/** The headers of any response. */
 export function toRequestId(number: number): Readonly<Record<string, string>> {
   return { 'x-request-id': `req_mock_${number}`, 'openai-version': '2020-10-01' };
 }

@@ -1,11 +1,11 @@
-// The blocks of an answer as tokens, which is how all APIs stream and bill them.
+// The blocks of a response as tokens, which is how all APIs stream and bill them.
 
 import type { Block, ToolCall } from './script/script.ts';
 import { toTokenText } from './text.ts';
 
-/** One block. The tokens of a call spell its arguments. */
+/** One content block. For a tool call, the tokens make up its arguments. */
 export type Output = ({ readonly kind: 'text' | 'thinking' } | ToolCall) & {
-  /** Unique within the life of the provider. Each API puts a prefix of its own before it. */
+  /** Unique within the life of the provider. Each API puts its own prefix before it. */
   readonly id: string;
   readonly tokens: number;
   token(index: number): string;
@@ -18,7 +18,7 @@ export function toFixedOutput(tokens: number, number: number): Output {
   return { kind: 'text', id: `mock_${number}`, tokens, token: toTokenText };
 }
 
-/** A scripted answer, four characters a token. */
+/** A scripted response, four characters a token. */
 export function toOutputs(blocks: readonly Block[], number: number): readonly Output[] {
   return blocks.map((block, at) => {
     const content = block.kind === 'call' ? block.args : block.text;

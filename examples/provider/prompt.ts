@@ -17,13 +17,13 @@ export type Prompt = {
   /** OpenAI's `n`. */
   readonly choices: number;
   /**
-   * 3 for the request, and for each message 4 and the tokens of its content; Anthropic's `system` is one more message.
-   * Content is its text; parts other than text, `tool_calls` and the list of `tools` count as their JSON.
+   * 3 tokens per request, plus 4 per message and the tokens of its content. Anthropic's `system` counts as a message.
+   * Non-text parts, `tool_calls` and `tools` are counted as JSON.
    */
   readonly inputTokens: number;
 };
 
-/** A request for a response. */
+/** A Responses API request. */
 export type ResponsePrompt = Prompt & {
   readonly background: boolean;
   /** The previous response, if any. Its input and output count as input again. */

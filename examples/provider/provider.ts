@@ -34,7 +34,7 @@ export type ReceivedRequest = {
 /** The reply to a call that the meter has recorded. Its receiver must end the call. */
 export type Answered = { readonly reply: Reply; readonly behaviour: Behaviour; readonly call: OpenCall };
 
-/** A request to switch protocols. `post` answers a body as a POST to the same path with the same headers is answered. */
+/** A protocol upgrade request. `post` handles a body as if it were a POST with the same path and headers. */
 export type Upgrade = {
   readonly request: IncomingMessage;
   readonly socket: Duplex;
@@ -50,7 +50,9 @@ export type ProviderOptions = {
   /** How calls are answered, for all or call by call. `x-provider-*` request headers win. */
   readonly behaviour?: Partial<Behaviour> | ((request: ReceivedRequest) => Partial<Behaviour>);
   readonly prices?: readonly Price[];
-  /** Chooses the answers, in place of the fixed text. Histories are then checked as real providers do, and recorded. */
+  /**
+   * Chooses the responses, in place of the fixed text. Histories are then checked as real providers do, and recorded.
+   */
   readonly script?: Script;
   /** With a script: rejects thinking after a changed prefix, as Anthropic does for newer accounts and models. */
   readonly checksPrefix?: boolean;

@@ -1,4 +1,4 @@
-// What the mock has decided to answer, before any fault is applied to it.
+// The mock's planned response, before any fault is injected.
 
 /** Token counts. `input` excludes what was read from or written to a cache. */
 export type Tokens = {
@@ -28,7 +28,7 @@ export type ReplyBody =
   /** `list`: the data of the events as items of one JSON list. */
   | { readonly kind: 'events' | 'list'; readonly events: Iterable<SseEvent> };
 
-/** A complete answer. `charge` is undefined where nothing is billed: errors, lists, token counts, tools. */
+/** A complete response. `charge` is undefined where nothing is billed: errors, lists, token counts, tools. */
 export type Reply = {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;

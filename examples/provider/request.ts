@@ -5,7 +5,7 @@ import type { ResponseStore } from './response-store.ts';
 
 /** A request whose body has arrived. */
 export type Request = {
-  /** The number of its arrival. */
+  /** The request's sequence number. */
   readonly number: number;
   readonly method: string;
   /** Without the query. */

@@ -9,7 +9,7 @@ export type StoredResponse = {
   isCancelled: boolean;
 };
 
-/** The most responses that are stored. The oldest is evicted first. */
+/** The maximum number of responses that are stored. The oldest is evicted first. */
 const MAX_RESPONSES = 1_000;
 
 export class ResponseStore {

@@ -31,7 +31,7 @@ const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
 const STORED_PATH = /^\/v1\/responses\/([^/]+)(\/cancel)?$/;
 const TOOL_PATH = /^\/tools\/([^/]+)/;
 
-/** Answers a request. `models` appear in the model lists, but other models are served too. */
+/** Responds to a request. `models` appear in the model lists, but other models are served too. */
 export function answer(request: Request, behaviour: Behaviour, models: readonly string[]): Reply {
   if (behaviour.status !== 200) {
     return toError(request, behaviour.status, `The mock was asked to answer ${behaviour.status}.`);

@@ -68,7 +68,7 @@ export function createPlainSink({ response, gone }: Exchange, gapMs: number | un
   };
 }
 
-/** A sink that encodes a stream and flushes the encoder at each write, so that every event leaves at once. */
+/** A sink that encodes a stream and flushes the encoder at each write, so that every event is sent immediately. */
 export function createEncodingSink(
   target: Sink,
   encoding: Exclude<Encoding, 'identity'>,

@@ -8,7 +8,7 @@ export function countTokens(text: string): number {
   return Math.ceil(Buffer.byteLength(text) / BYTES_PER_TOKEN);
 }
 
-/** The text of output token number `index` (from 0) of any answer: one word, after a space unless it is the first. */
+/** The text of output token number `index` (from 0) of any response: one word, after a space unless it is the first. */
 export function toTokenText(index: number): string {
   const word = WORDS[index % WORDS.length] ?? WORDS[0];
   return index === 0 ? word : ` ${word}`;

@@ -9,7 +9,7 @@ import { createEncodingSink, createPlainSink, type Exchange, encodeBody, pause, 
 /** The faults that cut a response short. */
 type Cut = Extract<Fault, { readonly kind: 'abort' | 'reset' | 'stall' }>;
 
-/** Bytes that leave together, and the output tokens that are generated with them. */
+/** Bytes that are written together, and the output tokens that are generated with them. */
 type Piece = { readonly bytes: Buffer; readonly outputTokens: number };
 
 /** Broken in four ways: JSON cut short, a line without a colon, bytes that are not UTF-8, an event without data. */
@@ -19,7 +19,7 @@ export const MALFORMED_FRAMES = Buffer.concat([
   Buffer.from('\n\ndata\n\n'),
 ]);
 
-/** An answer ready to be sent. */
+/** A response ready to be sent. */
 type Delivery = {
   readonly headers: Readonly<Record<string, string>>;
   readonly pieces: Iterable<Piece>;

@@ -1,4 +1,4 @@
-// Starts the programs of the demo, so that none of them is left when it ends.
+// Starts the demo's child processes and ensures that they exit with it.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -30,7 +30,7 @@ export function runToEnd(command: Command, onOutput?: (text: string) => void): P
   return start(command, onOutput).ended;
 }
 
-/** Starts a server on a free loopback port, and waits until `readyPath` answers. Throws one line if it does not. */
+/** Starts a server on a free loopback port, and waits until `readyPath` responds. Throws if it does not. */
 export async function startServer(commandFor: (port: number) => Command, readyPath: string): Promise<Server> {
   const port = await findFreePort();
   const url = `http://127.0.0.1:${port}`;

@@ -23,7 +23,7 @@ export function isInstalled({ name, version }: CondaPackage): boolean {
   return existsSync(markerOf(name)) && readFileSync(markerOf(name), 'utf8') === version;
 }
 
-/** Installs the package unless it is there. Throws the cause in one line. */
+/** Installs the package if it is missing. Throws an error with a one-line message. */
 export async function install(wanted: CondaPackage, say: (line: string) => void): Promise<void> {
   if (isInstalled(wanted)) return;
   const { name, version } = wanted;

@@ -1,4 +1,4 @@
-// What `make demo-real` demands of its two runs.
+// The requirements that `make demo-real` checks in its two runs.
 
 import type { Finding } from '../demo/verdict.ts';
 import type { Counts } from './meter.ts';
@@ -13,7 +13,7 @@ const BUDGET_TOKENS = 120;
 export type Run = {
   readonly flyball: Counts;
   readonly server: Counts;
-  /** The answers of the server that had a call of the tool, whether or not the agent got it. */
+  /** The number of server responses that contained a tool call, whether or not the agent received it. */
   readonly toolCalls: number;
   readonly isFileKept: boolean;
 };
@@ -24,7 +24,7 @@ const COUNTED = [
   ['outputTokens', 'output tokens'],
 ] as const;
 
-/** A rule counts as held only if the free run broke it. */
+/** A rule counts as enforced only if the ungoverned run violated it. */
 export function judge(free: Run, governed: Run): readonly Finding[] {
   const row = (what: string, read: (run: Run) => string, text: string, isMet: boolean): Finding => ({
     what,

@@ -84,7 +84,7 @@ async function runAgent(url: string, model: string, flags: readonly string[]): P
   const upstream = ['--upstream', `openai=ollama+${meter.url}/v1`];
   const ownRun = ['--port', '0', '--health-port', '0', '--state', 'none', '--summary', 'json'];
   const args = ['run', ...flags, ...upstream, ...ownRun, '--', process.execPath, AGENT, model, ...TASKS];
-  // The user's keys, proxies and settings of Flyball stay out. The SDK demands a key, which Ollama ignores.
+  // Exclude the user's keys, proxies and Flyball settings. The SDK requires a key, which Ollama ignores.
   const env = { PATH: process.env.PATH, XDG_STATE_HOME: folder, OPENAI_API_KEY: 'ollama' };
   const { stderr } = await runToEnd({ file: FLYBALL, args, env, cwd }, (text) =>
     process.stdout.write(text.replaceAll(/^(?=.)/gm, '  ')),

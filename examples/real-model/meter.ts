@@ -1,5 +1,5 @@
-// Stands between Flyball and a model server, and adds up the usage that the server reports. The agent cannot do that:
-// after a withheld call Flyball asks the model again, and the agent sees the usage of the last answer only.
+// Sits between Flyball and a model server, and adds up the usage that the server reports. The agent cannot do that:
+// after a withheld call Flyball asks the model again, and the agent sees the usage of the last response only.
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -11,7 +11,7 @@ export type Counts = { readonly calls: number; readonly inputTokens: number; rea
 export type Meter = {
   /** Use this in place of the server's URL. */
   readonly url: string;
-  /** The bodies of the server's successful answers since the last `take`. */
+  /** The bodies of the server's successful responses since the last `take`. */
   take(): readonly string[];
   close(): void;
 };
@@ -31,7 +31,7 @@ type Usage = Partial<
 >;
 type Event = Usage & { readonly usage?: Usage; readonly message?: Event; readonly response?: Event };
 
-/** Relays POSTs of JSON to the server at `serverUrl`, and streams its answers back unchanged. */
+/** Relays POSTs of JSON to the server at `serverUrl`, and streams its responses back unchanged. */
 export async function startMeter(serverUrl: string): Promise<Meter> {
   const answers: string[] = [];
   const relay = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
@@ -62,7 +62,7 @@ export async function startMeter(serverUrl: string): Promise<Meter> {
   };
 }
 
-/** The usage that these answers report. Each is JSON, lines of JSON or server-sent events, and has one choice. */
+/** The usage that these responses report. Each is JSON, lines of JSON or server-sent events, and has one choice. */
 export function countReported(answers: readonly string[]): Counts {
   return sumCounts(answers.map(readUsage));
 }

@@ -1,4 +1,4 @@
-// Chooses a model of an Ollama, or adds a small one. All of it goes through Ollama's API, so the server may be anywhere.
+// Selects an Ollama model, or installs a small one. It uses only Ollama's API, so the server may be remote.
 
 /** The name of the small model in Ollama. No other model is ever written. */
 export const SMALL_MODEL = 'flyball-smollm2:135m';
@@ -15,8 +15,8 @@ const DIGESTS = {
 };
 
 /**
- * The model's own template has no tools. Ollama learns how a call looks from the text inside `if .ToolCalls`. With
- * spaces in that JSON, the model loses its way in it.
+ * The model's own template has no tools. Ollama learns how a call looks from the text inside `if .ToolCalls`. Spaces in
+ * that JSON confuse the model.
  */
 const TEMPLATE = `{{ if .Tools }}<|im_start|>system
 Tools:{{ range .Tools }} {{ .Function.Name }}{{ end }}<|im_end|>
@@ -25,17 +25,17 @@ Tools:{{ range .Tools }} {{ .Function.Name }}{{ end }}<|im_end|>
 {{ end }}<|im_start|>assistant
 `;
 
-/** With one thread, the same request gets the same answer, also on a busy machine. */
+/** With one thread, the same request gets the same response, also on a busy machine. */
 const PARAMETERS = { num_thread: 1, num_ctx: 2048, stop: ['<|im_end|>'] };
 
 /** A row of `/api/tags`. A model that runs in Ollama's cloud has a `remote_host`. */
 type Listed = { readonly name: string; readonly size: number; readonly remote_host?: string };
 
-/** What `/api/show` says of a model. */
+/** The response of `/api/show`. */
 type Shown = { readonly capabilities?: string[]; readonly template?: string; readonly modelfile?: string };
 
 /**
- * The smallest of the user's models that runs on that server and calls tools. Models that think are left out: their
+ * The smallest of the user's models that runs on that server and calls tools. Models that think are omitted: their
  * thinking would use up the demo's budget before the first call.
  */
 export async function findUserModel(url: string): Promise<string | undefined> {
@@ -49,15 +49,15 @@ export async function findUserModel(url: string): Promise<string | undefined> {
   return undefined;
 }
 
-/** What Ollama knows of a model. No field is set if it does not have the model. */
+/** Returns a model's details, or an empty object if Ollama does not have the model. */
 export async function showModel(url: string, model: string): Promise<Shown> {
   const response = await fetch(`${url}/api/show`, { method: 'POST', body: JSON.stringify({ model }) });
   return response.ok ? ((await response.json()) as Shown) : {}; // Ollama's API.
 }
 
 /**
- * Adds the small model unless it is there. Ollama checks the digest of each file, and lists the model only when it is
- * whole. Throws the cause in one line.
+ * Adds the small model if it is missing. Ollama checks the digest of each file, and lists the model only when it is
+ * complete. Throws an error with a one-line message.
  */
 export async function addSmallModel(url: string, say: (line: string) => void): Promise<void> {
   if ((await showModel(url, SMALL_MODEL)).template === TEMPLATE) return;

@@ -30,7 +30,10 @@ export async function isOllamaAt(url: string): Promise<boolean> {
   return body instanceof Object && 'models' in body;
 }
 
-/** Installs Ollama unless it is there, and returns its program. Throws one line that says how else to get it. */
+/**
+ * Installs Ollama if it is missing, and returns the executable's path. On failure, throws an error that suggests other
+ * ways to install it.
+ */
 export async function installOllama(say: (line: string) => void): Promise<string> {
   await install(OLLAMA, say).catch((error: Error) => {
     throw new Error(`${error.message}: get Ollama from https://ollama.com/download, and run this again`);

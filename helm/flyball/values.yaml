@@ -11,7 +11,7 @@ image:
   # Image pull policy. [IfNotPresent|Always|Never]
   pullPolicy: IfNotPresent
 
-# Image pull secrets for the control plane and etcd, such as [{name: registry}]. Pods of agents need their own.
+# Image pull secrets for the control plane and etcd, such as [{name: registry}]. Agent pods need their own.
 # [references]
 imagePullSecrets: []
 
@@ -20,13 +20,13 @@ resources:
   requests: {cpu: 100m, memory: 288Mi}
   limits: {memory: 2Gi}
 
-# Node selector for the pods of the control plane and etcd. [strings]
+# Node selector for the control plane and etcd pods. [strings]
 nodeSelector: {}
 
-# Tolerations for the pods of the control plane and etcd. [tolerations]
+# Tolerations for the control plane and etcd pods. [tolerations]
 tolerations: []
 
-# Affinity for the pods of the control plane and etcd. [affinity]
+# Affinity for the control plane and etcd pods. [affinity]
 affinity: {}
 
 # How replicas and etcd members are spread. A constraint without a labelSelector selects the pods of its own component.
@@ -34,21 +34,21 @@ affinity: {}
 topologySpreadConstraints:
 - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway}
 
-# Annotations for the pods of the control plane and etcd. [strings]
+# Annotations for the control plane and etcd pods. [strings]
 podAnnotations: {}
 
-# Extra labels for the pods of the control plane and etcd. [strings]
+# Extra labels for the control plane and etcd pods. [strings]
 podLabels: {}
 
-# PriorityClass for the pods of the control plane and etcd, such as system-cluster-critical.
+# PriorityClass for the control plane and etcd pods, such as system-cluster-critical.
 priorityClassName: ''
 
-# Run the control plane's replicas in the network of their nodes, for an API server that cannot reach pod addresses: see
+# Run the control plane's replicas on the host network, for an API server that cannot reach pod addresses: see
 # docs/kubernetes/install.md#host-network.
 hostNetwork: false
 
-# How much of a budget sidecars hold: see docs/kubernetes/guarantees.md#shares-of-budgets. by-use: each at most an hour of its own use, or five
-# calls. large: together a quarter of what is left. [by-use|large]
+# How much of a budget is leased to sidecars: see docs/kubernetes/guarantees.md#shares-of-budgets. by-use: each gets at most an hour of its own usage, or five
+# calls. large: a quarter of the remaining budget in total. [by-use|large]
 budgetShares: by-use
 
 # The hub, which owns budgets with scope AllClusters: see docs/guides/teams-and-clusters.md#one-budget-over-several-clusters.
@@ -90,10 +90,10 @@ sidecar:
   memory: 128Mi
   # Memory limit. A sidecar that exceeds it is killed and restarted. [quantity]
   memoryLimit: 512Mi
-  # User id of the sidecar. No container of an agent should use it. On OpenShift the id is from the namespace's range.
+  # User id of the sidecar. Agent containers should not use it. On OpenShift the id is from the namespace's range.
   # [1..2147483647]
   uid: 15580
-  # What is captured in pods without the annotation flyball.dev/capture: see docs/guides/agents-and-providers.md#capture-in-a-pod. In a file, write 'off'
+  # Capture mode for pods without the annotation flyball.dev/capture: see docs/guides/agents-and-providers.md#capture-in-a-pod. In a file, write 'off'
   # in quotes. [off|hooks|all]
   capture: 'off'
   # stable: all runs of a workflow, runner, sandbox or generated Job are one agent. per-run: each is an agent with its
@@ -121,7 +121,7 @@ sidecar:
   userIssuer: ''
   # Audience (aud) that user tokens must have; by default any.
   userAudience: ''
-  # Claims that user tokens must have, as CLAIM=GLOB with commas between them, such as hd=example.com. Sidecars of
+  # Claims that user tokens must have, as comma-separated CLAIM=GLOB pairs, such as hd=example.com. Sidecars of
   # earlier versions do not check them.
   userRequiredClaims: ''
   # Claim that names the user; by default sub.
@@ -152,18 +152,18 @@ webhook:
 
 # The web UI, on port 15598 of the Service: see docs/kubernetes/security.md#web-ui-access.
 page:
-  # URL at which your Ingress or proxy serves the page, such as https://flyball.example.com. Links begin with it. If it
+  # URL at which your Ingress or proxy serves the web UI, such as https://flyball.example.com. Links begin with it. If it
   # is set, the NetworkPolicy opens the port. [address]
   url: ''
 
 # Commands of kubectl flyball without a forwarded port: see docs/kubernetes/security.md#who-may-use-kubectl-flyball.
 adminRequests:
-  # Groups that may send them. Each user still needs rights on policies. [texts]
+  # Groups that may send them. Each user still needs permissions on policies. [texts]
   groups: ['system:authenticated']
 
 # The webhook for approval requests: see docs/reference/api.md#approval-webhook.
 approvals:
-  # Name of a Secret whose entry `keys` signs requests and answers. If it is set, the Service accepts signed answers on
+  # Name of a Secret whose entry `keys` signs requests and verdicts. If it is set, the Service accepts signed verdicts on
   # port 15596.
   keySecret: ''
   # URL to which each new approval request is sent. Needs keySecret.
@@ -234,7 +234,7 @@ backup:
 networkPolicy:
   # Create NetworkPolicies that allow only the traffic that the control plane and etcd need.
   enabled: false
-  # Ports of the API server: both that of its Service and the target port. [ports]
+  # Ports of the API server: both its Service port and the target port. [ports]
   apiServerPorts: [443, 6443]
 
 # Objects for the Prometheus operator and Grafana, if you run them.

@@ -1,7 +1,8 @@
-// What people do to a running Flyball, as one interface, and the HTTP route of each action.
+// The admin interface of a running Flyball, and the HTTP route of each action.
 //
 // A sidecar and a replica each implement `Admin` over their own stores, and serve it with `adminRoutes`. Commands call
-// it through `adminClient`. A row of `ROUTES` has both ends of a route, so that they cannot drift apart.
+// it through `adminClient`. A row of `ROUTES` defines both the client and server side of a route, so that they cannot
+// drift apart.
 
 import type { Approval, PersonAnswer } from '../../core/approvals/approval.ts';
 import type { AnswerOutcome } from '../../core/approvals/approval-list.ts';
@@ -34,7 +35,14 @@ import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';
 import { type AgentRecord, parseAgentRecords } from './agent-record.ts';
 
-/** Checks no rights; whoever serves it does. A method rejects if its store is unavailable. Lists have the oldest first. */
+/**
+ * Admin operations. Authorization is the responsibility of the server that exposes them. Methods reject if their store
+ * is unavailable. Lists are ordered oldest first.
+ *
+ * @example
+ * const admin = adminClient(new URL('http://127.0.0.1:15592'));
+ * for (const stop of await admin.stops()) console.log(stop.target);
+ */
 export interface Admin {
   /** The stops that have not been lifted; some may have expired. At a sidecar, only those that need its `resume`. */
   stops(): Promise<readonly StopAction[]>;
@@ -44,11 +52,14 @@ export interface Admin {
   stop(action: StopAction): Promise<StopResult>;
   /** Lifts a stop at one sidecar, where a line in the stop file is not enough. It stores nothing. */
   resume(action: StopAction): Promise<StopResult>;
-  /** The approval requests that can still be answered. */
+  /** The approval requests that can still be approved or denied. */
   approvals(): Promise<readonly Approval[]>;
-  /** Every answered request. */
+  /** All requests that have a verdict. */
   approvalHistory(): Promise<readonly Approval[]>;
-  /** With `isOnlyFirst`, which has no route, an answered request keeps its answer and the outcome is `unchanged`. */
+  /**
+   * Records a verdict. With `isOnlyFirst` (not available over HTTP), an existing verdict is kept and the outcome is
+   * `unchanged`.
+   */
   answer(answer: PersonAnswer, isOnlyFirst?: boolean): Promise<AnswerOutcome>;
   /** A sidecar adds the `folder` in which it saves its budgets, '' for none. */
   findBudgets(search: BudgetSearch): Promise<FoundBudgets & { readonly folder?: string }>;
@@ -59,13 +70,13 @@ export interface Admin {
   usage(query: HistoryQuery): Promise<readonly HistoryRow[]>;
   /** The background responses and batches whose usage no process has seen yet. They are not in `usage`. */
   openJobs(): Promise<readonly OpenJob[]>;
-  /** The agents of one namespace, or of all. Only a replica has it, and only an operator knows their pods. */
+  /** Lists the agents in one or all namespaces. Only replicas implement this, and only an operator includes pods. */
   agents(namespace: string | undefined): Promise<readonly AgentRecord[]>;
 }
 
 /**
- * `unchanged`: a resume found no stop with its target. `full`: there are too many other stops. `unsaved`: etcd had no
- * room, so only one replica has the stop.
+ * `unchanged`: a resume found no stop with its target. `full`: there are too many other stops. `unsaved`: etcd was
+ * full, so only one replica has the stop.
  */
 export type StopResult = { readonly outcome: 'done' | 'unchanged' | 'full'; readonly unsaved?: true };
 
@@ -76,21 +87,27 @@ export type AdminAction = keyof Admin;
 export type InputOf<Action extends AdminAction> = Parameters<Admin[Action]>[0];
 export type OutputOf<Action extends AdminAction> = Awaited<ReturnType<Admin[Action]>>;
 
-/** How an action travels: its input in the query, since these ports take no body, and its output as JSON. */
+/**
+ * The HTTP encoding of an action. Input goes in the query string, since these ports accept no request body, and output
+ * is JSON.
+ */
 type Route<Input, Output> = {
   readonly method: 'GET' | 'POST';
   readonly paths: readonly string[];
-  /** What it is about, for messages: `stops`. */
+  /** The subject used in error messages, such as `stops`. */
   readonly topic: string;
-  /** True if the client must not make the strings of the response printable, because it sends them back. */
+  /** Whether the client must leave response strings unsanitized, because it sends them back. */
   readonly isRaw?: true;
   /** The path with its query. */
   toPath(input: Input): string;
-  /** A request that gives no input is answered with the outcome `invalid`. */
+  /** Parses the input from a request. If parsing fails, the response has the outcome `invalid`. */
   parseRequest(query: URLSearchParams, path: string): { readonly input: Input } | undefined;
   /** By default the output is sent as it is. */
   toBody?(output: Output): unknown;
-  /** Skips invalid entries of a list. Throws a Problem if the whole body is invalid, which may name `from`. */
+  /**
+   * Parses a response, skipping invalid list entries. Throws a Problem, which may mention `from`, if the body itself is
+   * invalid.
+   */
   parseBody(body: unknown, input: Input, from?: URL): Output;
 };
 
@@ -172,7 +189,7 @@ export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, 
   },
 };
 
-/** The names of all actions. The cast holds because the type of `ROUTES` allows no other key. */
+/** The names of all actions. The cast is safe because the type of `ROUTES` allows no other key. */
 export const ACTIONS = Object.keys(ROUTES) as readonly AdminAction[];
 
 type Handlers = { readonly [Action in AdminAction]?: (input: InputOf<Action>) => Promise<OutputOf<Action>> };
@@ -203,12 +220,12 @@ function toHandlers<Action extends AdminAction>(admin: Handlers, action: Action)
 
 const MAX_NAME = 128;
 
-/** Sanitizes the name of the person who answers, for the record. */
+/** Sanitizes the approver's name for the audit record. */
 export function toAnswerer(name: unknown): string {
   return (typeof name === 'string' && toPrintable(name, MAX_NAME)) || 'unknown';
 }
 
-/** The request of a route without input. */
+/** Defines the request for a route without input. */
 function getWithoutInput(
   path: string,
   topic: string,

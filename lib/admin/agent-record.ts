@@ -9,15 +9,15 @@ export type AgentRecord = {
   readonly owners: readonly string[];
   /** The names of its pods that have not ended. */
   readonly pods: readonly string[];
-  /** Those of `pods` that have no sidecar. */
+  /** The subset of `pods` without a sidecar. */
   readonly podsWithoutSidecar: readonly string[];
-  /** Those of its pods, ended or not, that no policy selects. */
+  /** The agent's pods, running or terminated, that no policy selects. */
   readonly podsWithoutPolicy: readonly string[];
   /** The active policies that select any of its pods, as `policyLabel` writes them. Unknown once all pods are deleted. */
   readonly policies: readonly string[];
   /** Its last call, allowed or denied, in RFC 3339. Null if there was none in the last RECORD_DAYS. */
   readonly lastCall: string | null;
-  /** False if `lastCall` is only the start of the call's hour, because the call's sidecar has ended. */
+  /** Whether `lastCall` is exact. If the sidecar has exited, it is rounded down to the hour. */
   readonly isLastCallExact: boolean;
 };
 

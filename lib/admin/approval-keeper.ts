@@ -1,5 +1,5 @@
-// Stores and answers approval requests by the rules in `core/approvals`. Used by a standalone sidecar and by each
-// replica.
+// Stores and resolves approval requests according to the rules in `core/approvals`. Used by a standalone sidecar and by
+// each replica.
 
 import { randomBytes } from 'node:crypto';
 import type { Approval, ApprovalVerdict, PersonAnswer, Question } from '../../core/approvals/approval.ts';
@@ -19,7 +19,13 @@ import type { Clock } from '../runtime/clock.ts';
 import { digestOf } from '../wire/digest.ts';
 import type { AdminListener } from './admin-event.ts';
 
-/** What a sidecar needs for approvals. Both methods reject with a Problem if the keeper is unreachable. */
+/**
+ * The approval operations that a sidecar uses.
+ *
+ * @throws A Problem if the keeper is unreachable.
+ * @example
+ * const verdict = await approvals.consult(question, claim);
+ */
 export interface ApprovalService {
   /** See `consult`. */
   consult(question: Question, claim: string): Promise<ApprovalVerdict>;
@@ -29,12 +35,12 @@ export interface ApprovalService {
 
 /** Stores lists of approval requests by name. Methods reject with the Problems of the underlying store. */
 export interface ApprovalStore {
-  /** Runs `step`, possibly several times, and resolves once the resulting list and its answer are stored. */
+  /** Runs `step`, possibly several times, and resolves once the resulting list and its verdict are stored. */
   update<Result>(name: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result>;
   /** The cached list, which may be slightly out of date. */
   recent(name: string): ApprovalList;
   all(): Promise<ReadonlyMap<string, ApprovalList>>;
-  /** All answers, oldest first. */
+  /** All verdicts, oldest first. */
   history(): Promise<readonly Approval[]>;
 }
 
@@ -43,13 +49,13 @@ export type KeeperParts = AdminListener & {
   readonly clock: Pick<Clock, 'wallMs'>;
   /** Adds the amount of an approval to its budget. */
   readonly budgets: { act(action: BudgetAction): BudgetResult | Promise<BudgetResult> };
-  /** Called for each answer once it is stored. */
+  /** Called for each verdict once it is stored. */
   answered(approval: Approval): void;
 };
 
 /**
- * A digest that is equal for questions that one answer covers. It includes all that a person is shown, so an approval
- * applies to nothing else.
+ * Returns a digest shared by all requests that one verdict covers. It includes everything shown to the approver, so an
+ * approval cannot apply to anything else.
  */
 export function subjectOf({ budget, namespace, agent, user, what, digest, shown }: Question): string {
   return digestOf([
@@ -99,7 +105,7 @@ export class ApprovalKeeper implements ApprovalService {
     }));
   }
 
-  /** Records a person's answer. With `isOnlyFirst`, an earlier answer is not replaced. */
+  /** Records a person's verdict. With `isOnlyFirst`, an earlier verdict is not replaced. */
   async answer(given: PersonAnswer, isOnlyFirst = false): Promise<AnswerOutcome> {
     const { store, budgets, answered } = this.#parts;
     const [name] = [...(await store.all())].find(([, list]) => list.some(({ id }) => id === given.id)) ?? [];
@@ -113,7 +119,7 @@ export class ApprovalKeeper implements ApprovalService {
     if (result.outcome !== 'done') return result;
     answered(result.approval);
     this.#parts.onAdminEvent?.({ kind: 'approval', approval: result.approval });
-    // Add the amount only after the answer is stored, so that a denial cannot overtake it. If adding fails, the calls
+    // Add the amount only after the verdict is stored, so that a denial cannot race with it. If adding fails, the calls
     // open a new request.
     const extra = toExtraAmount(result.approval);
     const added = extra && (await budgets.act(extra));
@@ -125,7 +131,7 @@ export class ApprovalKeeper implements ApprovalService {
     return { outcome: 'failed', problem };
   }
 
-  /** The requests that can still be answered, the oldest first. */
+  /** Lists the requests that can still be approved or denied, oldest first. */
   async list(): Promise<Approval[]> {
     return [...(await this.#parts.store.all()).values()]
       .flatMap((list) => withoutEnded(list, this.#wallMs))

@@ -1,4 +1,4 @@
-// The client of `Admin` at a control plane.
+// An `Admin` client for a control plane.
 
 import { Problem } from '../runtime/problem.ts';
 import { ACTIONS, type Admin, type AdminAction, type InputOf, type OutputOf, ROUTES } from './admin.ts';
@@ -12,7 +12,7 @@ const ASK_FOR_LESS = 'group by less, or ask for less time';
 const NO_ANSWER =
   'gives no answer: do the replica and its etcd run, and is this the address of its --health?';
 
-/** `control` is the health address of a replica. Every method rejects with a Problem that says what to do. */
+/** `control` is the health address of a replica. Every method rejects with a Problem that includes a fix. */
 export function adminClient(control: URL, usageTimeoutMs = USAGE_TIMEOUT_MS): Admin {
   const parse = <Action extends AdminAction>(
     action: Action,
@@ -54,12 +54,12 @@ export function sendAction<Action extends AdminAction>(
 ): Promise<ViewResponse> {
   const { method, isRaw, toPath } = ROUTES[action];
   const [get, post] = isRaw ? [getRawView, postRawAction] : [getView, postAction];
-  // The list of agents reads days of usage.
+  // Listing agents reads several days of usage, so use the longer timeout.
   if (action === 'agents') return getView(base, toPath(input), USAGE_TIMEOUT_MS);
   return (method === 'GET' ? get : post)(base, toPath(input));
 }
 
-/** Like `sendAction` for `usage`, which may take long. Rejects with a Problem if it times out. */
+/** Like `sendAction` for `usage`, which may be slow. Rejects with a Problem if it times out. */
 export async function fetchUsage(
   base: URL,
   query: InputOf<'usage'>,
@@ -77,7 +77,7 @@ function hasFailed(fetched: ViewResponse): boolean {
   return fetched.kind === 'rejected' && fetched.status === 500;
 }
 
-/** Returns the response body, or throws a Problem that says what to do. */
+/** Returns the response body, or throws a Problem that includes a fix. */
 function replicaBody(fetched: ViewResponse, { origin }: URL, topic: string): unknown {
   if (fetched.kind === 'answered') return fetched.body;
   const causes: Readonly<Record<number, string>> = {

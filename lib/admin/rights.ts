@@ -1,4 +1,4 @@
-// The rights that admin actions need. The web UI and the admin requests of `kubectl flyball` both check them here.
+// Authorization checks for admin actions, shared by the web UI and `kubectl flyball`.
 
 import { namespaceOfStop } from '../../core/page/causes.ts';
 import { fromAuthor } from '../../core/page/sentences.ts';
@@ -6,10 +6,13 @@ import { type NamespaceScope, reaches } from '../../core/page/viewer-context.ts'
 import { activeAt, findProtected, isSameTarget, type StopAction } from '../../core/stops/stop-action.ts';
 import { Problem } from '../runtime/problem.ts';
 
-/** The most stops per namespace for users with rights in only some namespaces. A control plane holds 256 in all. */
+/** Maximum stops per namespace for users with namespace-scoped permissions. A control plane stores 256 in total. */
 const MAX_IN_NAMESPACE = 32;
 
-/** From this many stops on, only cluster-wide rights add one. Otherwise eight namespaces could leave them no room. */
+/**
+ * At this number of stops, adding more requires cluster-wide permissions. Otherwise eight namespaces could use up the
+ * entire capacity.
+ */
 const MAX_BEFORE_RESERVE = 192;
 
 /** Throws a Problem (FORBIDDEN) unless `acts` includes the namespace, which is undefined for cluster-wide actions. */
@@ -20,8 +23,8 @@ export function checkRight(acts: NamespaceScope, namespace: string | undefined):
 }
 
 /**
- * Returns a stop or resume with the rights of its author, whatever it claimed. `stops` are the stored ones. Throws a
- * Problem (FORBIDDEN, EXHAUSTED).
+ * Returns a stop or resume with `rights` set to its author's actual permissions, ignoring any claimed value. `stops`
+ * are the stored ones. Throws a Problem (FORBIDDEN, EXHAUSTED).
  */
 export function authorizeStop(
   acts: NamespaceScope,
@@ -37,7 +40,7 @@ export function authorizeStop(
   return action;
 }
 
-/** A stop that replaces another needs no room. */
+/** Checks the caps on the number of stops. Replacing an existing stop is always allowed. */
 function checkRoom(active: readonly StopAction[], stop: StopAction): void {
   if (active.some(({ target }) => isSameTarget(target, stop.target))) return;
   const own = active.filter((each) => namespaceOfStop(each) === namespaceOfStop(stop));
@@ -54,8 +57,8 @@ function checkRoom(active: readonly StopAction[], stop: StopAction): void {
 }
 
 /**
- * Throws a Problem (FORBIDDEN) if the action would lift or replace a stop that needs cluster-wide rights. A store calls
- * it again on the very list that it replaces, because that stop may be newer than the first check.
+ * Throws a Problem (FORBIDDEN) if the action would lift or replace a stop that needs cluster-wide permissions. A store
+ * calls it again on the exact list that it replaces, because that stop may be newer than the first check.
  */
 export function checkProtection(stops: readonly StopAction[], action: StopAction): void {
   const found = findProtected(stops, action);

@@ -1,4 +1,4 @@
-// Narrows the lists of an `Admin` to some namespaces: to those that a user may read, or to the one that they chose.
+// Filters the lists of an `Admin` to the namespaces that a user may read, or to the selected namespace.
 
 import type { Approval } from '../../core/approvals/approval.ts';
 import { namespaceOfBucket } from '../../core/budgets/budget-search.ts';
@@ -10,7 +10,10 @@ import type { ReplicaAdmin } from './admin.ts';
 
 type Shown = Pick<ViewerContext, 'reads' | 'shown'>;
 
-/** An approval request that is not listed cannot be answered either. All other methods are those of `admin`. */
+/**
+ * Wraps `admin` with filtered lists. Hidden approval requests cannot be approved or denied. Other methods delegate to
+ * `admin`.
+ */
 export function shownAdmin<Whole extends ReplicaAdmin>(admin: Whole, context: Shown): Whole {
   if (context.shown === 'all') return admin;
   const isStopShown = (stop: StopAction): boolean =>
@@ -34,7 +37,10 @@ export function shownAdmin<Whole extends ReplicaAdmin>(admin: Whole, context: Sh
   return { ...admin, ...narrowed };
 }
 
-/** Whether a stop of several namespaces applies to a shown one, and names no agent, user or key, which may be another's. */
+/**
+ * Whether a multi-namespace stop applies to a visible namespace and names no agent, user or key, which could belong to
+ * another tenant.
+ */
 function isGeneral({ target }: StopAction, { shown }: Shown): boolean {
   const { namespace = '*', agent, user, session, key, runaway } = target;
   if ((agent ?? user ?? session ?? key ?? runaway) !== undefined) return false;

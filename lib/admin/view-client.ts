@@ -9,7 +9,7 @@ import { toPrintable } from '../runtime/printable.ts';
 
 const TIMEOUT_MS = 5_000;
 
-/** The host names of loopback, as a URL has them. */
+/** Matches loopback hostnames as they appear in a URL. */
 export const THIS_MACHINE = /^(?:localhost|127(?:\.\d+){3}|\[::1])$/;
 
 /** Maximum length of a string in a response. */

@@ -10,30 +10,33 @@ export type ProviderAddress = {
   /** The base URL that calls are forwarded to, unless the environment sets another one. Absent if it has none. */
   readonly url?: URL;
   /**
-   * Makes the provider optional: its base URL is overridden only for an agent that uses it, and only if it is certain
-   * where the calls went before. An agent uses it if it sets a base URL variable, one of these variables, or all
+   * Makes the provider optional: its base URL is overridden only for an agent that uses it, and only if its original
+   * upstream is known for certain. An agent uses it if it sets a base URL variable, one of these variables, or all
    * variables of one of these lists.
    */
   readonly usedIfSet?: readonly (string | readonly string[])[];
-  /** How SDKs build the base URL from other variables, such as a region. Wins over `url`. Only with `usedIfSet`. */
+  /**
+   * How SDKs build the base URL from other variables, such as a region. Takes precedence over `url`. Requires
+   * `usedIfSet`.
+   */
   readonly derivedUrl?: {
-    /** Must hold no secrets, because injection copies them to the sidecar. */
+    /** Must not contain secrets, because injection copies them to the sidecar. */
     readonly variables: readonly string[];
-    /** Undefined if the variables do not determine a URL. */
+    /** Builds the URL, or returns undefined if the variables do not determine one. */
     toUrl(env: Variables): URL | undefined;
   };
   /**
-   * Its clients may sign their calls, and the sidecar may be unable to sign in their place. So it is overridden only if
-   * the user names it, or if `findAwsDoubt` finds nothing. Only with `usedIfSet`.
+   * Whether clients may sign their calls, which the sidecar may be unable to re-sign. If so, the provider is overridden
+   * only if the user configures it or `findAwsDoubt` finds no risk. Requires `usedIfSet`.
    */
   readonly isSigned?: boolean;
   /** Variables that SDKs read a base URL from, in order of precedence. */
   readonly baseUrlVariables: readonly string[];
   /** Set if SDKs disagree about how much of the path a base URL has. `isVersionInBaseUrl` is then false. */
   readonly looseUrls?: LooseUrls;
-  /** The variable that SDKs read the key from. Absent if it takes only short-lived tokens. */
+  /** The variable that SDKs read the key from. Absent if the provider accepts only short-lived tokens. */
   readonly keyVariable?: string | undefined;
-  /** Matches the image of its server, whose container is left alone. */
+  /** Matches the provider's server image. Containers with that image are not modified. */
   readonly serverImage?: RegExp;
   /** The prefix of its paths, such as `/v1`. */
   readonly version: string;
@@ -53,19 +56,19 @@ export const BASE_URL_MODES = ['override', 'keep'] as const;
 
 export type BaseUrlMode = (typeof BASE_URL_MODES)[number];
 
-/** The base URLs of a provider, if they may or may not end in its version. */
+/** Describes a provider whose base URLs may or may not include the API version. */
 export type LooseUrls = {
   /** The paths that start at the root of the API. Any other path is appended to the base URL. */
   readonly rootPaths: RegExp;
-  /** By variable, what follows the address if the user has not set that variable. */
+  /** The suffix to append to the address for each variable that the user has not set. */
   readonly endings?: Readonly<Record<string, string>>;
-  /** Completes a value that is not a URL. Undefined if it is the address at which a server listens. */
+  /** Expands a non-URL value to a URL. Returns undefined for a listen address. */
   complete?(value: string): string | undefined;
 };
 
 /**
- * An ending that is not forwarded. Google's Python SDK drops the project and the whole path of a call, unless its base
- * URL ends like a host of Google.
+ * A suffix that is stripped before forwarding. Google's Python SDK drops the project and the entire path of a call
+ * unless its base URL ends like a Google hostname.
  */
 export const GOOGLE_ENDING = '/.googleapis.com';
 
@@ -79,7 +82,8 @@ export type NamedUpstreams = ReadonlyMap<string, UpstreamUrl>;
 const LOOPBACK = ['127.0.0.1', 'localhost', '::1'];
 
 /**
- * By provider, the name of the address that an agent's calls go to. Providers that are not listed are not overridden.
+ * Maps each provider to the name of the address that an agent's calls go to. Providers that are not listed are not
+ * overridden.
  */
 export type ChosenAddresses = Readonly<Record<string, string>>;
 
@@ -91,7 +95,7 @@ export function standardProviders<Provider extends ProviderAddress>(
 }
 
 /**
- * Leaves out each optional provider whose name the user gave to another service. Such a name keeps its meaning:
+ * Excludes each optional provider whose name the user gave to another service. Such a name keeps its meaning:
  * `groq=URL` is a plain HTTP service, and only `groq=groq+URL` is the provider.
  */
 export function providersBeside<Provider extends ProviderAddress>(
@@ -107,12 +111,12 @@ export function providersBeside<Provider extends ProviderAddress>(
   return providers.filter((provider) => !taken.has(provider));
 }
 
-/** Where the SDKs of a provider go if no base URL is set; undefined if that is unknown. */
+/** Returns the URL that a provider's SDKs use by default, or undefined if unknown. */
 export function usualUrl({ url, derivedUrl }: ProviderAddress, env: Variables): URL | undefined {
   return derivedUrl?.toUrl(env) ?? url;
 }
 
-/** The usual address of each provider. */
+/** The default address of each provider. */
 export function usualAddresses(providers: readonly ProviderAddress[]): ChosenAddresses {
   return Object.fromEntries(providers.map(({ name }) => [name, name]));
 }
@@ -123,7 +127,10 @@ export const RUN_PREFIX = '/run/';
 /** Matches the id of a run. Every pod name is a valid id. */
 export const RUN_ID = /^[A-Za-z0-9][\w.:-]{0,255}$/;
 
-/** The FLYBALL_URL of an agent whose sidecar is at `origin`. `run` is the session of calls that name none. */
+/**
+ * The FLYBALL_URL of an agent whose sidecar is at `origin`. `run` is the default session for calls that do not specify
+ * one.
+ */
 export function agentUrl(origin: string, agent: string, run?: string): string {
   // The agent comes last, because programs replace it with another name.
   return `${origin}${run === undefined ? '' : RUN_PREFIX + run}/@${agent}`;
@@ -137,12 +144,15 @@ export function isUsed({ baseUrlVariables, usedIfSet = [] }: ProviderAddress, en
 /** Why an agent might fail, or reach another host, if its calls to a signed provider went through the sidecar. */
 export type AwsDoubt = 'endpoint' | 'credentials' | 'certificates';
 
-/** Undefined if the variables name the endpoint, and hold an API key or keys with which the sidecar can sign too. */
+/**
+ * Returns the risk of overriding the provider, or undefined if the variables set the endpoint and provide an API key or
+ * credentials that the sidecar can also sign with.
+ */
 export function findAwsDoubt(
   { baseUrlVariables, keyVariable = '' }: ProviderAddress,
   env: Variables,
 ): AwsDoubt | undefined {
-  // A region in the agent's code or profile would win over AWS_REGION.
+  // A region in the agent's code or profile would take precedence over AWS_REGION.
   if (!baseUrlVariables.some((name) => env[name])) return 'endpoint';
   // Some SDKs prefer the profile to the keys.
   const hasKeys = env.AWS_ACCESS_KEY_ID && env.AWS_SECRET_ACCESS_KEY && !env.AWS_PROFILE;
@@ -151,7 +161,7 @@ export function findAwsDoubt(
   return env.AWS_CA_BUNDLE && mayUseTls ? 'certificates' : undefined;
 }
 
-/** Whether an optional provider is overridden for an agent with these variables, although nobody has named it. */
+/** Whether an optional provider is overridden for an agent with these variables, even without an explicit upstream. */
 export function isOverriddenUnnamed(provider: ProviderAddress, env: Variables): boolean {
   return provider.isSigned ? findAwsDoubt(provider, env) === undefined : isUsed(provider, env);
 }
@@ -162,7 +172,7 @@ export function rootOf({ looseUrls, version }: ProviderAddress, value: string): 
   return looseUrls !== undefined && url.endsWith(version) ? url.slice(0, -version.length) : url;
 }
 
-/** What an agent had before its base URLs were overridden. */
+/** An agent's settings before its base URLs were overridden. */
 export type OwnSettings = { readonly env: Variables; readonly named?: NamedUpstreams | undefined };
 
 /** The variables that point SDKs to the sidecar. `base` is an `agentUrl`. */
@@ -187,17 +197,23 @@ export function baseUrls(
 
 const GEMINI_URL = 'GOOGLE_GEMINI_BASE_URL';
 
-/** Google's Python SDK then calls Vertex AI at the base URL of Gemini, which the user has not set. */
+/**
+ * Whether the variables select Vertex AI. Google's Python SDK then sends Vertex AI calls to the Gemini base URL, which
+ * the user has not set.
+ */
 function selectsVertex(env: Variables): boolean {
   return Boolean(env.GOOGLE_GENAI_USE_VERTEXAI || env.GOOGLE_GENAI_USE_ENTERPRISE) && !env[GEMINI_URL];
 }
 
-/** If true, only the variables that an agent sets are overridden: SDKs that read another one called another host. */
+/**
+ * Whether to override only the variables that the agent sets, because SDKs that read the others would have called a
+ * different host.
+ */
 export function hasSeparateVariables({ looseUrls, isSigned }: ProviderAddress): boolean {
   return looseUrls !== undefined || isSigned === true;
 }
 
-/** The variables to set, each with what follows the provider's address. */
+/** Returns the variables to set, each with the suffix to append to the provider's address. */
 function endingsOf(provider: ProviderAddress, { env, named }: OwnSettings): (readonly [string, string])[] {
   const { name, baseUrlVariables, looseUrls, version, isVersionInBaseUrl } = provider;
   const areAll = named?.has(name) || !hasSeparateVariables(provider);
@@ -207,12 +223,12 @@ function endingsOf(provider: ProviderAddress, { env, named }: OwnSettings): (rea
     const usual = looseUrls.endings?.[variable] ?? '';
     const value = env[variable]?.replace(/\/+$/, '');
     if (!value || (usual === GOOGLE_ENDING && value.endsWith(usual.slice(1)))) return [variable, usual];
-    // Some SDKs choose their API by the ending.
+    // Some SDKs select their API based on the URL suffix.
     return [variable, value.endsWith(version) ? version : ''];
   });
 }
 
-/** Adds the loopback hosts to a NO_PROXY list. curl and Python read `*` only if it stands alone. */
+/** Adds the loopback hosts to a NO_PROXY list. curl and Python honor `*` only if it is the sole entry. */
 export function withLoopback(list: string | undefined): string {
   if (list?.trim() === '*') return '*';
   const hosts = (list ?? '').split(',').filter((host) => host.trim() !== '');
@@ -241,7 +257,7 @@ export function providerOf<Provider extends ProviderAddress>(
   return providers.find((each) => each.name === provider);
 }
 
-/** Returns a problem if the calls to a named upstream could not be read as the user expects. */
+/** Returns a problem if the calls to a named upstream could not be parsed as the user expects. */
 export function upstreamProblem(
   providers: readonly ProviderAddress[],
   name: string,
@@ -254,7 +270,7 @@ export function upstreamProblem(
     : `the upstream ${name} has the unknown API "${url.api}": ${suggestProvider(url.api, names)}`;
 }
 
-/** Says what to write in place of a name that is not one of `names`. */
+/** Suggests a replacement for a provider name that is not in `names`. */
 export function suggestProvider(written: string, names: readonly string[]): string {
   const nearest = didYouMean(written, names);
   const guess = nearest === undefined ? '' : `did you mean "${nearest}"? Otherwise `;

@@ -1,15 +1,15 @@
-// The variables that lead an agent's connections to the capture port of its sidecar. They name files of the hook
-// folder, which sidecar/front-ends/capture/hook-folder.ts writes.
+// The variables that redirect an agent's connections to the capture port of its sidecar. They refer to files in the
+// hook folder, which sidecar/front-ends/capture/hook-folder.ts writes.
 
 import path, { posix } from 'node:path';
 
-/** The name of every hook folder begins with it. */
+/** The name prefix of every hook folder. */
 export const HOOK_FOLDER_PREFIX = 'flyball-capture-';
 
 /** The hook folder in all containers of a pod. */
 export const POD_HOOK_FOLDER = `/var/run/${HOOK_FOLDER_PREFIX}pod`;
 
-/** The variables with which clients replace their roots. */
+/** The variables that override a client's root CAs. */
 export const ROOT_VARIABLES = [
   'SSL_CERT_FILE',
   'CURL_CA_BUNDLE',
@@ -20,7 +20,7 @@ export const ROOT_VARIABLES = [
 /** A variable that names a file of certificates. Each has a file of its own in the hook folder. */
 export type TrustVariable = (typeof ROOT_VARIABLES)[number] | 'NODE_EXTRA_CA_CERTS';
 
-/** Matches the option of any run, also in the form that 0.3 wrote. */
+/** Matches the hook option from any run, including the format used by version 0.3. */
 const NODE_HOOK = new RegExp(
   ` ?--(?:require|import)=(?:"[^"]*${HOOK_FOLDER_PREFIX}[^"]*"|\\S*${HOOK_FOLDER_PREFIX}\\S*)`,
   'g',
@@ -39,8 +39,8 @@ export function toNodeHook(folder: string, source = folder): string {
 }
 
 /**
- * Extends the agent's own values, without the hooks of another run. Ours come first, because a launcher that keeps one
- * value for each option keeps the last.
+ * Extends the agent's values and removes hooks from other runs. Flyball's options come first, because launchers that
+ * deduplicate options keep the last value.
  */
 export function hookVariables(
   { NODE_OPTIONS = '', PYTHONPATH = '' }: NodeJS.ProcessEnv,
@@ -84,7 +84,8 @@ export function tunnelVariables(port: number): Record<string, string> {
 
 /** The trust variables that an agent with this environment gets under `all`. */
 export function trustVariables(env: NodeJS.ProcessEnv): readonly TrustVariable[] {
-  // Unless the user has set the others, they would override a CA in the settings of pip, boto3 or requests.
+  // Set the other variables only if the user did. Otherwise they would override a CA configured for pip, boto3 or
+  // requests.
   return [...ROOT_VARIABLES.filter((name) => name === 'SSL_CERT_FILE' || env[name]), 'NODE_EXTRA_CA_CERTS'];
 }
 
@@ -93,7 +94,7 @@ export function bundleFile(folder: string, name: TrustVariable): string {
   return pathsOf(folder).join(folder, `${name}.pem`);
 }
 
-/** A pod has Linux's paths, also if it is injected on Windows. */
+/** Pods use POSIX paths, even if injection runs on Windows. */
 function pathsOf(folder: string): typeof posix {
   return folder === POD_HOOK_FOLDER ? posix : path;
 }

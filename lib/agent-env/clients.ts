@@ -12,51 +12,54 @@ export type Client = {
   readonly name: string;
   /** The commands and package names that start it. Empty for a library. */
   readonly commands: readonly string[];
-  /** Matches the `User-Agent` of its calls. Left out if its calls need no special handling. */
+  /** Matches the `User-Agent` of its calls. Omitted if its calls need no special handling. */
   readonly userAgent?: RegExp;
-  /** For a client with the `User-Agent` of a library: matches that, and gives a text of its instructions. */
+  /** Identifies a client that sends a library's `User-Agent`, by that header and a snippet of its system prompt. */
   readonly instructions?: { readonly userAgent: RegExp; readonly text: Buffer };
-  /** The files from which it reads variables, in dotenv's format or below `env` in JSON. One may begin with `~` or `$VARIABLE`. */
+  /**
+   * The files that the client loads variables from, in dotenv format or under `env` in JSON. A path may start with `~`
+   * or `$VARIABLE`.
+   */
   readonly envFiles?: readonly string[];
-  /** Its own variables for a base URL, each with the provider whose API is there. */
+  /** Maps the client's own base URL variables to their providers. */
   readonly baseUrlVariables?: Readonly<Record<string, string>>;
-  /** For each cloud that it can call: the variable that selects it, and that of its base URL. */
+  /** For each supported cloud, the variable that selects it and its base URL variable. */
   readonly clouds?: Readonly<Record<string, readonly [selector: string, baseUrl: string]>>;
   /** How to point it to the sidecar if variables do not work. Shown to a user whose command made no governed call. */
   readonly lead?: string;
-  /** How long its calls may be held if they announce no deadline. Left out: the default applies. */
+  /** Maximum hold time for calls that declare no deadline. If omitted, the default applies. */
   readonly holdMs?: number;
   /**
-   * The client drops a denied call, or sleeps without a message. So `holdMs` applies to every wait, not only to one for
-   * open calls.
+   * Set if the client drops a denied call or sleeps silently. `holdMs` then applies to every wait, not only to waits
+   * for in-flight calls.
    */
   readonly prefersHold?: true;
-  /** A provider that it also connects to directly, for other things than models, regardless of its base URL. */
+  /** A provider that the client also contacts directly for non-model traffic, regardless of its base URL. */
   readonly alsoConnectsTo?: string;
   /** Overrides for denials whose text the client would otherwise not show. */
   readonly denials?: Readonly<Partial<Record<DenyClass, DenialForm>>>;
 };
 
-/** Replaces or adds to the usual form of a denial. */
+/** Overrides or extends the default denial format. */
 export type DenialForm = {
   readonly status?: number;
-  /** Replaces the status at Bedrock alone. */
+  /** Overrides the status code for Bedrock only. */
   readonly statusAtBedrock?: number;
   /** The `type` of the error. */
   readonly type?: string;
-  /** The `code` of the error, in an API where that is a text. */
+  /** The `code` of the error, in an API where that is a string. */
   readonly code?: string;
-  /** A sentence before the usual text. */
+  /** A sentence to prepend to the default message. */
   readonly firstWords?: string;
-  /** With `firstWords`: the length of the whole text, for a client that drops a longer one. */
+  /** Maximum message length when `firstWords` is set, for a client that drops longer messages. */
   readonly maxLength?: number;
-  /** The `code` of the error is the status, as a number. */
+  /** Whether the error's `code` is the numeric HTTP status. */
   readonly hasNumericCode?: true;
-  /** Leaves out the header `Retry-After`. The text and the body still have the wait. */
+  /** Whether to omit the `Retry-After` header. The message and body still include the wait time. */
   readonly omitsRetryAfter?: true;
   /** Additional headers. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** The field of the error that gives the time when the call fits again, in Unix seconds. */
+  /** The error field for the time at which the call can be retried, in Unix seconds. */
   readonly resetField?: string;
   /** The header whose text the client shows inside its own message. */
   readonly textHeader?: string;
@@ -65,7 +68,7 @@ export type DenialForm = {
 /** With its default settings, every client in the table waits longer than this for a response. */
 const LONG_HOLD_MS = 60_000;
 
-/** Shorter for libraries, because a program may set a shorter deadline without announcing it. */
+/** Shorter for libraries, because a program may set a shorter deadline without declaring it. */
 const LIBRARY_HOLD_MS = 20_000;
 
 const USAGE_LIMIT: DenialForm = {
@@ -76,7 +79,7 @@ const USAGE_LIMIT: DenialForm = {
 
 /** Headers that Claude Code reads behind a gateway. Without them it shows that the limit is not the user's. */
 const OWN_LIMIT: DenialForm = {
-  // Also at Bedrock, where it takes a 400 for a model that is not available, and tries older ones.
+  // Use 429 for Bedrock too, where Claude Code treats a 400 as an unavailable model and tries older ones.
   status: 429,
   headers: {
     'anthropic-ratelimit-unified-status': 'rejected',
@@ -84,24 +87,27 @@ const OWN_LIMIT: DenialForm = {
   },
 };
 
-/** After a 401 or 403 of Bedrock, Claude Code renews its credentials and retries for minutes, without a word. */
+/** After a 401 or 403 from Bedrock, Claude Code refreshes its credentials and silently retries for minutes. */
 const NOT_OF_CREDENTIALS: DenialForm = { statusAtBedrock: 400 };
 
 const STOPS: DenialForm = { status: 403, type: 'insufficient_quota' };
 
-/** opencode retries five times if the body has digits such as 429 or 500, as amounts and ids do. It must not sleep then. */
+/**
+ * opencode retries five times if the body contains digits such as 429 or 500, which amounts and IDs can. Keep it from
+ * sleeping between those retries.
+ */
 const STOPS_SOON: DenialForm = { ...STOPS, headers: { 'retry-after-ms': '1' } };
 
 /**
- * After a 429 OpenClaw sleeps for any wait, unless the text has "usage limit". It shows a text that has "quota". At
- * Gemini it reads only the first 220 characters.
+ * After a 429, OpenClaw sleeps for the full wait unless the message contains "usage limit", and shows the message if it
+ * contains "quota". For Gemini it reads only the first 220 characters.
  */
 const LONG_WINDOW: DenialForm = { firstWords: 'Usage limit: quota exceeded.' };
 
 /**
- * For `insufficient_quota` it tells its user to top up the provider's account. It shows only "API rate limit reached"
- * for a text of more than 300 characters, of which it adds 90 itself at Gemini. It does the same at Anthropic after any
- * `Retry-After`, because it appends that to the JSON before it parses it.
+ * For `insufficient_quota`, OpenClaw tells the user to top up the provider account. It shows only "API rate limit
+ * reached" for messages over 300 characters, including 90 that it adds for Gemini. The same happens for Anthropic with
+ * any `Retry-After`, because it appends the header to the JSON before parsing.
  */
 const NOT_OF_BILLING: DenialForm = {
   ...LONG_WINDOW,
@@ -111,17 +117,20 @@ const NOT_OF_BILLING: DenialForm = {
   omitsRetryAfter: true,
 };
 
-/** After a 403 it says that authentication failed, and drops the text. */
+/** After a 403, OpenClaw reports an authentication failure and drops the message. */
 const NOT_OF_AUTHENTICATION: DenialForm = {
   ...NOT_OF_BILLING,
   status: 429,
   firstWords: 'Usage limit: no quota for this call.',
 };
 
-/** After a 429 Hermes sleeps for up to ten minutes, three times. After a 402 or 403 it blames the key, and sets it aside. */
+/**
+ * After a 429 Hermes sleeps for up to ten minutes, three times. After a 402 or 403 it assumes the key is bad and stops
+ * using it.
+ */
 const NOT_RETRIED: DenialForm = { status: 422, type: 'invalid_request_error', code: 'limit_reached' };
 
-/** It is recognized by its instructions. */
+/** OpenClaw is recognized by its system prompt. */
 export const OPENCLAW: Client = {
   name: 'OpenClaw',
   commands: ['openclaw'],
@@ -143,8 +152,8 @@ export const CODEX = {
 } as const satisfies Client & { readonly key: string };
 
 /**
- * If its settings choose no sign-in method, a base URL selects one that it does not know, and it exits (seen with
- * 0.72).
+ * If no sign-in method is configured, a base URL selects one that Gemini CLI does not recognize, and it exits (seen
+ * with 0.72).
  */
 export const GEMINI_CLI = {
   name: 'Gemini CLI',
@@ -197,7 +206,7 @@ export const CLIENTS: readonly Client[] = [
       userAgent: /^(?:OpenAI|Anthropic)\/JS|copilot/i,
       text: Buffer.from('You are the GitHub Copilot CLI'),
     },
-    // After a 403 it says that authentication failed, and drops the text.
+    // After a 403, the client reports an authentication failure and drops the message.
     denials: { FORBIDDEN: { status: 400 } },
     baseUrlVariables: { COPILOT_PROVIDER_BASE_URL: 'openai' },
     lead: 'Copilot CLI reads no base URL variable of an SDK: capture its calls with the mode all',
@@ -219,7 +228,7 @@ export const CLIENTS: readonly Client[] = [
     userAgent: /^opencode\//,
     holdMs: LONG_HOLD_MS,
     prefersHold: true,
-    // After a 429 it sleeps for the whole wait, however long, and shows nothing.
+    // After a 429, the client silently sleeps for the full wait, however long.
     denials: { DEFERRED: STOPS_SOON, EXHAUSTED: STOPS },
   },
   {
@@ -227,7 +236,7 @@ export const CLIENTS: readonly Client[] = [
     commands: ['qwen', '@qwen-code/qwen-code'],
     userAgent: /^QwenCode\//,
     envFiles: ['.env', '.qwen/.env', '~/.qwen/.env', '~/.env'],
-    // After a 429 it sleeps for the whole wait, however long, and shows nothing.
+    // After a 429, the client silently sleeps for the full wait, however long.
     denials: { DEFERRED: STOPS, EXHAUSTED: STOPS },
   },
   OPENCLAW,
@@ -245,7 +254,7 @@ export const CLIENTS: readonly Client[] = [
     prefersHold: true,
   },
   {
-    // Except at OpenAI, where it calls through the SDK, it never retries. It times out after 600 s.
+    // LiteLLM retries only for OpenAI, where it uses the SDK. It times out after 600 s.
     name: 'LiteLLM, and aider on it',
     commands: ['aider', 'aider-chat'],
     envFiles: ['.env', '~/.env'],
@@ -272,11 +281,12 @@ export const CLIENTS: readonly Client[] = [
     name: 'SDKs of OpenRouter',
     commands: [],
     userAgent: /^speakeasy-sdk\/.* @?openrouter/,
-    // They validate an error, and drop its text if its code is no number.
+    // These SDKs validate errors, and drop the message if the code is not a number.
     denials: Object.fromEntries(DENY_CLASSES.map((denyClass) => [denyClass, { hasNumericCode: true }])),
   },
   {
-    // They wait a few seconds at most before a retry, whatever a denial says. boto3 times out after 60 s.
+    // These SDKs wait a few seconds at most before a retry, regardless of the requested delay. boto3 times out after 60
+    // s.
     name: 'AWS SDKs: boto3, JavaScript',
     commands: [],
     userAgent: /^(Boto3|Botocore|aws-sdk-js)\//,
@@ -291,7 +301,7 @@ export const CLIENTS: readonly Client[] = [
     prefersHold: true,
   },
   {
-    // It retries twice within two seconds, whatever a denial says, and times out after 60 s.
+    // It retries twice within two seconds, regardless of the requested delay, and times out after 60 s.
     name: 'LangChain4j',
     commands: [],
     userAgent: /^langchain4j/i,
@@ -316,7 +326,10 @@ export function clientOfWord(word: string): Client | undefined {
   );
 }
 
-/** The hint on how to point a command's agent to the sidecar; undefined if its words name no client that needs one. */
+/**
+ * The hint on how to point a command's agent to the sidecar; undefined if the command line contains no client that
+ * needs one.
+ */
 export function setupHintOf(words: readonly string[]): string | undefined {
   const parts = words.flatMap((word) => word.split(/[\s;&|()'"]+/));
   // Skip the values of options, because providers have the same names: `--provider gemini`.

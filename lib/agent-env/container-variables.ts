@@ -1,4 +1,5 @@
-// The variables of a pod's containers that injection passes to the sidecar, so that it reaches providers as they did.
+// The container variables that injection passes to the sidecar, so that it reaches providers the same way the
+// containers would.
 
 /** The proxy variables. Programs read either the upper-case or the lower-case spelling. */
 export const PROXY_VARIABLES = [
@@ -14,8 +15,8 @@ export const PROXY_VARIABLES = [
 export const AWS_KEY_VARIABLES = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN'] as const;
 
 /**
- * The sidecar's variable that holds the value of `name` in a container. Containers count from 1. If the value may come
- * from several sources, the first source that sets it wins.
+ * The sidecar's variable that holds the value of `name` in a container. Containers are numbered from 1. If the value
+ * may come from several sources, the first source that sets it wins.
  */
 export function containerVariable(container: number, name: string, source = 1): string {
   return `FLYBALL_${container}_${name}${source === 1 ? '' : `_${source}`}`;

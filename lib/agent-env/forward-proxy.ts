@@ -11,7 +11,7 @@ const METADATA_HOSTS = [
   'metadata.google.internal',
 ];
 
-/** `proxy` is the URL of the sidecar. Programs read either spelling, and Node reads them only on request. */
+/** `proxy` is the URL of the sidecar. Programs read either spelling, and Node reads them only if told to. */
 export function proxyVariables(proxy: string): Record<string, string> {
   return {
     HTTP_PROXY: proxy,
@@ -24,7 +24,7 @@ export function proxyVariables(proxy: string): Record<string, string> {
 
 /**
  * Adds the hosts that must be reached directly to a NO_PROXY list that has the loopback hosts. `*` is dropped: it is
- * meant for the user's own proxy, and the sidecar obeys it there.
+ * meant for the user's own proxy, and the sidecar honors it when using that proxy.
  */
 export function withDirectHosts(list: string, more: readonly string[] = []): string {
   const own = list === '*' ? withLoopback('') : list;

@@ -1,10 +1,10 @@
-// The default ports of a sidecar, which the programs beside it and the kubelet use.
+// The default sidecar ports, used by agents and the kubelet.
 
-/** Calls over HTTP. */
+/** The port for HTTP calls. */
 export const CALL_PORT = 15_580;
 /** The gRPC API, if it is enabled. */
 export const GRPC_PORT = 15_581;
 /** Probes and metrics. */
 export const HEALTH_PORT = 15_582;
-/** Captured connections, in a pod that asks for that. */
+/** The port for captured connections, in pods that enable capture. */
 export const CAPTURE_PORT = 15_583;

@@ -1,4 +1,4 @@
-// The tables of the usage history, in format 4 of docs/reference/compatibility.md, and the statements on them.
+// The schema and SQL statements for the usage history (format 4 in docs/reference/compatibility.md).
 
 import { DAY_MS } from '../../core/history/coarse-sums.ts';
 import {
@@ -24,7 +24,7 @@ const SUM_TABLE = `
     PRIMARY KEY (${KEY})
   ) STRICT, WITHOUT ROWID;`;
 
-/** The SQL expression that stands for a column in a format without it. */
+/** Returns the SQL default for a column that an older format lacks. */
 function defaultOf(name: string): string {
   if (name === 'cacheUnknownTokens') return 'inputTokens';
   return AMOUNTS.some((amount) => amount === name) ? '0.0' : "''";
@@ -40,7 +40,7 @@ function lacking(missing: readonly string[]): EarlierFormat {
   };
 }
 
-/** `hour.grain`: how many of `GRAINS` were applied to it. */
+/** `hour.grain` is the number of `GRAINS` steps applied to that hour. */
 export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
   // "Flyh"
   applicationId: 0x46_6c_79_68,
@@ -55,8 +55,8 @@ export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
 };
 
 /**
- * The detail that a day loses, step by step, as it ages or space runs short. Its hours are merged at its noon, which
- * has the same date in nearly every time zone.
+ * The successive downsampling steps applied to a day as it ages or space runs low. Its hours are merged into noon,
+ * which falls on the same date in nearly every time zone.
  */
 export const GRAINS: readonly {
   readonly afterDays: number;
@@ -85,7 +85,7 @@ export function toAdding(sums: readonly HourSum[]): SqlStep[] {
   ];
 }
 
-/** The last step gives the rows. The transaction must be rolled back. */
+/** Builds the steps of a query. The last step returns the rows. The transaction must be rolled back. */
 export function toQuerying({ fromMs, toMs, by, where = {} }: HistoryQuery): SqlStep[] {
   const groups = KEY.filter((name) => by.includes(name));
   const named = DIMENSIONS.filter((name) => where[name] !== undefined);
@@ -99,7 +99,7 @@ export function toQuerying({ fromMs, toMs, by, where = {} }: HistoryQuery): SqlS
   ];
 }
 
-/** Adds the selected rows up in a new table. GROUP BY would first sort a copy of all of them in memory. */
+/** Aggregates the selected rows into a new table. GROUP BY would first sort a copy of all of them in memory. */
 function toGrouping(table: string, key: readonly string[], select: SqlStep): SqlStep[] {
   return [
     {
@@ -117,7 +117,7 @@ export function toRevisions(spans: readonly Span[]): SqlStep {
   };
 }
 
-/** A row for each day of UTC, the oldest first. */
+/** Selects one row per UTC day, oldest first. */
 export const DAYS: SqlStep = {
   sql: `SELECT hourMs - hourMs % ${DAY_MS} AS dayMs, min(grain) AS grain FROM hour GROUP BY 1 ORDER BY 1`,
 };
@@ -131,7 +131,7 @@ export function toForgetting(beforeMs: number): SqlStep[] {
   }));
 }
 
-/** Applies the first so many of `GRAINS` to a day of UTC. Its totals stay. */
+/** Applies the first `grain` steps of `GRAINS` to a UTC day, preserving its totals. */
 export function toCoarsening(dayMs: number, grain: number): SqlStep[] {
   const joined = GRAINS.slice(0, grain).flatMap(({ joins }) => joins);
   const noonMs = dayMs + DAY_MS / 2;
@@ -142,7 +142,7 @@ export function toCoarsening(dayMs: number, grain: number): SqlStep[] {
   const values = [[dayMs, dayMs + DAY_MS]];
   const select = { sql: `SELECT ${[...key, ...AMOUNTS]} FROM hour_sum WHERE ${IN_SPAN}`, values };
   return [
-    // In the file: a temporary table is in memory, and may be nearly as large as the day.
+    // Use an on-disk table, because a temporary table lives in memory and may be nearly as large as the day's data.
     ...toGrouping('coarse', KEY, select),
     { sql: `DELETE FROM hour_sum WHERE ${IN_SPAN}`, values },
     { sql: 'INSERT OR FAIL INTO hour_sum SELECT * FROM coarse' },

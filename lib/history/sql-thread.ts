@@ -3,7 +3,7 @@
 import type { DatabaseSync, SQLInputValue } from 'node:sqlite';
 import type { Worker } from 'node:worker_threads';
 
-/** A statement, run once for each list of values; without any, once. */
+/** A statement that runs once per list of values, or once if there are no values. */
 export type SqlStep = { readonly sql: string; readonly values?: readonly (readonly SQLInputValue[])[] };
 
 export type SqlRow = Readonly<Record<string, unknown>>;
@@ -21,17 +21,18 @@ export type SqlFile = {
   readonly applicationId: number;
   readonly version: number;
   readonly schema: string;
-  /** By their versions. */
+  /** Earlier formats, by version. */
   readonly earlier: Readonly<Record<number, EarlierFormat>>;
   /**
-   * How long a transaction waits for a lock. After a timeout, none waits until a write succeeds: they would pile up.
+   * Lock timeout for a transaction. After a timeout, transactions fail fast until a write succeeds, so that they do not
+   * pile up.
    */
   readonly waitMs: number;
 };
 
 /**
- * Why a transaction has changed nothing. foreign: the file is another program's. version: it has another format
- * version.
+ * Why a transaction failed without changes. `foreign`: the file belongs to another program. `version`: it has a
+ * different format version.
  */
 export type SqlFailure =
   | { readonly kind: 'foreign' }
@@ -55,7 +56,7 @@ export class SqlThread {
     this.#file = file;
   }
 
-  /** Transactions run in the order in which they are given. Never rejects. */
+  /** Transactions run in submission order. Never rejects. */
   run(transaction: Transaction): Promise<SqlResult> {
     this.#worker ??= this.#start();
     this.#worker.ref();
@@ -70,7 +71,7 @@ export class SqlThread {
 
   #start(): Worker {
     const { Worker } = process.getBuiltinModule('node:worker_threads');
-    // Pass the code as text: a file of the bundle has far more than the thread needs.
+    // Pass the code as a string, because a bundle file contains far more than the thread needs.
     const code = `(${serve})(${open}, ${transact})`;
     const worker = new Worker(code, { eval: true, execArgv: [], env: {}, workerData: this.#file });
     let message = 'it is closed';
@@ -89,7 +90,7 @@ export class SqlThread {
   }
 }
 
-// The functions below run in the thread: they use nothing of this module.
+// The functions below run in the worker thread, so they must not reference anything else in this module.
 
 function serve(openFile: typeof open, runSteps: typeof transact): void {
   const { parentPort, workerData } = process.getBuiltinModule('node:worker_threads');

@@ -37,8 +37,8 @@ export type OpenHistory = UsageHistory & {
 };
 
 /**
- * Opens the history in this file, or in memory without one. The first use creates the file, readable only by its owner.
- * Old days lose detail (`GRAINS`), and so do other days if there are more than `maxRows` rows.
+ * Opens the history in this file, or in memory if no file is given. The first use creates the file, readable only by
+ * its owner. Old days lose detail (`GRAINS`), and so do other days if there are more than `maxRows` rows.
  */
 export function openHistory(file: string | undefined, maxRows = MAX_ROWS): OpenHistory {
   return new SqliteHistory(file, maxRows);
@@ -112,9 +112,9 @@ class SqliteHistory implements OpenHistory {
 }
 
 /**
- * The order in which days lose detail if space is short. "Today" in any time zone lies within the last two days. So
- * these days lose only sessions until all other days have lost their agents. Claims go last on every day, so that no
- * flood of names that callers invent erases them.
+ * Orders days for downsampling when space is low. "Today" in any time zone falls within the last two days, so those
+ * days lose only session detail until all other days have lost agent detail. Claims are always dropped last, so that a
+ * flood of client-supplied names cannot erase them.
  */
 function inOrderOfLoss(days: readonly Day[], nowMs: number): { day: Day; grain: number }[] {
   const steps = GRAINS.flatMap((_, at) => days.map((day) => ({ day, grain: at + 1 })));
@@ -124,8 +124,8 @@ function inOrderOfLoss(days: readonly Day[], nowMs: number): { day: Day; grain: 
 }
 
 /**
- * Creates the file with mode 0600: it names users, and SQLite would make it readable for all. A reader may lack write
- * access.
+ * Creates the file with mode 0600: it contains user names, and SQLite would make it world-readable. A reader may lack
+ * write access.
  */
 async function makeFile(file: string, isNeeded: boolean): Promise<void> {
   try {

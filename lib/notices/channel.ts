@@ -5,11 +5,11 @@ import { eventOf, type Notice } from '../../core/notices/notice.ts';
 import { digestOf } from '../wire/digest.ts';
 
 export interface Channel {
-  /** Takes the changes, and all notices that are active now. */
+  /** Accepts the changes and all currently active notices. */
   take(changes: NoticeChanges, active: readonly Notice[]): void;
   /**
-   * Makes one attempt if one is due. With `isLast`, continues while attempts succeed. One call at a time. Never
-   * rejects.
+   * Makes one attempt if one is due. With `isLast`, continues while attempts succeed. Must not be called concurrently.
+   * Never rejects.
    */
   send(isLast: boolean): Promise<void>;
 }

@@ -34,7 +34,7 @@ export const NOTICE_METRICS = {
 
 export type NoticeMetrics = Instruments<typeof NOTICE_METRICS>;
 
-/** Registers the usage gauges. `isKept` is false for limits that another process keeps and reports. */
+/** Registers the usage gauges. `isKept` is false for limits that another process tracks and reports. */
 export function observeBudgetUse(
   { budgetUse, limitUse }: Pick<NoticeMetrics, 'budgetUse' | 'limitUse'>,
   source: LimitsSource,

@@ -1,4 +1,4 @@
-// Polls the notices of a process and sends the changes to every receiver. No call waits for it.
+// Polls the notices of a process and sends the changes to every receiver. It never blocks calls.
 
 import { ActiveNotices } from '../../core/notices/active-notices.ts';
 import { type BudgetContext, toBudgetNotices } from '../../core/notices/budget-notices.ts';
@@ -23,9 +23,9 @@ export type SenderParts = Pick<ReceiverParts, 'egress' | 'clock' | 'log' | 'metr
     /** The default for the setting `noticeSource`. */
     readonly source: string;
     readonly sent: SentNotices;
-    /** The limits that this process keeps. */
+    /** The limits that this process tracks. */
     readonly limits: LimitsSource;
-    /** Ids of the budgets that other processes keep. */
+    /** Ids of the budgets that other processes track. */
     elsewhere(): ReadonlySet<string>;
     stops(): readonly StopAction[];
   };
@@ -44,7 +44,7 @@ const POLL_MS = 1_000;
 const REST_MS = 0.3;
 const MAX_REST_MS = 30_000;
 
-/** The time for the last attempts when the process shuts down. */
+/** Timeout for the final delivery attempts during shutdown. */
 export const CLOSE_MS = 2_000;
 
 export class NoticeSender {
@@ -110,7 +110,7 @@ export class NoticeSender {
     await Promise.all(this.#sending.values());
   }
 
-  /** Reads once more, and sends for CLOSE_MS at most. */
+  /** Polls once more, then sends pending notices for up to CLOSE_MS. */
   async close(): Promise<void> {
     const polled = this.#pollLast();
     const sendLast = async (channel: Channel): Promise<void> => {
@@ -128,7 +128,7 @@ export class NoticeSender {
     await this.#poll();
   }
 
-  /** Concurrent callers share one reading. Never rejects. */
+  /** Concurrent callers share one poll. Never rejects. */
   #poll(): Promise<void> {
     this.#polling ??= this.#read()
       .catch((error: unknown) => this.#parts.log.error('notices cannot be read', { error }))

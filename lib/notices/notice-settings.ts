@@ -53,12 +53,12 @@ export const NOTICE_SETTINGS = {
 
 export type NoticeSettings = Partial<SettingsOf<typeof NOTICE_SETTINGS>>;
 
-/** Is any receiver of notices configured? */
+/** Whether any notice receiver is configured. */
 export function hasReceivers({ noticeSlack, noticeAlertmanager }: NoticeSettings): boolean {
   return noticeSlack !== undefined || noticeAlertmanager !== undefined;
 }
 
-/** The environment without the secrets of notices, for a governed command. */
+/** The environment without the notice secrets, for a governed command. */
 export function withoutNoticeSecrets(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const secrets = Object.values(NOTICE_SETTINGS).flatMap(({ env, parser }): string[] =>
     parser.secret ? [env] : [],

@@ -43,12 +43,12 @@ export class Receiver {
     this.#url = Object.assign(new URL(url), { username: '', password: '' });
     this.#authorization = url.username + url.password === '' ? {} : { authorization: `Basic ${user}` };
     this.#parts = parts;
-    // Prometheus sees no increase in the first value of a series.
+    // Initialize each series to zero, because Prometheus does not count a series' first value as an increase.
     for (const outcome of ['delivered', 'failed', 'dropped'] as const)
       parts.metrics.notices.at({ receiver: kind, outcome }).add(0);
   }
 
-  /** False during the backoff after a failure. */
+  /** Whether a send may be attempted, which is false during backoff. */
   get isReady(): boolean {
     return this.#parts.clock.nowMs() >= this.#readyAtMs && !this.#parts.signal.aborted;
   }

@@ -5,13 +5,18 @@ import { BoundedMap } from '../../core/common/bounded-map.ts';
 /** `claimed`: the caller must send the notice. `busy`: another process is sending it. */
 export type NoticeClaim = 'claimed' | 'busy' | 'sent';
 
-/** Longer than an attempt. After this time, the claim of a dead process expires. */
+/** Claim TTL, so that a dead process's claim expires. It is longer than one delivery attempt. */
 export const CLAIM_MS = 30_000;
 
 /** The number of most recent notices that are remembered. */
 export const MAX_SENT = 10_000;
 
-/** Keys are hexadecimal digits. Methods reject if the store is unavailable. */
+/**
+ * Deduplicates notices across processes. Keys are hexadecimal strings. Methods reject if the store is unavailable.
+ *
+ * @example
+ * if ((await sent.claim(key)) === 'claimed') await sent.settle(key, await deliver());
+ */
 export interface SentNotices {
   claim(key: string): Promise<NoticeClaim>;
   /** Releases a claim, and records whether the notice was sent. */

@@ -10,14 +10,14 @@ import { nameOfSource, takePrices } from './take-prices.ts';
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-/** The least time between two attempts. */
+/** Minimum interval between attempts. */
 export const RETRY_MS = HOUR_MS;
 
-/** The place where the processes that share one fetch keep its result. */
+/** Stores fetched prices for the processes that share them. */
 export interface PriceKeeper {
   /** The last update. */
   read(): Promise<PriceUpdate | undefined>;
-  /** False if another process has just tried to fetch. */
+  /** Claims the next fetch. Resolves to false if another process tried recently. */
   claim(source: string): Promise<boolean>;
   save(update: PriceUpdate): Promise<void>;
 }
@@ -30,7 +30,7 @@ export type DailyOptions = {
   readonly egress: Egress;
 };
 
-/** Fetches in the background whenever that is due, beginning now. Returns a function that ends it. */
+/** Starts fetching prices in the background whenever an update is due. Returns a function that stops it. */
 export function fetchDaily(options: DailyOptions): () => void {
   const closed = new AbortController();
   const tick = (): void => void fetchIfDue(options, closed.signal);
@@ -42,7 +42,9 @@ export function fetchDaily(options: DailyOptions): () => void {
   };
 }
 
-/** Fetches unless the keeper has prices of the last day from this URL. A failure is logged, and changes nothing. */
+/**
+ * Fetches prices unless they were fetched from this URL within the last day. A failure is logged and changes nothing.
+ */
 export async function fetchIfDue(
   { url, keeper, clock, log, egress }: DailyOptions,
   signal: AbortSignal,
@@ -50,7 +52,7 @@ export async function fetchIfDue(
   try {
     const saved = unlessOutdated(await keeper.read());
     const source = nameOfSource(url);
-    // Prices from the future were taken by a wrong clock.
+    // A fetch time in the future means that the clock was wrong.
     if (saved?.source === source && Math.abs(clock.wallMs() - saved.takenMs) < DAY_MS) return;
     if (!(await keeper.claim(source))) return;
     const { update, changes } = await takePrices(url, saved, { wallMs: clock.wallMs(), egress, signal });

@@ -1,4 +1,4 @@
-// The setting for new prices. It is the same for a standalone sidecar and for a replica.
+// The setting for price updates. It is the same for a standalone sidecar and for a replica.
 
 import { url } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';

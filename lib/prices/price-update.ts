@@ -1,5 +1,5 @@
-// Published prices that are newer than the built-in ones, and their text in a state folder, in etcd and on the way to a
-// sidecar: a header line, then a line for each provider.
+// A price update (published prices newer than the built-in ones) and its serialization: a header line, then one line
+// per provider. The format is used in state folders, in etcd and on the wire.
 
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { isMap } from '../../core/common/plain-value.ts';
@@ -10,18 +10,18 @@ import { digestOf } from '../wire/digest.ts';
 
 const FORMAT = 'flyball-prices/1';
 
-/** The largest published file, and so the largest update. */
+/** Maximum size of a published price file, and therefore of an update. */
 export const MAX_PRICE_BYTES = 16 * 2 ** 20;
 
-/** Where and when prices were taken. */
+/** Where and when prices were fetched. */
 export type PriceOrigin = {
   /** When the source was last read, by the wall clock. */
   readonly takenMs: number;
-  /** When it last had other prices than those in use. */
+  /** When the source last differed from the prices in use. */
   readonly changedMs: number;
   /** A file, or a URL without its query. */
   readonly source: string;
-  /** What the server called this version of its file; '' if nothing. */
+  /** The ETag that the server returned, or '' if none. */
   readonly etag: string;
 };
 
@@ -31,7 +31,7 @@ export type PriceUpdate = PublishedData &
     readonly digest: string;
   };
 
-/** The update with these providers. */
+/** Builds an update from these providers. */
 export function toPriceUpdate(
   providers: readonly PublishedProvider[],
   { takenMs, changedMs, source, etag }: PriceOrigin,
@@ -57,7 +57,7 @@ export function parsePriceUpdate(text: string): PriceUpdate {
     ids: [...texts.keys()],
     provider: (id) => {
       const json = texts.get(id);
-      // An earlier version may have written it, which knew fewer providers.
+      // The update may come from an earlier version that supported fewer providers.
       return json === undefined ? BUILT_IN.provider(id) : JSON.parse(json);
     },
     takenMs: Date.parse(taken),
@@ -78,12 +78,12 @@ function readHead(line: string): Readonly<Record<string, unknown>> {
   }
 }
 
-/** The update, unless this version of Flyball has newer prices built in. Reading the same prices again makes them no newer. */
+/** Returns the update unless the built-in prices are newer. Refetching unchanged prices does not make them newer. */
 export function unlessOutdated(update: PriceUpdate | undefined): PriceUpdate | undefined {
   return update !== undefined && update.changedMs >= Date.parse(BUILT_IN.date) ? update : undefined;
 }
 
-/** The text of an update in gzip, which is a tenth of its size. */
+/** Compresses an update with gzip, to about a tenth of its size. */
 export function compressPrices({ text }: PriceUpdate): Buffer {
   return gzipSync(text);
 }

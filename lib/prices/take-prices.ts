@@ -1,4 +1,4 @@
-// Takes published prices from a URL or a file, and revises the prices in use by them.
+// Fetches published prices from a URL or file, and applies them to the current prices.
 
 import { createReadStream } from 'node:fs';
 import type { PriceChange } from '../../core/prices/list/draft.ts';
@@ -22,14 +22,16 @@ export type TakeOptions = {
 
 export type TakenPrices = { readonly update: PriceUpdate; readonly changes: readonly PriceChange[] };
 
-/** The name of a source in messages and in saved prices. A query may hold a secret. */
+/**
+ * The name of a source in messages and in saved prices. The query string is omitted, because it may contain a secret.
+ */
 export function nameOfSource(source: URL | string): string {
   return typeof source === 'string' ? source : source.origin + source.pathname;
 }
 
 /**
  * Reads a URL, or the file with this name. `saved` is the last update, if any. Rejects with a Problem: UNAVAILABLE if
- * the source cannot be read, INVALID if its content is refused.
+ * the source cannot be read, INVALID if its content is rejected.
  */
 export async function takePrices(
   from: URL | string,

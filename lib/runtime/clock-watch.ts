@@ -1,9 +1,9 @@
-// Tells the log when the wall clock has jumped, because that moves the periods of budgets.
+// Logs wall clock jumps, because they shift budget periods.
 
 import { type Clock, readClock } from './clock.ts';
 import type { Log } from './log.ts';
 
-/** A smaller jump is a usual correction. */
+/** Smaller jumps are routine clock corrections. */
 const NOTABLE_MS = 60_000;
 const POLL_MS = 1_000;
 

@@ -2,7 +2,7 @@
 
 import type { Server } from 'node:http';
 
-/** Closes idle connections at once and the others after `graceMs`. Never rejects, never hangs. */
+/** Closes idle connections immediately and the others after `graceMs`. Never rejects, never hangs. */
 export function closeServer(
   server: Pick<Server, 'close' | 'closeAllConnections'>,
   graceMs: number,

@@ -1,4 +1,4 @@
-// TLS for channels of grpc-js.
+// TLS setup for grpc-js channels.
 
 import { isIP } from 'node:net';
 import { checkServerIdentity } from 'node:tls';

@@ -1,4 +1,4 @@
-// The size of an HTTP head, which is the same on every hop of a call.
+// The HTTP header size limit, which is the same on every hop of a call.
 
-/** The largest head of a request or response: its first line and all header lines, however many. */
+/** Maximum size of a request or response head: the start line plus all header lines. */
 export const MAX_HEAD_BYTES = 64 * 1_024;

@@ -14,15 +14,15 @@ import { writeHostPort } from './setting-parsers.ts';
 export type ReadinessCheck = {
   readonly name: string;
   readonly ok: boolean;
-  /** One plain sentence. */
+  /** A one-sentence explanation. */
   readonly detail: string;
-  /** Reported only: the process is ready without it. */
+  /** Whether the check is informational only and does not affect readiness. */
   readonly advisory?: true;
 };
 
 export type HealthServerOptions = {
   readonly host: string;
-  /** 0 asks the system for a free one. */
+  /** The port to listen on. 0 picks a free port. */
   readonly port: number;
   /** Called for each `/readyz`. The process is ready if all checks that are not advisory are ok. */
   readonly readiness: () => readonly ReadinessCheck[];
@@ -42,7 +42,7 @@ export type PrivateRoutes = Pick<HealthServerOptions, 'views' | 'actions'>;
 export interface HealthServer {
   /** The port it listens on. */
   readonly port: number;
-  /** Closes idle connections at once and the others after `graceMs`. Never rejects, never hangs. */
+  /** Closes idle connections immediately and the others after `graceMs`. Never rejects, never hangs. */
   close(graceMs: number): Promise<void>;
 }
 
@@ -51,7 +51,9 @@ const MAX_HEADER_BYTES = 8 * 1_024;
 const TIMEOUT_MS = 5_000;
 /** A scrape is cached for this many times its duration, so scraping costs at most a tenth of a core. */
 const REUSE_FACTOR = 10;
-/** The longest cache time. A very slow scrape has mostly waited, for a busy machine or for the library to load. */
+/**
+ * Maximum cache time. A very slow scrape spent most of its time waiting for a busy machine or for the library to load.
+ */
 const MAX_REUSE_MS = 1_000;
 
 /** Resolves once it listens. Rejects with a Problem (UNAVAILABLE) if the address is in use or not on this machine. */
@@ -73,7 +75,7 @@ export async function createHealthServer(options: HealthServerOptions): Promise<
         options.onError(error);
         return errorResponse(500, 'this could not be read; the log says why');
       });
-      // After a bad request, the connection may hold more of its bytes. A stopping server keeps no connection either.
+      // Close the connection after a bad request, which may have left unread bytes, and during shutdown.
       if (reply.isError || !server.listening) response.setHeader('connection', 'close');
       send(response, reply);
     },
@@ -98,7 +100,7 @@ type HealthResponse = {
   readonly body: string;
   /** True if the request was rejected or failed. */
   readonly isError: boolean;
-  /** Methods that the path takes, with a status of 405. */
+  /** The allowed methods, for a 405 response. */
   readonly allow?: string;
 };
 

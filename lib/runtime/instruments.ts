@@ -4,7 +4,7 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import type { MetricDefinition } from './metric-definition.ts';
 import type { Counter, Gauge, Histogram, Telemetry } from './telemetry.ts';
 
-/** Metrics by the names that code knows them by. Write one `as const satisfies MetricsTable`. */
+/** Metric definitions, keyed by their name in code. Declare a table with `as const satisfies MetricsTable`. */
 export type MetricsTable = Readonly<Record<string, MetricDefinition>>;
 
 type InstrumentOf<D extends MetricDefinition> = D['type'] extends 'counter'
@@ -33,7 +33,7 @@ export function createInstruments<Table extends MetricsTable>(
     name,
     create(telemetry, definition),
   ]);
-  // Each row went through the constructor of its own type, which the entries of an object cannot express.
+  // The cast is safe: each row used the constructor for its own type, which Object.fromEntries cannot express.
   return Object.fromEntries(instruments) as Instruments<Table>;
 }
 
@@ -48,7 +48,7 @@ function create(telemetry: Telemetry, definition: MetricDefinition): unknown {
   }
 }
 
-/** Rows that are about the process itself: part of every table. */
+/** Process-level metrics, included in every table. */
 export const PROCESS_METRICS = {
   residentMemory: {
     name: 'flyball_process_resident_memory_bytes',
@@ -66,7 +66,7 @@ export const PROCESS_METRICS = {
   },
 } as const satisfies MetricsTable;
 
-/** Connects the gauges that are about the process itself. */
+/** Registers the readers for the process-level gauges. */
 export function observeProcess(
   instruments: Instruments<typeof PROCESS_METRICS>,
   readEventLoopDelay = createEventLoopDelay(),

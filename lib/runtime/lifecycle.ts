@@ -3,21 +3,24 @@
 
 import type { Clock } from './clock.ts';
 
-/** A part that did not stop cleanly: it failed, or it was still busy when its time was up. */
+/** A component that failed or timed out while stopping. */
 type StopFailure = { readonly name: string; readonly error: unknown };
 
 export interface Lifecycle {
-  /** True from the first call of `stop` on. `/readyz` then fails, and new work is rejected. */
+  /** Whether `stop` has been called. `/readyz` then fails, and new work is rejected. */
   readonly stopping: boolean;
   /**
-   * Registers how to stop a part that has just been started. `stop` waits for it at most `graceMs`.
-   * Throws once stopping has begun, so that a late start fails instead of being forgotten.
+   * Registers the shutdown hook of a component that has just started. Shutdown waits up to `graceMs` for it.
+   *
+   * @throws If shutdown has already begun, so that a late component is not left running.
+   * @example
+   * lifecycle.onStop('log', () => writer.close(1_000), 2_000);
    */
   onStop(name: string, stop: () => void | Promise<void>, graceMs: number): void;
   /**
-   * Stops every part in the reverse order of registration and returns what went wrong; never rejects. A part that hangs
-   * is abandoned. After `graceMs`, the remaining parts are still stopped but not awaited. Further calls return the
-   * promise of the first.
+   * Stops every component in the reverse order of registration and returns the failures; never rejects. A component
+   * that hangs is abandoned. After `graceMs`, the remaining components are still stopped but not awaited. Further calls
+   * return the same promise.
    */
   stop(graceMs: number): Promise<readonly StopFailure[]>;
 }

@@ -9,28 +9,28 @@ import { within } from './within.ts';
 export type LineWriterOptions = {
   /** A file to append to (created when missing), or an open descriptor such as 1. */
   readonly to: string | number;
-  /** Collects this many bytes before it writes; below 64 KiB. 0 writes at once. */
+  /** Bytes to buffer before writing. Must be below 64 KiB; 0 disables buffering. */
   readonly bufferBytes: number;
   /** Longest time in milliseconds that a line stays in the buffer. */
   readonly flushMs: number;
-  /** The most bytes that may wait for a slow disk; further lines are dropped. Default 8 MiB. */
+  /** Maximum bytes queued for a slow disk; further lines are dropped. Default 8 MiB. */
   readonly maxPendingBytes?: number;
   /** Called for the first write that fails, and again only after one has succeeded. */
   onFailure?(error: NodeJS.ErrnoException): void;
 };
 
-/** Writes whole lines in order. The bytes of two calls are never interleaved. */
+/** Writes complete lines in order. The bytes of two calls are never interleaved. */
 export interface LineWriter {
   /**
-   * Takes one or more whole lines, each with its line break. Returns false when they were dropped, because the
-   * destination is too slow, broken or closed. Never throws and never waits.
+   * Queues one or more newline-terminated lines. Returns false if they were dropped because the destination is too
+   * slow, broken or closed. Never throws or blocks.
    */
   write(lines: string): boolean;
   /** Writes what is buffered and closes the file (not descriptors 1 and 2). Resolves within `graceMs` in any case. */
   close(graceMs: number): Promise<void>;
 }
 
-/** The most bytes per system call. Each call costs about the same, whatever its size. */
+/** Maximum bytes per system call. Each call costs about the same, whatever its size. */
 const MAX_WRITE_BYTES = 64 * 2 ** 10;
 const DEFAULT_PENDING_BYTES = 8 * 2 ** 20;
 
@@ -70,7 +70,7 @@ export function createLineWriter(options: LineWriterOptions): LineWriter {
       if (closed) return false;
       dropped = false;
       stream.write(lines);
-      // The stream's own periodic flush would write empty buffers for ever in an idle process.
+      // The stream's own periodic flush would write empty buffers forever in an idle process.
       if (options.bufferBytes > 0) timer ??= setTimeout(flush, options.flushMs).unref();
       return !dropped;
     },
@@ -87,7 +87,7 @@ function end(stream: ReturnType<typeof pino.destination>): Promise<void> {
   return new Promise((resolve) => {
     stream.once('close', resolve);
     stream.once('error', () => {
-      // At exit pino would retry what is unwritten, for ever if the disk is full.
+      // On exit pino would retry unwritten data, forever if the disk is full.
       stream.destroy();
       resolve();
     });

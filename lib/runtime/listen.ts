@@ -11,7 +11,7 @@ export async function listen(server: Server, host: string, port: number): Promis
     // Given a host, Node compiles its pattern for IPv6 addresses, which takes up to 2 MiB permanently.
     if (isIPv4(host)) return await listenAt(server, new BoundSocket({ host, port }));
   } catch {
-    // The error of a bound socket may lack the cause in words, or the port. The next try gives the usual one.
+    // A bound socket's error may omit the cause or the port. The fallback below produces the standard error.
   }
   return listenAt(server, { port, ...(host !== '*' && { host }) });
 }

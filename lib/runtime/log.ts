@@ -9,7 +9,7 @@ const LOG_LEVELS = ['debug', 'info', 'warn', 'error'] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
 /**
- * The closed list of fields. Prompts, bodies, tool arguments, headers, keys and request paths have no field, and none
+ * The allowlist of log fields. Prompts, bodies, tool arguments, headers, keys and request paths have no field, and none
  * may be added for them.
  */
 export const LOG_FIELDS = [
@@ -46,12 +46,17 @@ export const LOG_FIELDS = [
 ] as const;
 type LogField = (typeof LOG_FIELDS)[number];
 
-/** Fields of one line. Texts are cut to 256 printable characters. `error` is logged by `describeError`. */
+/** Fields of one line. Strings are truncated to 256 printable characters. `error` is logged by `describeError`. */
 export type LogFields = { readonly [Field in LogField]?: string | number | boolean } & {
   readonly error?: unknown;
 };
 
-/** `message` is a constant text of ours; what varies goes into fields. */
+/**
+ * A structured logger. `message` must be a constant string; put variable data in `fields`.
+ *
+ * @example
+ * log.warn('failed to save usage', { file, error });
+ */
 export interface Log {
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;
@@ -59,10 +64,10 @@ export interface Log {
   error(message: string, fields?: LogFields): void;
 }
 
-/** The fields of an event that may be written: listed, printable and bounded. */
+/** The sanitized fields of an event: allowlisted, printable and length-limited. */
 export type ListedFields = Omit<LogFields, 'error'> & { readonly error?: ErrorDescription };
 
-/** Writes one event in some form. */
+/** Formats and writes one log event. */
 export type LogSink = (level: LogLevel, message: string, fields: ListedFields) => void;
 
 export type LogOptions = {
@@ -88,8 +93,8 @@ const MAX_CAUSES = 4;
 const FRAME = /^ {4}at .*:\d+:\d+\)?$/;
 
 /**
- * A sidecar's log: one JSON object a line. It has the lines of `createOperatorLog` without pino, for which a sidecar has
- * no memory (docs/adr/0053-memory-and-start.md). The caller closes the writer.
+ * Creates a sidecar's JSON Lines log. The output matches `createOperatorLog`, but avoids pino to save memory
+ * (docs/adr/0053-memory-and-start.md). The caller closes the writer.
  */
 export function createLog({ process, level: lowest, writer }: LogOptions): Log {
   return toLog(lowest, (level, msg, fields) => {
@@ -97,7 +102,7 @@ export function createLog({ process, level: lowest, writer }: LogOptions): Log {
   });
 }
 
-/** A log that gives `sink` each event of at least the level `lowest`, with the listed fields alone. */
+/** Creates a log that passes events at level `lowest` or above to `sink`, with only the allowlisted fields. */
 export function toLog(lowest: LogLevel, sink: LogSink): Log {
   const at = (level: LogLevel): Log[LogLevel] => {
     if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(lowest)) return () => undefined;
@@ -142,7 +147,7 @@ export function describeError(error: unknown, depth = 0): ErrorDescription {
 }
 
 function describeFrames(error: Error): string {
-  // The message may itself hold lines that look like frames.
+  // The message may itself contain lines that look like frames.
   const stack = (error.stack ?? '').replace(error.message, () => '');
   const frames = stack.split('\n').filter((line) => FRAME.test(line));
   return toPrintable(frames.map((frame) => frame.trim()).join(' '), MAX_FRAMES);

@@ -2,7 +2,7 @@
 
 import { isIPv4 } from 'node:net';
 
-/** Is this host, a name or an address without brackets, this machine itself? */
+/** Whether the host (a name, or an address without brackets) is a loopback host. */
 export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || (isIPv4(host) && host.startsWith('127.'));
 }

@@ -1,5 +1,5 @@
-// Creates a folder and its parents, for their owner alone. Node's `recursive` never returns if a file system answers
-// "no such file" below a parent that exists, as /proc does.
+// Creates a folder and its parents, with owner-only permissions. Node's `recursive` never returns if a file system
+// returns "no such file" below a parent that exists, as /proc does.
 
 import { mkdirSync, statSync } from 'node:fs';
 import { mkdir, stat } from 'node:fs/promises';

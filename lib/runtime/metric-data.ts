@@ -56,7 +56,7 @@ function toHistogram(series: HistogramSeries): Histogram {
   };
 }
 
-/** `wallMs` may have fractions. */
+/** `wallMs` may be fractional. */
 export function toHrTime(wallMs: number): HrTime {
   return [Math.floor(wallMs / 1_000), Math.floor((wallMs % 1_000) * 1_000_000)];
 }

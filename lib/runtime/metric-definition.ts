@@ -16,9 +16,9 @@ type Definition<L extends MetricLabels> = {
   readonly name: string;
   /** Base unit (`seconds`, `bytes`), or '' where the number has none. */
   readonly unit: string;
-  /** In the order in which the exposition shows them. */
+  /** The labels, in exposition order. */
   readonly labels: L;
-  /** One sentence without a full stop. */
+  /** The help text: one sentence without a trailing period. */
   readonly doc: string;
 };
 
@@ -41,5 +41,5 @@ export type MetricDefinition = CounterDefinition | GaugeDefinition | HistogramDe
 /** The value of every open label in the overflow series, which collects all series beyond MAX_SERIES. */
 export const OTHER = 'other';
 
-/** Series of one metric before further label values share the series OTHER. */
+/** Maximum series per metric. Further label values share the OTHER series. */
 export const MAX_SERIES = 1_000;

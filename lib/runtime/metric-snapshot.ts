@@ -5,7 +5,7 @@ import type { MetricDefinition } from './metric-definition.ts';
 /** One histogram with its labels fixed. */
 export class HistogramSeries {
   readonly bounds: Float64Array;
-  /** Observations per bucket, not cumulative; one more than bounds. */
+  /** Non-cumulative observation counts per bucket. There is one more bucket than there are bounds. */
   readonly counts: Float64Array;
   sum = 0;
 
@@ -14,7 +14,7 @@ export class HistogramSeries {
     this.counts = new Float64Array(bounds.length + 1);
   }
 
-  /** Counts one observation; what is not a finite number is ignored. A bound belongs to the bucket below it. */
+  /** Records one observation, ignoring non-finite values. Upper bounds are inclusive. */
   record(value: number): void {
     if (!Number.isFinite(value)) return;
     const bounds = this.bounds;

@@ -1,13 +1,13 @@
-// Finds and names the characters of a text that a reader cannot see, and the traces of bytes that were not UTF-8.
+// Finds and describes invisible characters and invalid UTF-8 in a string.
 
 type OddCharacter = {
   /** Its index in the text. */
   readonly at: number;
-  /** What it is and what to do, as the object of "has". It quotes nothing of the text, which may be a secret. */
+  /** Describes the character and the fix, phrased to follow "has". It never quotes the input, which may be a secret. */
   readonly description: string;
 };
 
-/** What decoders put in the place of bytes that are no text. */
+/** The replacement character that decoders emit for invalid bytes. */
 export const NOT_UTF8 = '\uFFFD';
 
 const NAMES: Readonly<Record<string, string>> = {
@@ -37,23 +37,29 @@ const NAMES: Readonly<Record<string, string>> = {
   FEFF: 'byte order mark',
 };
 
-/** Yields them in order. Joiners and variation selectors count only after ASCII: emoji and some scripts need them. */
+/**
+ * Yields the suspicious characters in order. Joiners and variation selectors count only after ASCII: emoji and some
+ * scripts need them.
+ */
 export function* findOddCharacters(text: string): Generator<OddCharacter> {
-  // Not a constant of the module, so that a sidecar at rest does not load these tables of Unicode.
+  // Not a module-level constant, so that an idle sidecar does not load the Unicode tables.
   const odd =
     /(?![\t\n\r ]|(?<=\P{ASCII})(?:\u200C|\u200D|\p{Variation_Selector}))[\p{Cc}\p{Z}\p{Default_Ignorable_Code_Point}\uFFFD]/gu;
   for (const { 0: character, index } of text.matchAll(odd))
     yield { at: index, description: describe(character) };
 }
 
-/** `line 3 has ...` for the first odd character; undefined if there is none. `name` says of which text. */
+/**
+ * Describes the first suspicious character as `line 3 has ...`, or returns undefined if there is none. `name`
+ * identifies the input.
+ */
 export function describeFirstOdd(text: string, name?: string): string | undefined {
   const [first] = findOddCharacters(text);
   if (first === undefined) return undefined;
   return `line ${lineAt(text, first.at)}${name === undefined ? '' : ` of ${name}`} has ${first.description}`;
 }
 
-/** The same as the end of a message about a text that was not understood: `; line 3 has ...`, or ''. */
+/** Like `describeFirstOdd`, but returns a suffix for a parse error: `; line 3 has ...`, or ''. */
 export function oddCharacterHint(text: string, name?: string): string {
   if (isDer(text))
     return `; ${name ?? 'it'} is binary (DER or PKCS #12): convert it with openssl x509, openssl pkey or openssl pkcs12`;
@@ -61,7 +67,7 @@ export function oddCharacterHint(text: string, name?: string): string {
   return odd === undefined ? '' : `; ${odd}`;
 }
 
-/** The line of an index of the text, from 1. */
+/** Returns the 1-based line number of an offset. */
 export function lineAt(text: string, at: number): number {
   return text.slice(0, at).split(/\r\n?|\n/).length;
 }

@@ -6,8 +6,8 @@ const PLAIN = /^[\x20-\x7e]*$/;
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/gu;
 
 /**
- * The text without unprintable characters, at most `maxLength` UTF-16 units long and cut between characters; what was
- * cut ends in `…`. Text that is fine is returned as it is, without a copy.
+ * Removes unprintable characters and truncates to `maxLength` UTF-16 units at a character boundary, ending in `…` if
+ * truncated. A string that needs no change is returned without copying.
  */
 export function toPrintable(text: string, maxLength: number): string {
   if (text.length <= maxLength && PLAIN.test(text)) return text;

@@ -1,4 +1,4 @@
-// The one error type that crosses module boundaries. It has a code from a closed table, a message for people, and a
+// The one error type that crosses module boundaries. It has a code from a closed table, a human-readable message, and a
 // cause for logs only. A denied call is a result, not a Problem.
 
 /** What a code means for gRPC clients, for HTTP clients and for retries. */
@@ -44,8 +44,11 @@ export const PROBLEMS = {
 export type ProblemCode = keyof typeof PROBLEMS;
 
 /**
- * A failure that is reported outside the module. `message` may be shown to any caller, so it holds no secret and no
- * text of a prompt. `cause` is for logs only: it is neither serialised nor part of the message.
+ * A failure that is reported outside the module. `message` may be shown to any caller, so it must not contain secrets
+ * or prompt text. `cause` is for logs only: it is neither serialized nor part of the message.
+ *
+ * @example
+ * throw new Problem('UNAVAILABLE', `failed to read ${file}: check its permissions`, error);
  */
 export class Problem extends Error {
   readonly code: ProblemCode;

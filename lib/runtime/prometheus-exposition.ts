@@ -1,6 +1,6 @@
-// Our numbers as OpenTelemetry metric data, and that as Prometheus text. Only loaded by a scrape.
-// All metrics come from one MetricProducer instead of observable instruments: the reader's results are the same, but
-// the SDK keeps no second copy of every series.
+// Renders metrics in the Prometheus text format via OpenTelemetry. Only loaded by a scrape. All metrics come from one
+// MetricProducer instead of observable instruments: the reader's results are the same, but the SDK keeps no second copy
+// of every series.
 
 import { setImmediate } from 'node:timers/promises';
 import { PrometheusSerializer } from '@opentelemetry/exporter-prometheus';

@@ -4,8 +4,8 @@ import { createLineWriter, type LineWriter, type LineWriterOptions } from './lin
 
 export interface ReopeningWriter extends LineWriter {
   /**
-   * Later lines go to the file that has the name now, and earlier ones still reach the old file. Throws a Problem
-   * (INVALID) if it cannot be opened; all lines then go to the old file.
+   * Reopens the file by name. Lines already queued still go to the old file. Throws a Problem (INVALID) if the open
+   * fails, in which case the old file remains in use.
    */
   reopen(): void;
 }

@@ -1,4 +1,4 @@
-// The header `Retry-After` of a response.
+// Parses the `Retry-After` response header.
 
 /** Parses seconds or a date (RFC 9110, 10.2.3). Returns 0 if the value is absent, in the past or invalid. */
 export function parseRetryAfterMs(value: string | undefined, wallMs: number): number {

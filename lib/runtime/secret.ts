@@ -2,7 +2,7 @@
 
 import { inspect } from 'node:util';
 
-/** Stands for the value of a secret wherever it is shown. */
+/** The placeholder shown instead of a secret's value. */
 export const HIDDEN = '[secret]';
 
 /** Holds a value until `reveal` is called, which should be done only where it is used. */
@@ -13,7 +13,7 @@ export class Secret<T> {
     this.#value = value;
   }
 
-  /** The value itself. */
+  /** Returns the secret value. */
   reveal(): T {
     return this.#value;
   }

@@ -1,5 +1,5 @@
-// Parsers for the forms that a setting may take. Each has a name and a hint, which help, reference and error messages
-// all use. A quantity carries its unit in the text, and in the name of the parsed value.
+// Parsers for the types of setting values. Each has a name and a hint, which help, reference and error messages all
+// use. A quantity carries its unit in the text, and in the name of the parsed value.
 
 import { isIPv4, isIPv6 } from 'node:net';
 import { Secret } from './secret.ts';
@@ -12,13 +12,18 @@ type ParsedSetting<T> =
 export type SettingParser<T> = {
   /** The form's name as help shows it: DURATION, PORT. */
   readonly form: string;
-  /** How to write one, as a phrase with an example. */
+  /** Describes the expected format, with an example. */
   readonly hint: string;
   /** True when neither the text nor the value may be shown anywhere. */
   readonly secret: boolean;
-  /** What joins the values of a flag that is given several times; a comma if absent. */
+  /** The separator that joins the values of a repeated flag. Defaults to a comma. */
   readonly separator?: string;
-  /** Never throws. */
+  /**
+   * Parses a flag or variable value. Never throws.
+   *
+   * @example
+   * duration().parse('90s'); // { kind: 'valid', value: 90_000 }
+   */
   parse(text: string): ParsedSetting<T>;
 };
 
@@ -50,7 +55,7 @@ function valid<T>(value: T): { readonly kind: 'valid'; readonly value: T } {
 }
 
 /**
- * A duration as the Gateway API writes it (`250ms`, `90s`, `1h30m`), in whole milliseconds.
+ * A duration in Gateway API format (`250ms`, `90s`, `1h30m`), in whole milliseconds.
  * The upper bound defaults to a day: longer ones overflow a timer.
  */
 export function duration(minMs = 0, maxMs = DAY_MS): SettingParser<number> {
@@ -134,7 +139,7 @@ function parseHost(text: string): string | undefined {
     const address = text.slice(1, -1);
     return isIPv6(address) ? address : undefined;
   }
-  // Digits and dots that are no IPv4 address are a typing error, not a host name.
+  // A string of digits and dots that is not a valid IPv4 address is a typo, not a hostname.
   if (/^[\d.]*$/.test(text)) return isIPv4(text) ? text : undefined;
   return HOST_NAME.test(text) ? text : undefined;
 }
@@ -187,7 +192,7 @@ export function string(form = 'TEXT'): SettingParser<string> {
   return { form, hint, secret: false, parse };
 }
 
-/** One path for each time that the flag is given. A path may have commas, so line breaks separate them. */
+/** Parses one path per occurrence of the flag. Newlines separate them, because paths may contain commas. */
 export function paths(): SettingParser<readonly string[]> {
   const single = string('PATH');
   const separator = '\n';
@@ -203,7 +208,7 @@ export function longText(form: string, hint: string): SettingParser<string> {
   return { form, hint, secret: false, parse: valid };
 }
 
-/** One of a few words. */
+/** Parses one of a fixed set of values. */
 export function oneOf<const W extends string>(words: readonly W[]): SettingParser<W> {
   const hint = `one of ${words.join(', ')}`;
   const parse = (text: string): ParsedSetting<W> => {
@@ -213,7 +218,7 @@ export function oneOf<const W extends string>(words: readonly W[]): SettingParse
   return { form: words.join('|'), hint, secret: false, parse };
 }
 
-/** Any form whose text and value are never shown; a problem of the inner parser is not quoted either. */
+/** Wraps a parser so that its input, value and error messages are never shown. */
 export function secret<T>(inner: SettingParser<T>): SettingParser<Secret<T>> {
   const parse = (text: string): ParsedSetting<Secret<T>> => {
     const parsed = inner.parse(text);

@@ -7,20 +7,20 @@ import type { SettingParser } from './setting-parsers.ts';
 
 /** One setting, with a `flag`, an `env` or both. A secret should have no flag, because other users can read flags. */
 export type SettingRow<T> = {
-  /** With its dashes: `--hold-max`. */
+  /** The flag including its dashes, such as `--hold-max`. */
   readonly flag?: string;
-  /** The same in one letter: `-n`. */
+  /** The one-letter alias, such as `-n`. */
   readonly short?: string;
   /** Environment variable: `FLYBALL_HOLD_MAX`. */
   readonly env?: string;
   readonly parser: SettingParser<T>;
-  /** As a person would write it; absent = the setting may be unset. */
+  /** The default, as a user would type it. If omitted, the setting may be unset. */
   readonly default?: string;
-  /** One sentence. */
+  /** The help text, in one sentence. */
   readonly doc: string;
 };
 
-/** Rows by name, in the order in which help shows them. Write one `as const satisfies SettingsTable`. */
+/** Rows by name, in the order in which help shows them. Declare a table with `as const satisfies SettingsTable`. */
 export type SettingsTable = Readonly<Record<string, SettingRow<unknown>>>;
 
 type ValueOf<R> = R extends { readonly parser: SettingParser<infer T> }
@@ -36,22 +36,22 @@ export type SettingsOf<Table extends SettingsTable> = {
 
 type SettingSpeller = (form: string, text: string) => readonly string[];
 
-/** The end of the problem of an invalid text: the valid ones that it may have meant. '' if there are none. */
+/** Returns an error suffix that suggests valid alternatives to an invalid value, or '' if there are none. */
 export function describeFix(parser: SettingParser<unknown>, text: string, spell?: SettingSpeller): string {
   const spellings = parser.secret ? [] : (spell?.(parser.form, text) ?? []);
   const valid = new Set(spellings.filter((each) => parser.parse(each).kind === 'valid'));
   return valid.size === 0 ? '' : `; here write ${[...valid].join(' or ')}`;
 }
 
-/** Where texts come from: the command line and the environment; undefined = not given. */
+/** Supplies raw values from the command line and the environment. Undefined means not set. */
 export type SettingsSource = {
   readonly flag: { get(name: string): string | undefined };
   readonly env: { get(name: string): string | undefined };
-  /** What an invalid text of this form may have meant. */
+  /** Suggests corrections for an invalid value. */
   readonly spell?: SettingSpeller;
 };
 
-/** Where a value came from, for the line that a process writes at its start. Secrets show HIDDEN. */
+/** A setting's value and origin, for the startup log line. Secrets are shown as HIDDEN. */
 type SettingInUse = { readonly name: string; readonly origin: string; readonly text: string };
 
 export type ReadSettings<Table extends SettingsTable> =
@@ -66,7 +66,7 @@ export type ReadSettings<Table extends SettingsTable> =
 
 const MAX_SHOWN = 80;
 
-/** A token, a PEM block or a JSON object. As a path, it would be shown by the error that no such file exists. */
+/** Matches a token, PEM block or JSON object. If treated as a path, it would leak in the "no such file" error. */
 const FILE_CONTENT = /^\s*(?:(?:Bearer )?eyJ[\w-]{8,}\.eyJ[\w-]{4,}\.|-----BEGIN |\{\s*")/;
 
 /**
@@ -99,7 +99,7 @@ export function readSettings<const Table extends SettingsTable>(
     }
   }
   if (problems.length > 0) return { kind: 'invalid', problems };
-  // Each row put the value of its own parser, or undefined where it has no default, under its own name.
+  // The cast is safe: each row stored its parser's value (or undefined, without a default) under its own name.
   return { kind: 'valid', settings: values as SettingsOf<Table>, inUse };
 }
 

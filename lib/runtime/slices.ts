@@ -6,7 +6,7 @@ export type Steps<Result = void> = Generator<undefined, Result, undefined>;
 
 const SLICE_MS = 1;
 
-/** After so many slices work counts as long, and no longer keeps shorter work waiting. */
+/** After this many slices, work is classed as long and no longer delays shorter work. */
 const SHORT_SLICES = 32;
 
 type Paused = {
@@ -22,7 +22,7 @@ const long: Paused[] = [];
 let servedLast = long;
 let isScheduled = false;
 
-/** Does all steps now. */
+/** Runs all steps synchronously. */
 export function atOnce<Result>(steps: Steps<Result>): Result {
   for (;;) {
     const step = steps.next();

@@ -7,8 +7,8 @@
 import { attempt } from '../../core/common/attempt.ts';
 
 /**
- * The bytes that may pile up, not counting copies. A lower value would promote bodies that are still in transit. With
- * twice as much, the pile and those bodies trigger full collections.
+ * Maximum uncollected bytes, excluding copies. A lower value would promote bodies still in transit to the old
+ * generation. Twice this value, together with those bodies, would trigger full collections.
  */
 const MAX_UNCOLLECTED_BYTES = 4 * 2 ** 20;
 

@@ -1,16 +1,16 @@
-// Runs pieces of long work one after the other, each in steps, so that the event loop serves calls in between.
+// Runs long tasks sequentially, each in steps, so that the event loop serves calls in between.
 
 import { inSteps } from './in-steps.ts';
 
-/** Work begins in the order in which it was given. */
+/** A FIFO queue of stepwise tasks. */
 export class StepQueue {
-  /** The end of the last piece; undefined while there is no work. */
+  /** Settles when the last queued task finishes; undefined while the queue is idle. */
   #last: Promise<unknown> | undefined;
   #isClosed = false;
 
   /**
-   * If no other work is in progress, the first step runs at once. Resolves when the work is done, or has been dropped
-   * by `close`. Rejects with what a step throws; later work still runs.
+   * If no other work is in progress, the first step runs immediately. Resolves when the work is done, or has been
+   * dropped by `close`. Rejects with what a step throws; later work still runs.
    */
   run(steps: Generator<undefined, void>): Promise<void> {
     let isDone = false;
@@ -31,7 +31,7 @@ export class StepQueue {
     return done.then();
   }
 
-  /** Runs no further step. */
+  /** Stops the queue, dropping all remaining steps. */
   close(): void {
     this.#isClosed = true;
   }

@@ -1,10 +1,10 @@
-// Names the usual causes of a syntax error, where a parser would only say which token it did not expect.
+// Diagnoses common causes of syntax errors, where a parser would only report an unexpected token.
 
 import { lineAt, oddCharacterHint } from './odd-character.ts';
 
 type Slip = readonly [pattern: RegExp, description: string];
 
-/** What is pasted along with YAML and JSON, and is neither. */
+/** Copy-and-paste artifacts that are not valid YAML or JSON. */
 const PASTED: readonly Slip[] = [
   [/^```/m, 'a code fence of Markdown: remove the lines with ```'],
   [/^[ \t]*\/[/*]/m, 'a comment that begins with a slash: remove it'],
@@ -22,7 +22,7 @@ const OF_JSON: readonly Slip[] = [
   [/[“”]/, 'typographic quotes: write "'],
 ];
 
-/** For a text with a syntax error: its likely line, and what that line has. Undefined if no usual cause is found. */
+/** Returns the likely line and cause of a syntax error, or undefined if no common mistake is found. */
 export function findSlip(
   text: string,
   slips: readonly Slip[] = PASTED,
@@ -34,7 +34,7 @@ export function findSlip(
   return undefined;
 }
 
-/** The end of a message about a text that `JSON.parse` rejected with `error`, or ''. It quotes nothing of the text. */
+/** Returns a hint to append to a `JSON.parse` error message, or ''. It never quotes the input. */
 export function jsonHint(text: string, error: unknown): string {
   if (text.trim() === '') return '; it is empty';
   const odd = oddCharacterHint(text);

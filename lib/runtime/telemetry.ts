@@ -20,13 +20,13 @@ import { toPrintable } from './printable.ts';
 export class CounterSeries {
   value = 0;
 
-  /** Adds a finite amount above zero; anything else is ignored, because it would spoil the sum for ever. */
+  /** Adds a finite amount above zero; anything else is ignored, because it would permanently corrupt the sum. */
   add(amount: number): void {
     if (amount > 0 && amount < Number.POSITIVE_INFINITY) this.value += amount;
   }
 }
 
-/** `at` returns the same series for the same values: hot code keeps it. */
+/** `at` returns the same series for the same label values, so hot paths can cache it. */
 export interface Counter<L extends MetricLabels> {
   at(values: LabelValues<L>): CounterSeries;
 }
@@ -52,11 +52,11 @@ export interface Telemetry {
   gauge<L extends MetricLabels>(definition: GaugeDefinition<L>): Gauge<L>;
   histogram<L extends MetricLabels>(definition: HistogramDefinition<L>): Histogram<L>;
   /**
-   * Everything in the Prometheus text format 0.0.4. Scrapes that overlap share one result. Yields to other work
-   * between metrics, so that a full table does not block calls. Rejects only if the SDK cannot be loaded.
+   * Renders all metrics in the Prometheus text format 0.0.4. Scrapes that overlap share one result. Yields to other
+   * work between metrics, so that a full table does not block calls. Rejects only if the SDK cannot be loaded.
    */
   scrape(): Promise<string>;
-  /** The current metrics, except the one named `without`. Histograms are not copied, so read them at once. */
+  /** The current metrics, except the one named `without`. Histograms are not copied, so read them immediately. */
   snapshot(without?: string): MetricSnapshot[];
 }
 
@@ -119,7 +119,7 @@ function startAtZero<L extends MetricLabels>(
   definition: MetricDefinition,
   table: SeriesTable<L, unknown>,
 ): void {
-  // Without labels there is one series, whose values are the empty record whatever L is called.
+  // A metric without labels has a single series, keyed by the empty record regardless of L.
   if (Object.keys(definition.labels).length === 0) table.at({} as LabelValues<L>);
 }
 
@@ -157,8 +157,8 @@ const MAX_LABEL_VALUE = 128;
 // allocates nothing, so the hot path may do it for every call.
 
 /**
- * Series of type S by label values. The first `maxSeries` combinations get a series each; every later one shares
- * the series in which open labels say OTHER and closed labels keep their value.
+ * Series of type S by label values. The first `maxSeries` combinations get a series each; every later one shares the
+ * series in which open labels are set to OTHER and closed labels keep their value.
  */
 export class SeriesTable<L extends MetricLabels, S> {
   readonly #names: readonly (keyof L & string)[];
@@ -186,7 +186,7 @@ export class SeriesTable<L extends MetricLabels, S> {
     return node.series ?? this.#add(values);
   }
 
-  /** Every series with its labels, in the order in which they came. */
+  /** Returns every series with its labels, in creation order. */
   entries(): readonly { readonly labels: Readonly<Record<string, string>>; readonly series: S }[] {
     return this.#entries;
   }

@@ -1,13 +1,15 @@
 // Reads a text file as editors and shells save it: UTF-8 or UTF-16, with or without byte order marks, with any line
-// ends. Every file that a user gives to Flyball is decoded here.
-// No other encoding is guessed: a wrong guess would change a glob or a key without a message.
+// endings. Every user-supplied file is decoded here.
+// No other encoding is guessed: a wrong guess would silently change a glob or a key.
 
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 
 type TextEncoding = 'utf-8' | 'utf-16le' | 'utf-16be';
 
-/** The encoding by the first two bytes: a byte order mark, or the zero byte of an ASCII character in UTF-16. */
+/**
+ * Detects the encoding from the first two bytes: a byte order mark, or the zero byte of an ASCII character in UTF-16.
+ */
 export function encodingOf([first, second]: Uint8Array): TextEncoding {
   if (second === undefined || first === second) return 'utf-8';
   if (second === 0 || (first === 0xff && second === 0xfe)) return 'utf-16le';
@@ -15,8 +17,8 @@ export function encodingOf([first, second]: Uint8Array): TextEncoding {
 }
 
 /**
- * The characters of a file, with its byte order marks and line ends. Bytes that are no text become U+FFFD, which
- * `findOddCharacters` reports. Never throws.
+ * Decodes a file, preserving byte order marks and line endings. Invalid bytes become U+FFFD, which `findOddCharacters`
+ * reports. Never throws.
  */
 export function decodeText(bytes: Buffer): string {
   const encoding = encodingOf(bytes);
@@ -32,7 +34,7 @@ export function encodeText(text: string, encoding: TextEncoding): Buffer {
   return encoding === 'utf-16le' ? bytes : bytes.swap16();
 }
 
-/** Replaces a line end CR with LF, and removes the byte order marks that begin a line, as `cat` leaves them. */
+/** Converts bare CR line endings to LF, and removes byte order marks at the start of a line, as left by `cat`. */
 export function toPlainLines(text: string): string {
   return text.replace(/\r(?!\n)/g, '\n').replace(/(?<![^\n])\uFEFF+/g, '');
 }
@@ -42,12 +44,12 @@ export function toPlainText(text: string): string {
   return toPlainLines(text).replaceAll('\r\n', '\n');
 }
 
-/** The plain text of a file. Rejects with the system's error. */
+/** Reads, decodes and normalizes a text file. Rejects on file system errors. */
 export async function readTextFile(path: string): Promise<string> {
   return toPlainText(decodeText(await readFile(path)));
 }
 
-/** Like `readTextFile`. Throws the system's error. */
+/** Like `readTextFile`, but synchronous. Throws on file system errors. */
 export function readTextFileSync(path: string): string {
   return toPlainText(decodeText(readFileSync(path)));
 }

@@ -1,4 +1,4 @@
-// The keys of webhooks, and the setting that holds them.
+// Webhook signing keys and their setting parser.
 
 import type { SettingParser } from './setting-parsers.ts';
 

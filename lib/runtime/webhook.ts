@@ -1,4 +1,4 @@
-// Signs and posts one webhook message by Standard Webhooks 1.0: https://www.standardwebhooks.com
+// Signs and posts one webhook message according to Standard Webhooks 1.0: https://www.standardwebhooks.com
 
 import { createHmac } from 'node:crypto';
 import { sendRequest } from './outbound/client.ts';
@@ -8,7 +8,7 @@ import type { Egress } from './outbound/egress.ts';
 export type WebhookResult = {
   readonly isDelivered: boolean;
   readonly status: number;
-  /** The header `Retry-After` as it came. */
+  /** The raw `Retry-After` header. */
   readonly retryAfter?: string | undefined;
   readonly error?: unknown;
 };

@@ -1,4 +1,5 @@
-// Recognizes a full disk. It passes, unlike other faults of a state folder, and nothing may be loosened meanwhile.
+// Detects a full disk. Unlike other state folder failures it is transient, and enforcement must not be relaxed while it
+// lasts.
 
 import { randomUUID } from 'node:crypto';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,14 +18,17 @@ export class FullDisk extends Problem {
   }
 }
 
-/** True if the system's error says that the disk, or the user's quota, is full. */
+/** Whether the error indicates a full disk or an exceeded quota. */
 export function isOutOfSpace(error: unknown): boolean {
   const { code, errno } = (error ?? {}) as Partial<NodeJS.ErrnoException>; // Errors of node:fs carry them.
-  // Node has no code for a quota.
+  // Node has no error code string for EDQUOT.
   return code === 'ENOSPC' || errno === -constants.errno.EDQUOT;
 }
 
-/** True if the folder takes next to no more bytes, or no new file. It tries, because no count of free space shows a quota. */
+/**
+ * Whether the folder is nearly out of space or cannot accept a new file. Uses a test write, because free space figures
+ * do not reflect quotas.
+ */
 export function hasNoRoom(folder: string): boolean {
   const probe = join(folder, `room-${randomUUID()}.tmp`);
   try {

@@ -7,15 +7,15 @@ import { dirname } from 'node:path';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { makeFolder, makeFolderSync } from '../runtime/make-folder.ts';
 
-/** Some editors write one. */
+/** Some editors add a byte order mark. */
 const BYTE_ORDER_MARK = /^\uFEFF/;
 
 const OWNER_FILE_MODE = 0o600;
 
-/** `flush`: the text is on disk when the append has finished. */
+/** With `flush`, the data is synced to disk before the append completes. */
 type AppendOptions = { readonly flush: boolean };
 
-/** The values of a file's text, in order. Empty and damaged lines are skipped. */
+/** Parses JSON Lines, skipping empty and corrupt lines. */
 export function parseJsonLines(text: string): unknown[] {
   return text
     .split('\n')
@@ -23,7 +23,10 @@ export function parseJsonLines(text: string): unknown[] {
     .filter((value) => value !== undefined);
 }
 
-/** Appends text to a file. A missing file or folder is created for its owner only. Rejects with the system's error. */
+/**
+ * Appends text to a file. A missing file or folder is created with owner-only permissions. Rejects with the system's
+ * error.
+ */
 export async function appendLines(path: string, text: string, { flush }: AppendOptions): Promise<void> {
   await makeFolder(dirname(path));
   await appendFile(path, text, { mode: OWNER_FILE_MODE, flush });

@@ -27,7 +27,8 @@ export async function replaceFile(path: string, text: string): Promise<void> {
 }
 
 /**
- * Does the error mean that the file or its folder does not exist? A later write reports any problem with the folder.
+ * Whether the error means that the file or its folder does not exist. A later write reports any problem with the
+ * folder.
  */
 export function isMissing(error: unknown): boolean {
   return error instanceof Error && 'code' in error && (error.code === 'ENOENT' || error.code === 'ENOTDIR');

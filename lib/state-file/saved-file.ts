@@ -1,4 +1,5 @@
-// A file in the state folder that is written in the background. If updates come faster, only the newest is written.
+// A file in the state folder that is written in the background. If updates arrive faster than they can be written, only
+// the newest is written.
 
 import { readFile } from 'node:fs/promises';
 import type { Log } from '../runtime/log.ts';

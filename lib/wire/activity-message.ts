@@ -14,12 +14,12 @@ import { readJsonList } from './field.ts';
 
 const MOST = { entries: 1_000, bytes: 2 ** 18 };
 
-/** The most decisions of one agent. */
+/** Maximum decisions per agent. */
 export const MAX_DECISIONS = 50;
 
 /**
  * Encodes `Activity.agents`. The total of `decisions` is divided among the agents, and each keeps its newest. If there
- * are too many agents, those that have been idle longest are left out.
+ * are too many agents, those that have been idle longest are omitted.
  */
 export function toActivityText(all: readonly AgentActivity[], decisions: number): string {
   const lastMs = (each: AgentActivity): number => Math.max(each.lastAllowedMs, each.decisions[0]?.atMs ?? 0);

@@ -6,9 +6,9 @@ import type { Ask as AskMessage } from '../../proto/gen/flyball/v1/control_servi
 import { Problem } from '../runtime/problem.ts';
 import { readId, readList } from './field.ts';
 
-/** The most limits of one shard that one call may reserve. */
+/** Maximum limits per shard that one call may reserve. */
 const MAX_RULES = 64;
-/** The most characters in a rule id, which consists of Kubernetes names, key parts and a few words. */
+/** Maximum length of a rule id, which consists of Kubernetes names, key parts and a few words. */
 const MAX_RULE_ID = 1_024;
 
 /** Validates the rule ids of one shard. Throws a Problem (INVALID, TOO_LARGE). */
@@ -18,7 +18,7 @@ export function readRules(field: string, ids: readonly string[]): readonly strin
   throw new Problem('INVALID', `${field} is empty, or has ids of more than ${MAX_RULE_ID} characters`);
 }
 
-/** The fields of an `Ask` that name buckets. */
+/** The fields of an `Ask` that identify buckets. */
 export function toBucketFields(call: SharedCall, rules: readonly string[]) {
   return { ...call, keys: call.keys ?? {}, rules: [...rules] };
 }

@@ -22,8 +22,8 @@ export const CHANNEL_OPTIONS = {
 };
 
 /**
- * Reads the certificates for a connection to `host`. Throws a Problem (INVALID) for an unusable file; `describe` gives
- * its message if they are no certificates and key.
+ * Reads the certificates for a connection to `host`. Throws a Problem (INVALID) for an unusable file; `describe` builds
+ * the message for invalid certificates or keys.
  */
 export async function readCertificates(
   paths: readonly [ca: string | undefined, cert: string | undefined, key: string | undefined],
@@ -44,7 +44,7 @@ export async function readCertificates(
   }
 }
 
-/** Null without a path. Throws a Problem (INVALID). */
+/** Reads a credential file, or returns null if there is no path. Throws a Problem (INVALID). */
 export async function readCredential(path: string | undefined): Promise<Buffer | null> {
   if (path === undefined) return null;
   try {

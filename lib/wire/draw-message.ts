@@ -1,4 +1,4 @@
-// Converts the messages between a cluster and its hub. Their fields have the names of chunk-messages.ts.
+// Converts the messages between a cluster and its hub. Field names match those in chunk-messages.ts.
 
 import { parseBucketName } from '../../core/budgets/budget-name.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
@@ -15,15 +15,15 @@ import { readId, readList, readWhole } from './field.ts';
 /** Several times the longest name that a call can have. */
 const MAX_NAME = 16_384;
 
-/** Every draw fits. One that did not would be sent again for ever. */
+/** Large enough for any draw request. An oversized one would be retried forever. */
 export const MAX_DRAW_BYTES = MOST_CHUNKS * 4 * MAX_NAME;
 
-/** Encodes a report or an answer. */
+/** Encodes a report or a reply. */
 export function toChunkMessage<Part extends { readonly name: BucketName }>({ name, ...rest }: Part) {
   return { ...rest, name: { ...name, key: [...name.key] } };
 }
 
-/** Throws a Problem (INVALID, TOO_LARGE) that names the first wrong field. */
+/** Throws a Problem (INVALID, TOO_LARGE) that names the first invalid field. */
 export function readDraw({ shard, session, isComplete, chunks }: DrawRequest): Draw {
   const reports = readList('chunks', chunks, MOST_CHUNKS).map((chunk) => ({
     ...readChunk(chunk),
@@ -32,7 +32,7 @@ export function readDraw({ shard, session, isComplete, chunks }: DrawRequest): D
   return { shard, session, isComplete, chunks: reports };
 }
 
-/** Throws a Problem (INVALID) that names the first wrong field. */
+/** Throws a Problem (INVALID) that names the first invalid field. */
 export function readDrawReply({ session, chunks }: DrawResponse): DrawReply {
   const answers = chunks.map((chunk) => ({
     ...readChunk(chunk),
@@ -43,12 +43,12 @@ export function readDrawReply({ session, chunks }: DrawResponse): DrawReply {
   return { session, chunks: answers };
 }
 
-/** A hub of a later version may have more reasons. */
+/** A newer hub may send reasons that this version does not recognize. */
 function readRefusal(text: string): NonNullable<ChunkAnswer['refusal']> {
   return text === 'period' || text === 'overflow' ? text : 'unknown';
 }
 
-/** What reports and answers have in common. */
+/** Decodes the fields common to reports and replies. */
 function readChunk(chunk: (DrawRequest | DrawResponse)['chunks'][number]) {
   const name = parseBucketName(chunk.name);
   if (name === undefined || JSON.stringify(name).length > MAX_NAME)

@@ -5,27 +5,27 @@ import { toAmount } from '../../core/call/cost.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { Problem } from '../runtime/problem.ts';
 
-/** A whole number from `least` to 2^53 - 1. Throws a Problem (INVALID). */
+/** Validates an integer from `least` to 2^53 - 1. Throws a Problem (INVALID). */
 export function readWhole(field: string, value: bigint | number, least = 0): number {
   const whole = Number(value);
   if (Number.isSafeInteger(whole) && whole >= least) return whole;
   throw new Problem('INVALID', `${field} is no whole number from ${least} to 2^53 - 1`);
 }
 
-/** An amount of a unit, rounded up. Throws a Problem (INVALID). */
+/** Validates an amount and rounds it up. Throws a Problem (INVALID). */
 export function readAmount(field: string, value: number): number {
   const amount = toAmount(value, -1);
   if (amount >= 0) return amount;
   throw new Problem('INVALID', `${field} is negative or no number`);
 }
 
-/** A value that can go into a bucket key. Throws a Problem (INVALID). */
+/** Validates a value for use in a bucket key. Throws a Problem (INVALID). */
 export function readId(field: string, text: string): string {
   if (CLEAN_ID.test(text)) return text;
   throw new Problem('INVALID', `${field} is empty, has control characters or more than 256`);
 }
 
-/** A list of at most `most` entries. Throws a Problem (TOO_LARGE). */
+/** Checks that a list has at most `most` entries. Throws a Problem (TOO_LARGE). */
 export function readList<T>(field: string, list: readonly T[], most: number): readonly T[] {
   if (list.length <= most) return list;
   throw new Problem('TOO_LARGE', `${field} has ${list.length} entries; send at most ${most} in one message`);

@@ -17,7 +17,7 @@ export type PodLabels = { readonly pod: VersionedLabels; readonly namespace: Ver
 /** `LabelsApplied` of control_service.proto. */
 export type AppliedLabels = { readonly digest: string; readonly changedAtMs: number };
 
-/** Identifies labels, in whatever order their keys are. */
+/** Returns a digest of the labels that is independent of key order. */
 export function digestOfLabels({ labels, namespaceLabels }: Selectable): string {
   const toLine = (set: LabelSet): string =>
     Object.entries(set)
@@ -31,7 +31,7 @@ export function toAppliedMessage(applied: AppliedLabels): MessageInitShape<typeo
   return { digest: applied.digest, changedAtMs: BigInt(applied.changedAtMs) };
 }
 
-/** Throws a Problem (INVALID) that names the wrong field. */
+/** Throws a Problem (INVALID) that names the invalid field. */
 export function readAppliedLabels({ digest, changedAtMs }: LabelsApplied): AppliedLabels {
   if (!/^[0-9a-f]{64}$/.test(digest)) throw new Problem('INVALID', 'labels_applied.digest is no SHA-256');
   return { digest, changedAtMs: readWhole('labels_applied.changed_at_ms', changedAtMs) };

@@ -14,7 +14,7 @@ export const PAST_MEMORY_MS = 600_000;
 /** A connection to an upstream that bypasses the sidecar. */
 export type Sighting = {
   readonly upstream: string;
-  /** Includes the port. */
+  /** The address, including the port. */
   readonly address: string;
 };
 
@@ -22,15 +22,15 @@ export type Sighting = {
 export type PodTraffic = {
   /** Increases with every change. */
   readonly changedAtMs: number;
-  /** A certain bypass: only the upstream is at that address. */
+  /** A definite bypass: only the upstream is at that address. */
   readonly past?: Sighting;
   /** A possible bypass: other sites may share that address. */
   readonly mayGoPast?: Sighting;
-  /** When the sidecar first started in the pod. Left out once it has received a call. */
+  /** When the sidecar first started in the pod. Omitted once it has received a call. */
   readonly unusedSinceMs?: number;
 };
 
-/** The most characters in a name or an address. Both are stored in etcd for every sidecar. */
+/** Maximum length of a name or an address. Both are stored in etcd for every sidecar. */
 const MAX_TEXT = 64;
 
 export function toTrafficMessage({
@@ -41,7 +41,7 @@ export function toTrafficMessage({
   return { ...sightings, changedAtMs: BigInt(changedAtMs), unusedSinceMs: BigInt(unusedSinceMs) };
 }
 
-/** Throws a Problem (INVALID) that names the wrong field. */
+/** Throws a Problem (INVALID) that names the invalid field. */
 export function readTraffic(message: PodTrafficMessage): PodTraffic {
   const { past, mayGoPast } = message;
   const unusedSinceMs = readWhole('pod_traffic.unused_since_ms', message.unusedSinceMs);

@@ -8,13 +8,13 @@ import { readWhole } from './field.ts';
 
 /** All policies that are active together. */
 export type PolicyRevision = {
-  /** Ascending, from 1. */
+  /** The revision number, which starts at 1 and increases. */
   readonly revision: number;
   /** One JSON text per resource. */
   readonly documents: readonly string[];
 };
 
-/** The largest message to a sidecar. It fits thousands of policies. */
+/** Maximum size of a message to a sidecar, enough for thousands of policies. */
 export const MAX_RESPONSE_BYTES = 16 * 2 ** 20;
 
 /** The overhead of a message, and of each document in it. */
@@ -24,7 +24,7 @@ const DOCUMENT_FRAME_BYTES = 8;
 /** The largest total size of the documents of one revision, measured by `sizeOf`. */
 export const MAX_POLICIES_BYTES = MAX_RESPONSE_BYTES - FRAME_BYTES;
 
-/** Bytes that a document takes in a message. */
+/** Returns the encoded size of a document in bytes. */
 export function sizeOf(document: string): number {
   return Buffer.byteLength(document) + DOCUMENT_FRAME_BYTES;
 }

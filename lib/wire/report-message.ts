@@ -59,13 +59,15 @@ import {
   toSlotReportMessage,
 } from './share-message.ts';
 
-/** The largest message from a sidecar. Every report within REPORT_BOUNDS fits. */
+/** Maximum size of a message from a sidecar. Every report within REPORT_BOUNDS fits. */
 export const MAX_REQUEST_BYTES = 2 ** 19;
 
-/** The most fields in one message from a sidecar: all entries of a full report, plus a margin. */
+/** Maximum number of fields in one message from a sidecar: all entries of a full report, plus a margin. */
 const MAX_FIELDS = 4_096;
 
-/** The index of a cost on the wire is `unit + COST_BLOCK * strength`, so that adding a unit moves no other. */
+/**
+ * The index of a cost on the wire is `unit + COST_BLOCK * strength`, so that adding a unit does not shift the others.
+ */
 const COST_BLOCK = 32;
 
 /** Encodes a report. */
@@ -299,7 +301,7 @@ function readTopUp({ id, usedSoFar, held }: AskTopUp): ReserveTopUp {
   };
 }
 
-/** NaN stands for the reserved amount. */
+/** NaN means the reserved amount. */
 function readUsed(field: string, amount: number): number {
   return Number.isNaN(amount) ? amount : readAmount(field, amount);
 }

@@ -42,7 +42,7 @@ type Handler<Kind, Request, Response> = Kind extends 'bidi_streaming'
     ? handleServerStreamingCall<Request, Response>
     : handleUnaryCall<Request, Response>;
 
-/** Serves a service whose methods are unary, stream their answers, or stream both ways. */
+/** Serves a service whose methods are unary, server-streaming or bidirectional. */
 export function addService<Service extends DescService>(
   server: Server,
   service: Service,
@@ -113,7 +113,7 @@ function decode<Schema extends DescMessage>(schema: Schema, bytes: Buffer): Rece
 }
 
 /**
- * An invalid message is the caller's error. grpc-js would answer INTERNAL if a deserializer threw, and UNIMPLEMENTED if
+ * An invalid message is the caller's error. grpc-js would return INTERNAL if a deserializer threw, and UNIMPLEMENTED if
  * it returned undefined.
  */
 function tryRead<Schema extends DescMessage>(

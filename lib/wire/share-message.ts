@@ -1,4 +1,4 @@
-// Converts the reports and answers about shares and allowances to and from their protobuf messages.
+// Converts the reports and replies about shares and allowances to and from their protobuf messages.
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import {
@@ -52,7 +52,7 @@ export function toShareReportMessage(report: ShareReport): MessageInitShape<type
   };
 }
 
-/** Throws a Problem (INVALID) that names the first wrong field. */
+/** Throws a Problem (INVALID) that names the first invalid field. */
 export function readShareReport(message: ReportMessage): ShareReport {
   const { call } = message;
   return {
@@ -86,7 +86,7 @@ export function readShareReport(message: ReportMessage): ShareReport {
   };
 }
 
-/** Encodes an owner's answer about one share. */
+/** Encodes an owner's reply about one share. */
 export function toShareMessage(share: ShareAnswer): MessageInitShape<typeof ShareSchema> {
   return {
     bucket: BigInt(share.bucket),
@@ -106,7 +106,7 @@ export function toShareMessage(share: ShareAnswer): MessageInitShape<typeof Shar
   };
 }
 
-/** Throws a Problem (INVALID) that names the first wrong field. */
+/** Throws a Problem (INVALID) that names the first invalid field. */
 export function readShare(message: Share): ShareAnswer {
   return {
     bucket: readWhole('shares.bucket', message.bucket),
@@ -142,7 +142,7 @@ export function toSlotReportMessage(report: SlotReport): MessageInitShape<typeof
   };
 }
 
-/** Throws a Problem (INVALID) that names the first wrong field. */
+/** Throws a Problem (INVALID) that names the first invalid field. */
 export function readSlotReport(message: ReportMessage): SlotReport {
   const { bucket, of, seq, acked, leasedTotal, returned, level, largest, isOver } = readShareReport(message);
   const held = leasedTotal - returned;
@@ -151,7 +151,7 @@ export function readSlotReport(message: ReportMessage): SlotReport {
   return { bucket, of, seq, acked, leasedTotal, returned, level, largest, isOver };
 }
 
-/** Encodes an owner's answer about a share of slots. */
+/** Encodes an owner's reply about a share of slots. */
 export function toSlotAnswerMessage(answer: SlotAnswer): MessageInitShape<typeof ShareSchema> {
   return {
     bucket: BigInt(answer.bucket),
@@ -163,7 +163,7 @@ export function toSlotAnswerMessage(answer: SlotAnswer): MessageInitShape<typeof
   };
 }
 
-/** Throws a Problem (INVALID) that names the first wrong field. */
+/** Throws a Problem (INVALID) that names the first invalid field. */
 export function readSlotAnswer(message: Share): SlotAnswer {
   const { bucket, number, asOf, leasedTotal, share, elsewhere } = readShare(message);
   return { bucket, number, asOf, leasedTotal, share, elsewhere };
@@ -184,7 +184,7 @@ export function toEqualAllowanceReportMessage(
   };
 }
 
-/** Throws a Problem (INVALID) that names the first wrong field. */
+/** Throws a Problem (INVALID) that names the first invalid field. */
 export function readEqualAllowanceReport(message: EqualPartReportMessage): EqualAllowanceReport {
   return {
     rule: readRules('equal_parts.rule', [message.rule])[0] ?? '',
@@ -197,7 +197,7 @@ export function readEqualAllowanceReport(message: EqualPartReportMessage): Equal
   };
 }
 
-/** Encodes an owner's answer about an equal allowance. */
+/** Encodes an owner's reply about an equal allowance. */
 export function toEqualAllowanceMessage(
   answer: EqualAllowanceAnswer,
 ): MessageInitShape<typeof EqualPartSchema> {
@@ -212,7 +212,7 @@ export function toEqualAllowanceMessage(
   };
 }
 
-/** Throws a Problem (INVALID) that names the first wrong field. */
+/** Throws a Problem (INVALID) that names the first invalid field. */
 export function readEqualAllowance(message: EqualPart): EqualAllowanceAnswer {
   return {
     rule: message.rule,

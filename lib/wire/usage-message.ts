@@ -21,10 +21,10 @@ import { readJsonList, readWhole } from './field.ts';
 export const MAX_REPORT_ROWS = 1_000;
 const MAX_REPORT_BYTES = 2 ** 18;
 
-/** The rows that are processed between two pauses. */
+/** Rows to process before yielding. */
 const STEP_ROWS = 500;
 
-/** A sidecar's sums keep their hours if it is disconnected for at most this long. */
+/** Maximum disconnection time for which a sidecar's usage is still attributed to its original hours. */
 export const MAX_AGE_MS = 7 * DAY_MS;
 
 /** A row on the wire is its hour, then NAMED, COUNTED, CUSTOM_COLUMNS and CACHE_AMOUNTS. The namespace is not sent. */
@@ -86,13 +86,13 @@ function toRow(sum: HourSum): (string | number)[] {
   ];
 }
 
-/** Throws a Problem (INVALID, TOO_LARGE) that names the wrong field. */
+/** Throws a Problem (INVALID, TOO_LARGE) that names the invalid field. */
 export function readUsage({ seq, sums }: UsageMessage): ReceivedUsage {
   const rows = readJsonList('usage.sums', sums, { entries: MAX_REPORT_ROWS, bytes: MAX_REPORT_BYTES });
   return { seq: readWhole('usage.seq', seq, 1), sums: rows.map(readRow) };
 }
 
-/** Ignores values that a later version appends to the row. An earlier one's may end after `spendMicros`. */
+/** Ignores values that a later version appends to the row. Rows from earlier versions may end after `spendMicros`. */
 function readRow(row: unknown): HourSum {
   const values: readonly unknown[] = Array.isArray(row) ? row : [];
   const whole = (at: number, name: string): number =>

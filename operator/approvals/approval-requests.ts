@@ -17,10 +17,10 @@ import { parseJsonMap } from '../store/json-map.ts';
 
 const CLAIM = /^[\w-]{16,64}$/;
 
-/** The size limit of a question. All questions of a namespace must fit one write to etcd. */
+/** The maximum size of an approval request. All requests in a namespace must fit in one etcd write. */
 const MAX_QUESTION_BYTES = 6_000;
 
-/** Never rejects. */
+/** Handles one approval request from a sidecar. Never rejects. */
 export async function answerApprovalRequest(
   service: ApprovalService,
   namespace: string,

@@ -1,7 +1,7 @@
 // The requests for approval of a control plane, in etcd below /flyball/v1/approvals/:
 //
-//   books/NAMESPACE                    the requests of one namespace; without one, those about budgets of the cluster
-//   answers/001798222092000-3f9a1c2e07 one answer, by its time and request. Written once, together with its book.
+//   books/NAMESPACE                    the requests of one namespace; an empty name is for cluster-wide budgets
+//   answers/001798222092000-3f9a1c2e07 one verdict, by time and request id. Written once, with its books/ entry.
 
 import type { Approval } from '../../core/approvals/approval.ts';
 import { type ApprovalList, type ApprovalStep, withoutEnded } from '../../core/approvals/approval-list.ts';
@@ -15,15 +15,15 @@ import { isAsRead, KEY_PREFIX, type Store, type StoreChange, type StoreEntry } f
 export const BOOKS = `${KEY_PREFIX}v1/approvals/books/`;
 export const ANSWERS = `${KEY_PREFIX}v1/approvals/answers/`;
 
-/** Ends each name, so that none is the prefix of another. */
+/** Terminates each name, so that no key is a prefix of another. */
 const END = '/';
 
 export class EtcdApprovalStore implements ApprovalStore {
   readonly #store: Store;
   #recent = new Map<string, { readonly revision: number; readonly list: ApprovalList }>();
   /**
-   * The last pending update of each book. Updates run in sequence, because concurrent ones would only conflict and
-   * retry.
+   * The last pending update of each namespace's record. Updates are serialized, because concurrent ones would only
+   * conflict and retry.
    */
   readonly #steps = new Map<string, Promise<unknown>>();
 
@@ -48,7 +48,7 @@ export class EtcdApprovalStore implements ApprovalStore {
     return this.#recent.get(name)?.list ?? [];
   }
 
-  /** The open requests as the watch last saw them, each with the name of its book. */
+  /** Returns the open requests from the watch cache, each with the name of the record that holds it. */
   open(wallMs: number): [string, Approval][] {
     return [...this.#recent].flatMap(([name, { list }]) =>
       withoutEnded(list, wallMs)
@@ -76,7 +76,7 @@ export class EtcdApprovalStore implements ApprovalStore {
     return parseApprovals(entries.map(({ value }) => parseJsonMap(value)));
   }
 
-  /** Deletes requests that have ended, and with them their arguments. */
+  /** Deletes finished requests, including their call arguments. */
   async sweep(wallMs: number): Promise<void> {
     for (const [name, { list }] of this.#recent)
       if (withoutEnded(list, wallMs) !== list)
@@ -103,8 +103,8 @@ export class EtcdApprovalStore implements ApprovalStore {
 }
 
 /**
- * An approved amount is queued in the same write as the answer. An answer cannot be repeated, so its effect must not
- * depend on this replica staying alive.
+ * An approved top-up is queued in the same write as the verdict. A verdict cannot be resubmitted, so its effect must
+ * not depend on this replica staying alive.
  */
 function toChanges(answered: Approval): StoreChange[] {
   const { answeredMs, id, state } = answered;

@@ -17,7 +17,7 @@ export type NotifierParts = {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: ControlMetrics;
-  /** True at the one replica that sends. */
+  /** Whether this replica is the one that sends notifications. */
   isResponsible(): boolean;
 };
 
@@ -34,7 +34,7 @@ export class Notifier {
   readonly #egress = egressFromEnv(process.env);
   readonly #timer: NodeJS.Timeout;
   readonly #closed = new AbortController();
-  /** By request id: the time of the next attempt, and the current backoff. */
+  /** Keyed by request id: the time of the next attempt, and the current backoff. */
   #attempts = new Map<string, { readonly nextMs: number; readonly pauseMs: number }>();
   #sending = 0;
 

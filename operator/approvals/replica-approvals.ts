@@ -1,4 +1,4 @@
-// Wires up approvals at a replica: the stored requests, the webhook, and the port for signed answers.
+// Wires up approvals at a replica: the stored requests, the webhook, and the port for signed verdicts.
 
 import type { IncomingMessage, Server } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -27,7 +27,7 @@ export type ApprovalParts = Pick<KeeperParts, 'budgets' | 'onAdminEvent'> & {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: ControlMetrics;
-  /** True at the one replica that sends the webhooks. */
+  /** Whether this replica is the one that sends webhooks. */
   isResponsible(): boolean;
 };
 
@@ -58,7 +58,7 @@ export class ReplicaApprovals {
     this.keeper = new ApprovalKeeper({ ...parts, store: this.#store, answered });
   }
 
-  /** Resolves to the port for signed answers, if there is one. Rejects with a Problem for invalid settings. */
+  /** Resolves to the port for signed verdicts, if there is one. Rejects with a Problem for invalid settings. */
   start(settings: WebhookSettings, lifecycle: Lifecycle): Promise<number | undefined> {
     const { clock, log, metrics } = this.#parts;
     const store = this.#store;
@@ -103,7 +103,7 @@ export class ReplicaApprovals {
   }
 }
 
-// The HTTP server for signed answers to approval requests. Only the first answer counts, so a replay changes nothing.
+// The HTTP server for signed verdicts on approval requests. Only the first verdict counts, so a replay changes nothing.
 
 /** Creates the server without listening. */
 function createAnswerServer(parts: Parts): Server {

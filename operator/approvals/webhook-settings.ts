@@ -1,4 +1,4 @@
-// The settings of the webhook for approvals.
+// Settings for the approval webhook.
 
 import { hostPort, string, url } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';

@@ -16,7 +16,7 @@ export type BackupEntry = Omit<StoreEntry, 'createRevision'>;
 
 /** All keys at one revision. */
 export type Backup = {
-  /** By the wall clock. The backup has every write before this time. */
+  /** Wall-clock time of the backup. It contains every write before this time. */
   readonly takenMs: number;
   readonly entries: readonly BackupEntry[];
 };
@@ -27,8 +27,8 @@ const FORMAT = 'flyball-backup/1';
 export const RESTORE_HOLDER = 'unfinished-restore';
 
 /**
- * The keys of running replicas; open approval requests, whose answers could otherwise be used twice; and which clusters
- * have reported to a hub, so that it awaits all again.
+ * Keys that are not restored: those of running replicas; open approval requests, whose verdicts could otherwise be used
+ * twice; and the list of clusters that have reported to a hub, so that the hub waits for all of them again.
  */
 const TRANSIENT = [
   CLUSTER_PREFIX,
@@ -45,8 +45,8 @@ export function isTransient(key: string): boolean {
 }
 
 /**
- * Works while replicas run. Rejects with the Problems of the store, with CONFLICT during a restore, and with NOT_FOUND if
- * no policy was ever published.
+ * Takes a backup; replicas may keep running. Rejects with the store's error, with CONFLICT during a restore, and with
+ * NOT_FOUND if no policy was ever published.
  */
 export async function takeBackup(store: Pick<Store, 'read'>, takenMs: number): Promise<Backup> {
   const reading = await store.read(KEY_PREFIX);

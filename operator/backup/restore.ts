@@ -39,11 +39,11 @@ export type RestoreOptions = {
   readonly spentPercent: number;
   /** The actor, for the audit log. */
   readonly by: string;
-  /** The longest wait for stopped replicas to be unlisted; by default longer than their leases. */
+  /** How long to wait for stopped replicas to leave the member list. The default exceeds their lease TTL. */
   readonly patienceMs?: number;
 };
 
-/** `budgetKeys`: how many buckets of budgets were charged. */
+/** `budgetKeys` is the number of budget buckets that were charged. */
 export type Restored = { readonly entry: AuditEntry; readonly budgetKeys: number };
 
 const PATIENCE_MS = 15_000;
@@ -56,10 +56,10 @@ const POLL_MS = 250;
 const EPOCHS_PER_MS = 1_000;
 const MS_PER_REVISION = 10;
 
-/** Writes changes in one step, and resolves to its revision. */
+/** Writes changes in one transaction and resolves to its revision. */
 type Write = (changes: readonly StoreChange[]) => Promise<number>;
 
-/** These keys may be very many, and the order of their revisions does not matter. */
+/** There can be many of these keys, and the order of their revisions does not matter. */
 const UNORDERED = ['use/', 'registry/', 'tasks/', 'task-results/', 'late/'].map(
   (name) => `${KEY_PREFIX}v1/${name}`,
 );
@@ -86,7 +86,7 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
   for (let shard = 0; shard < SHARDS; shard++) {
     const wallMs = Math.floor(clock.wallMs());
     const table = new UseTable(store, { shard, epoch });
-    // This also deletes what an owner handed over, which is outdated.
+    // This also deletes the previous owner's handover state, which is stale.
     const { saved } = await table.load(wallMs);
     const { rules } = planShard(policies, shard, registry.head.revision);
     const records = rules.flatMap((rule) => toRestoredUsage(rule, saved, spentPercent, wallMs));
@@ -97,7 +97,7 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
   const entry = toGapEntry(registry, options);
   await write([
     ...toNewest(entry, registry.head.policies),
-    // Links to the page that were revoked since must not open it again.
+    // Web UI links that were revoked after the backup must stay revoked.
     { kind: 'put', key: SALT_KEY, value: randomUUID() },
     toRecoveryStart(clock.wallMs()),
     // The data now belongs to the installation that starts next, which may be in a new cluster.
@@ -127,7 +127,7 @@ async function untilStopped({ store, clock, patienceMs = PATIENCE_MS }: RestoreO
 
 function toReadable({ entries }: Backup): Pick<Store, 'read'> {
   const byKey = new Map(entries.map((entry) => [entry.key, { ...entry, createRevision: 0 }]));
-  // The reader asks for whole keys.
+  // The reader only looks up exact keys, not prefixes.
   return { read: async (key) => ({ revision: 0, entries: [byKey.get(key) ?? []].flat() }) };
 }
 
@@ -149,7 +149,7 @@ function toPolicies({ policies: { documents } }: RegistryReading): Policy[] {
   return parseDocuments(documents, () => new Problem('INVALID', message));
 }
 
-/** Takes every claim. Resolves to their common epoch. */
+/** Acquires every claim. Resolves to their common epoch. */
 async function takeClaims(store: Store, cluster: Reading, wallMs: number): Promise<number> {
   const keys = CLAIMS.map(claimKey);
   const entries = new Map(cluster.entries.map((entry) => [entry.key, entry]));
@@ -197,7 +197,7 @@ function toGapEntry({ head, policies }: RegistryReading, options: RestoreOptions
   };
 }
 
-/** Leaves transient keys alone. Rejects with the Problems of the store and of `write`; it is safe to retry. */
+/** Writes the backup to the store, skipping transient keys. Rejects if the store or `write` fails; safe to retry. */
 async function loadBackup(store: Pick<Store, 'read'>, write: Write, { entries }: Backup): Promise<void> {
   const old = (await store.read(KEY_PREFIX)).entries.filter(({ key }) => !isTransient(key));
   for (const part of toWriteParts(old.map(({ key }) => ({ kind: 'delete', key })))) await write(part);

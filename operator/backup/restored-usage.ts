@@ -56,7 +56,7 @@ export function toRestoredUsage(
   });
 }
 
-/** Adds what may have been spent and leased since the backup, as far as the budget has room. */
+/** Adds the amount that may have been spent or leased since the backup, capped at the remaining budget. */
 function withGap(
   record: UseRecord,
   {

@@ -1,4 +1,4 @@
-// Extra amounts and resets at a control plane, in etcd below /flyball/v1/budgets/:
+// Top-ups and resets in a control plane, in etcd below /flyball/v1/budgets/:
 //
 //   asked/ID        a pending change. Any replica writes it, and the budget's owner applies it.
 //   acts/ID         the change and its result. Written by that owner, once the budget is saved.
@@ -42,7 +42,7 @@ export function toPendingWrite(action: BudgetAction): StoreChange {
   return { kind: 'put', key: PENDING_PREFIX + action.id, value: JSON.stringify(action) };
 }
 
-/** Every method rejects with the Problems of the store. */
+/** Every method rejects if the store operation fails. */
 export class BudgetRegister {
   readonly #store: Store;
   readonly #clock: Clock;
@@ -57,8 +57,8 @@ export class BudgetRegister {
    * `pending` or a rejection, the change may still be applied.
    */
   async act(given: BudgetAction): Promise<BudgetResult> {
-    // Clamp the time. Once a budget key drops an action, all older acts count as expired: a future act would expire every
-    // one.
+    // Clamp the time. Once a budget key drops an action, all older actions count as expired: a future timestamp would
+    // expire all of them.
     const action = { ...given, atMs: Math.min(given.atMs, Math.floor(this.#clock.wallMs())) };
     const [pendingKey, actionKey] = [PENDING_PREFIX + action.id, ACTIONS_PREFIX + action.id];
     const untilMs = this.#clock.nowMs() + WAIT_MS;
@@ -79,7 +79,7 @@ export class BudgetRegister {
     return { outcome: 'pending' };
   }
 
-  /** Every action that was done and every write-off, the oldest first. */
+  /** Returns all applied changes and write-offs, oldest first. */
   async history(): Promise<HistoryRecord[]> {
     const readings = await Promise.all([
       this.#store.read(ACTIONS_PREFIX),
@@ -107,7 +107,10 @@ export class BudgetRegister {
     return pending;
   }
 
-  /** Records the result of a pending change. False if `fence` does not hold, or another replica recorded it first. */
+  /**
+   * Records the result of a pending change. Returns false if `fence` does not hold, or another replica recorded it
+   * first.
+   */
   async answer(
     { act: action, entry }: PendingAction,
     result: BudgetResult,

@@ -13,7 +13,7 @@ export type BudgetWorkerOptions = AdminListener & {
   readonly register: BudgetRegister;
   readonly log: Log;
   readonly metrics: Pick<ControlMetrics, 'budgetActs'>;
-  /** Undefined if this replica does not own the shard. */
+  /** Returns the shard, or undefined if this replica does not own it. */
   ownedShard(shard: number): Pick<OwnedShard, 'epoch' | 'changeBudget'> | undefined;
 };
 

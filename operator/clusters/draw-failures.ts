@@ -1,10 +1,11 @@
-// Tracks which shards fail to draw from the hub, so that a cut link is reported while the chunks still last.
+// Tracks which shards fail to lease budget from the hub, so that an outage is reported before the current leases run
+// out.
 
-/** The shards of one replica whose draws keep failing. */
+/** The shards of one replica whose lease requests to the hub keep failing. */
 export type HubOutage = {
-  /** Ascending. */
+  /** Shard numbers in ascending order. */
   readonly shards: readonly number[];
-  /** The time between the first and the latest failed draw, for the shard that has failed longest. */
+  /** The time between the first and the latest failed request, for the shard that has failed longest. */
   readonly durationMs: number;
   /** The cause of that shard's latest failure. */
   readonly problem: string;
@@ -13,7 +14,10 @@ export type HubOutage = {
 /** Longer than a restart of the hub's process, or a change of a shard's owner there. */
 const OUTAGE_AFTER_MS = 10_000;
 
-/** Every owned shard draws at least every 30 s. So one that has not drawn for this long has moved to another replica. */
+/**
+ * Every owned shard contacts the hub at least every 30 s, so a shard that is idle for this long has moved to another
+ * replica.
+ */
 const MOVED_AFTER_MS = 45_000;
 
 type Failure = { readonly firstMs: number; readonly lastMs: number; readonly problem: string };

@@ -1,4 +1,4 @@
-// The hub's end of the link: it checks who draws, and passes the draw to the owner of its shard.
+// The hub side of the link: authenticates the cluster and routes its `Draw` request to the shard owner.
 
 import { create } from '@bufbuild/protobuf';
 import type { Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
@@ -15,7 +15,7 @@ export type DrawServer = {
   shardAt(shard: number): { draw(cluster: string, draw: Draw): Promise<DrawReply | undefined> } | undefined;
 };
 
-/** Answers one draw. `server` is undefined unless this is a hub. Never rejects. */
+/** Handles one `Draw` request. `server` is undefined unless this is a hub. Never rejects. */
 export async function serveDraw(
   server: DrawServer | undefined,
   ...[call, respond]: Parameters<Handlers<typeof ControlService>['draw']>

@@ -1,4 +1,4 @@
-// The connections of one replica to its hub: one to each hub replica that it draws from.
+// The connections of one replica to its hub: one to each hub replica that it leases budget from.
 
 import { join } from 'node:path';
 import { create } from '@bufbuild/protobuf';
@@ -24,7 +24,7 @@ import type { HubSettings } from './hub-settings.ts';
 const DRAW = toDefinition(ControlService.method.draw);
 const DEADLINE_MS = 2_000;
 
-/** A connection that has failed is kept this long, so that the draws of all shards do not each open another. */
+/** A failed connection is kept for this long, so that the shards do not each open a new one. */
 const REOPEN_MS = 1_000;
 
 /** The same warning is logged at most this often. */
@@ -39,7 +39,7 @@ const REFUSALS = {
 const NO_CONNECTION =
   'failed to connect to the hub: check that it runs, the network and its address, and that each side trusts the CA of the other';
 
-/** A snapshot of the link. `outage` is undefined while draws succeed. */
+/** A snapshot of the link. `outage` is undefined while requests succeed. */
 export type HubLinkState = { readonly url: string; readonly outage: HubOutage | undefined };
 
 export class HubLink {
@@ -48,9 +48,9 @@ export class HubLink {
   readonly #log: Log;
   readonly #clock: Pick<Clock, 'nowMs'>;
   readonly #failures = new DrawFailures();
-  /** By HOST:PORT. */
+  /** Keyed by HOST:PORT. */
   readonly #clients = new Map<string, Promise<Client>>();
-  /** The hub replica that last answered for each shard. */
+  /** The hub replica that last replied for each shard. */
   readonly #owners = new Map<number, string>();
   readonly #warned = new Set<string>();
 
@@ -61,7 +61,10 @@ export class HubLink {
     this.#clock = clock;
   }
 
-  /** Undefined without a hub. Rejects with a Problem (INVALID) for unusable settings or files. It does not connect. */
+  /**
+   * Creates the link without connecting, or returns undefined if no hub is configured. Rejects with a Problem (INVALID)
+   * for invalid settings or files.
+   */
   static async open(
     { hubUrl, hubTls, clusters }: HubSettings,
     log: Log,
@@ -87,7 +90,10 @@ export class HubLink {
     return { 'hub-client': read('tls.crt'), 'hub-ca': read('ca.crt') };
   }
 
-  /** Undefined if the draw has failed, which is logged. The hub may have applied it. Never rejects. */
+  /**
+   * Sends a lease request to the hub. On failure, logs it and returns undefined; the hub may still have applied the
+   * request. Never rejects.
+   */
   async draw(draw: Draw): Promise<DrawReply | undefined> {
     let address = this.#owners.get(draw.shard) ?? this.#address;
     try {
@@ -108,7 +114,7 @@ export class HubLink {
       const { code, message, details = message } = error as Error & { code?: unknown; details?: string };
       const isCut = code === status.UNAVAILABLE;
       const problem = toConnectionError(details);
-      // The details of a timeout differ every time, which would rewrite the status of policies with every draw.
+      // The details of a timeout differ every time, which would rewrite the status of policies with every request.
       const cause =
         code === status.DEADLINE_EXCEEDED ? `no response within ${DEADLINE_MS / 1_000} s` : problem;
       this.#failures.failed(draw.shard, cause, this.#clock.nowMs());

@@ -1,4 +1,4 @@
-// The settings that make a control plane a hub, or a cluster that draws from one.
+// Settings for running a control plane as a hub, or connecting it to one.
 
 import { type SettingParser, string, url } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';

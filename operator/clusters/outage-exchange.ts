@@ -1,5 +1,5 @@
-// Shares hub outages between replicas: the publisher writes a policy's status, but only the owner of its shard draws.
-// A replica has the key /flyball/v1/clusters/outages/NAME during an outage, and writes nothing otherwise.
+// Shares hub outages between replicas: the publisher writes a policy's status, but only the owner of its shard contacts
+// the hub. A replica has the key /flyball/v1/clusters/outages/NAME during an outage, and writes nothing otherwise.
 
 import { listOf, textOf } from '../../core/common/plain-value.ts';
 import type { Cluster } from '../membership/cluster-layout.ts';
@@ -45,7 +45,7 @@ export class OutageExchange {
     );
   }
 
-  /** Updates this replica's key, and deletes those of replicas that have left. Rejects with the Problems of the store. */
+  /** Updates this replica's key, and deletes those of replicas that have left. Rejects if the store operation fails. */
   async publish(): Promise<void> {
     const { replica, cluster, hub } = this.#state();
     const key = OUTAGES_PREFIX + replica;

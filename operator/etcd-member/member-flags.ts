@@ -11,7 +11,7 @@ export type ClusterState = 'new' | 'existing';
 
 const TLS_FLAG = /^(peer-)?(cert-file|key-file|trusted-ca-file|client-cert-auth)$/;
 
-/** Reads `--name=value` and `--name`. Throws a Problem (INVALID) for other words. */
+/** Reads `--name=value` and `--name`. Throws a Problem (INVALID) for other arguments. */
 export function readMemberFlags(words: readonly string[]): MemberFlags {
   return new Map(
     words.map((word) => {

@@ -21,7 +21,7 @@ const RETRY_MS = 500;
 const LOG_EVERY_MS = 30_000;
 const TERMS: CallTerms = { deadlineMs: 5_000, isRepeatable: false };
 
-/** In PEM. */
+/** PEM-encoded certificates and key for etcd's peer port. */
 type PeerTls = { readonly ca: Buffer; readonly cert: Buffer; readonly key: Buffer };
 
 const TIMEOUT_MS = 3_000;
@@ -67,7 +67,8 @@ async function hasData(folder: string): Promise<boolean> {
 }
 
 /**
- * The client URLs of the running cluster; none if every peer reports that there is none. Rejects while that is unknown.
+ * Returns the client URLs of the running cluster, or an empty list if every peer reports that no cluster exists.
+ * Rejects if this cannot be determined yet.
  */
 async function findCluster(peers: readonly string[], tls: PeerTls): Promise<readonly string[]> {
   const answers = await Promise.allSettled(peers.map((peer) => readPeerMembers(peer, tls)));
@@ -109,8 +110,8 @@ async function untilDone<T>(
 // `GET /members` on etcd's peer port. Unlike the client port, it responds even without a quorum.
 
 /**
- * The client URLs of all members that have ever run, as this peer knows them; none if it has no data. Rejects if the
- * peer does not respond.
+ * Returns the client URLs of all members that have ever run, according to this peer, or an empty list if it has no
+ * data. Rejects if the peer does not respond.
  */
 export async function readPeerMembers(peer: string, tls: PeerTls): Promise<readonly string[]> {
   const signal = AbortSignal.timeout(TIMEOUT_MS);
@@ -131,7 +132,7 @@ export async function answerAsEmpty({ hostname, port }: URL, tls: PeerTls): Prom
   // Running peers connect all the time, and `close` would wait forever for a socket that is in its handshake.
   const sockets = new Set<Duplex>();
   server.on('connection', (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))));
-  // To etcd, 0.0.0.0 is every address of both families.
+  // etcd treats 0.0.0.0 as all IPv4 and IPv6 addresses.
   await listen(server, hostname === '0.0.0.0' ? '*' : hostname.replace(/^\[|\]$/g, ''), Number(port));
   return async () => {
     const closed = once(server.close(), 'close');

@@ -1,7 +1,7 @@
 // The usage history of a control plane, in etcd below /flyball/v1/usage/:
 //
-//   open/at/tail        how many entries the journal ever had
-//   open/at/head        which pieces there are, and how far the folding of the journal has come
+//   open/at/tail        the number of entries ever appended to the journal
+//   open/at/head        the list of pieces, and the progress of journal compaction
 //   open/journal/007    reports as received, with duplicates. A ring buffer: if it is full, sidecars keep their reports
 //   open/marks          the last report of each sidecar that is in the pieces
 //   pieces/ID           the sums of one hour, or of one day. Never changed: replaced together with the head
@@ -21,7 +21,7 @@ export const HEAD_KEY = `${ENDS_PREFIX}head`;
 export const JOURNAL_PREFIX = `${OPEN_PREFIX}journal/`;
 export const MARKS_KEY = `${OPEN_PREFIX}marks`;
 
-/** One write deletes them all. */
+/** Small enough that one transaction can delete all journal entries. */
 export const JOURNAL_SLOTS = 120;
 
 export function journalKey(count: number): string {
@@ -35,7 +35,7 @@ export function pieceKey({ id }: Pick<HistoryPiece, 'id'>): string {
 export type HistoryPiece = {
   /** All ids have the same length. */
   readonly id: string;
-  /** `old`: a day that was shrunk to fewer rows. */
+  /** `old`: a day that was compacted to fewer rows. */
   readonly kind: 'hour' | 'day' | 'old';
   readonly fromMs: number;
   /** A bit mask of the hours after `fromMs` that have sums. */
@@ -44,11 +44,14 @@ export type HistoryPiece = {
 
 export type Head = {
   readonly pieces: readonly HistoryPiece[];
-  /** Set during a fold. For journal entries up to this revision, the sums of these hours are already in the pieces. */
+  /**
+   * Set during journal compaction. For journal entries up to this revision, the sums of these hours are already in the
+   * pieces.
+   */
   readonly folding?: { readonly revision: number; readonly hoursMs: readonly number[] } | undefined;
-  /** The revision of the last entry that was folded and deleted. */
+  /** The revision of the last entry that was compacted and deleted. */
   readonly folded: number;
-  /** The earliest wall-clock time of the next fold, by any replica. */
+  /** The earliest wall-clock time of the next compaction, by any replica. */
   readonly nextMs: number;
 };
 
@@ -59,11 +62,11 @@ export function entryOf({ entries }: Reading, key: string): StoreEntry | undefin
 /** Parses the head; an empty one if the key is absent. */
 export function readHead(reading: Reading): Head {
   const data = parseJsonMap(entryOf(reading, HEAD_KEY)?.value ?? '');
-  // Only replicas write it.
+  // The cast is safe because only replicas write this key.
   return Array.isArray(data.pieces) ? (data as Head) : { pieces: [], folded: 0, nextMs: 0 };
 }
 
-/** The start of each hour for which the piece has sums. */
+/** Returns the start time of each hour for which the piece has usage data. */
 export function hoursOf({ fromMs, hours }: HistoryPiece): number[] {
   const all = Array.from({ length: DAY_MS / HOUR_MS }, (_, hour) => hour);
   return all.filter((hour) => (hours >> hour) & 1).map((hour) => fromMs + hour * HOUR_MS);

@@ -1,5 +1,6 @@
-// Folds the journal into the pieces, and shrinks pieces as they age. Each write keeps the totals and is conditional on
-// the head. So any replica may fold, two may fold at once, and a fold may stop at any step.
+// Compacts ("folds") the journal into hourly and daily pieces, and downsamples pieces as they age. Each write preserves
+// the totals and is conditional on the head, so any replica may compact, two may do so concurrently, and compaction may
+// stop at any step.
 
 import { randomBytes } from 'node:crypto';
 import { coarsenInSteps, DAY_MS } from '../../core/history/coarse-sums.ts';
@@ -23,7 +24,9 @@ import { pack, unpack } from './packed.ts';
 import { toKeptMarks } from './report-marks.ts';
 import { type SumTable, toSums, toTable } from './sum-table.ts';
 
-/** The size limits of each kind of piece. Age is counted in days that have sums, so a wrong clock deletes nothing. */
+/**
+ * The size limits of each kind of piece. Age is counted in days that have usage data, so a wrong clock deletes nothing.
+ */
 export type PieceRooms = Readonly<
   Record<HistoryPiece['kind'], { readonly rows: number; readonly bytes: number }>
 > & {
@@ -43,13 +46,13 @@ export const ROOMS: PieceRooms = {
 /** Limits the write rate, because etcd keeps every write for up to ten minutes. */
 const BYTES_PER_MS = 100;
 
-/** A longer pause was set by a wrong clock. */
+/** A longer delay can only come from clock skew. */
 const MAX_PAUSE_MS = 600_000;
 
-/** The shortest pause between two folds, whichever replicas do them. */
+/** The minimum interval between compactions, across all replicas. */
 export const FOLD_MS = 30_000;
 
-/** Folds the journal if that is due. Rejects with the Problems of the store. */
+/** Compacts the journal if compaction is due. Rejects if the store operation fails. */
 export async function foldJournal(store: Store, wallMs: number, rooms = ROOMS): Promise<void> {
   const ends = await store.read(ENDS_PREFIX);
   const { folded, nextMs } = readHead(ends);
@@ -62,7 +65,7 @@ export async function foldJournal(store: Store, wallMs: number, rooms = ROOMS): 
 
 type PackedPiece = { readonly piece: HistoryPiece; readonly value: string };
 
-/** One fold. Each step resolves to false if another replica wrote first. */
+/** One compaction run. Each step resolves to false if another replica wrote first. */
 class Fold {
   readonly #store: Store;
   readonly #wallMs: number;
@@ -94,7 +97,7 @@ class Fold {
     ]);
   }
 
-  /** Hours stay apart until their day is over in every time zone. */
+  /** Hourly pieces are merged only after their day has ended in every time zone. */
   async joinDays(): Promise<boolean> {
     for (const [dayMs, old] of Map.groupBy(this.#head.pieces, ({ fromMs }) => fromMs - (fromMs % DAY_MS))) {
       if (dayMs + 2 * DAY_MS > this.#wallMs || old.every(({ kind }) => kind !== 'hour')) continue;
@@ -162,13 +165,16 @@ class Fold {
   }
 }
 
-/** Empty if the piece is gone. Then the head has changed too, unless the piece was deleted by hand. */
+/**
+ * Returns the rows of a piece, or none if it no longer exists. In that case the head has changed too, unless the piece
+ * was deleted by hand.
+ */
 async function readPiece(store: Store, piece: HistoryPiece): Promise<HourSum[]> {
   const table = await unpack<SumTable>((await store.read(pieceKey(piece))).entries[0]?.value);
   return table === undefined ? [] : toSums(table);
 }
 
-/** Coarsens the sums in steps, so that the replica keeps serving its limits. */
+/** Downsamples the rows incrementally, so that the replica stays responsive. */
 function fitted(sums: readonly HourSum[], rows: number, kind: HistoryPiece['kind']): Promise<HourSum[]> {
   return inSteps(coarsenInSteps(sums, { rows, joinsHours: kind !== 'hour' }));
 }

@@ -1,5 +1,5 @@
-// The journal: usage reports that are stored but not yet folded into pieces. Any replica appends to it; duplicates are
-// dropped on reading.
+// The journal: usage reports that are stored but not yet compacted into pieces. Any replica appends to it; duplicates
+// are dropped on reading.
 
 import type { HourSum } from '../../core/history/hour-sum.ts';
 import { isAsRead, type Reading, type Store, type StoreEntry } from '../store/store.ts';
@@ -17,15 +17,15 @@ export type TakenReport = {
 
 type StoredEntry = {
   readonly atMs: number;
-  /** Their rows follow each other in the table. */
+  /** The reports in this entry. Their rows are stored consecutively in the table. */
   readonly reports: readonly (readonly [sender: string, seq: number, rows: number])[];
   readonly table: SumTable;
 };
 
-/** Attempts to append, because other replicas may write first. */
+/** The maximum number of append attempts. Writes can conflict with those of other replicas. */
 const TRIES = 3;
 
-/** Resolves to the bytes written; 0 if the journal has no room now. Rejects with the Problems of the store. */
+/** Resolves to the bytes written; 0 if the journal is full. Rejects if the store operation fails. */
 export async function addToJournal(
   store: Store,
   reports: readonly TakenReport[],

@@ -1,4 +1,4 @@
-// Large values of the store: JSON, deflated off the event loop, as Base64.
+// Encodes large store values as JSON, deflated off the event loop and base64-encoded.
 
 import { promisify } from 'node:util';
 import { deflate, inflate } from 'node:zlib';
@@ -7,7 +7,7 @@ export async function pack(data: unknown): Promise<string> {
   return (await promisify(deflate)(JSON.stringify(data))).toString('base64');
 }
 
-/** Reverses `pack`. Undefined if the text is missing or corrupt. */
+/** Reverses `pack`. Returns undefined if the text is missing or corrupt. */
 export async function unpack<Data>(text: string | undefined): Promise<Data | undefined> {
   if (text === undefined) return undefined;
   try {

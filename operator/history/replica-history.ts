@@ -1,4 +1,4 @@
-// Wires up the usage history at a replica: schedules journal writes, folds and cache eviction.
+// Wires up the usage history at a replica: schedules journal writes, compaction and cache eviction.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { weightOf } from '../../core/history/coarse-sums.ts';
@@ -14,7 +14,7 @@ import { StoredHistory } from './stored-history.ts';
 
 export type HistoryParts = { readonly store: Store; readonly clock: Clock; readonly log: Log };
 
-/** The shortest pause between two journal entries from one replica. */
+/** The minimum interval between two journal entries from one replica. */
 const WRITE_GAP_MS = 1_500;
 
 /** Limits the write rate, because etcd keeps every write for up to ten minutes. */
@@ -88,7 +88,7 @@ export class ReplicaHistory {
   }
 }
 
-/** The most queued rows, as `weightOf` counts them: for one namespace, and for all. */
+/** The maximum number of queued rows, as counted by `weightOf`: per namespace and in total. */
 export const MAX_OF_NAMESPACE = 8 * MAX_REPORT_ROWS;
 const MAX_WAITING = 5 * MAX_OF_NAMESPACE;
 
@@ -145,7 +145,10 @@ export class UsageIntake {
     this.#queues.set(namespace, queue);
   }
 
-  /** Writes one journal entry, one call at a time. Settles as `addToJournal`; unwritten reports stay queued. */
+  /**
+   * Writes one journal entry. Must not be called concurrently. Resolves or rejects like `addToJournal`; unwritten
+   * reports stay queued.
+   */
   async write(): Promise<number> {
     const batch = this.#nextBatch();
     if (batch.length === 0) return 0;

@@ -7,7 +7,8 @@ import { MAX_AGE_MS } from '../../lib/wire/usage-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 
 /**
- * By `senderOf`: the last counted report, and the hour since 1970 in which it was stored. Least recently seen first.
+ * Keyed by `senderOf`: the last counted report, and the hour since 1970 in which it was stored. Least recently seen
+ * first.
  */
 export type Marks = Map<string, readonly [seq: number, hour: number]>;
 
@@ -21,7 +22,7 @@ export function senderOf({ namespace, instance }: Pick<SidecarIdentity, 'namespa
   return digest(namespace, NAMESPACE_LENGTH) + digest(`${namespace}\n${instance}`, 12);
 }
 
-/** Marks the report. False if it is a duplicate. */
+/** Records the report as seen. Returns false if it is a duplicate. */
 export function mark(marks: Marks, sender: string, seq: number, atMs: number): boolean {
   const [last = 0] = marks.get(sender) ?? [];
   marks.delete(sender);
@@ -29,7 +30,10 @@ export function mark(marks: Marks, sender: string, seq: number, atMs: number): b
   return seq > last;
 }
 
-/** The marks to keep: those of the last week, and if they are too many, the newest of each namespace. */
+/**
+ * Returns the high-water marks to retain: those from the last week or, if there are too many, the newest in each
+ * namespace.
+ */
 export function toKeptMarks(marks: Marks, wallMs: number): Marks {
   const recent = [...marks].filter(([, [, hour]]) => (hour + 1) * HOUR_MS > wallMs - MAX_AGE_MS);
   const namespaces = [...Map.groupBy(recent, ([sender]) => sender.slice(0, NAMESPACE_LENGTH)).values()];

@@ -1,5 +1,5 @@
-// Answers usage queries from etcd, so that every replica has the same totals. It caches what it reads while queries
-// come.
+// Serves usage queries from etcd, so that every replica reports the same totals. Data stays cached as long as queries
+// keep arriving.
 
 import { hash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -20,22 +20,22 @@ import { JournalReader, type OpenEntry } from './journal.ts';
 import { unpack } from './packed.ts';
 import { type SumTable, toSums } from './sum-table.ts';
 
-/** The most rows of one result. */
+/** The maximum number of rows in a result. */
 const MAX_ROWS = 250_000;
 
-/** The most rows of unpacked pieces in the cache. The newest hours have priority. */
+/** The maximum number of rows of unpacked pieces in the cache. The newest hours have priority. */
 const KEPT_ROWS = 500_000;
 
-/** The most rows of cached results, and the overhead that each result counts as. */
+/** The maximum number of rows in the result cache, and the per-result overhead in rows. */
 const ANSWER_ROWS = 100_000;
 const ROWS_OF_QUESTION = 1_000;
 
 /** Attempts for a query whose pieces are replaced while it reads them. */
 const TRIES = 5;
 
-/** All sums at one moment. */
+/** A consistent snapshot of the usage history. */
 type Snapshot = {
-  /** Changes with head or tail. */
+  /** Changes whenever the head or tail key changes. */
   readonly version: string;
   readonly pieces: readonly (HistoryPiece & { readonly hoursMs: readonly number[] })[];
   readonly entries: readonly (OpenEntry & { readonly hoursMs: readonly number[] })[];
@@ -56,7 +56,7 @@ export class StoredHistory implements HistoryReader {
     ({ groups }) => ROWS_OF_QUESTION + groups.size,
   );
   #wasQueried = false;
-  /** Queries run one at a time, so ten take the memory of one and unpack nothing twice. */
+  /** Queries are serialized, which bounds memory and avoids unpacking the same data twice. */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(store: Store) {
@@ -103,7 +103,7 @@ export class StoredHistory implements HistoryReader {
 
   #inTurn<Result>(work: (snapshot: Snapshot) => Promise<Result>): Promise<Result> {
     this.#wasQueried = true;
-    // Read at once, so that all queued queries time out together if the store is unavailable.
+    // Start the read immediately, so that all queued queries time out together if the store is unavailable.
     const result = Promise.all([this.#store.read(ENDS_PREFIX), this.#last]).then(async ([ends]) =>
       work(versionOf(ends) === this.#snapshot?.version ? this.#snapshot : await this.#read()),
     );

@@ -12,7 +12,7 @@ import {
 
 type Column = Dimension | keyof UsageAmounts | 'hour';
 
-/** Empty CUSTOM_COLUMNS are left out. Earlier versions wrote none of them, nor `guessedMicros` or CACHE_AMOUNTS. */
+/** Empty CUSTOM_COLUMNS are omitted. Earlier versions wrote none of them, nor `guessedMicros` or CACHE_AMOUNTS. */
 export type SumTable = {
   readonly names: Readonly<Partial<Record<Dimension, readonly string[]>>>;
   /** A dimension's column holds indexes into `names`; -1 means the next name not used yet. `hour` counts from 1970. */
@@ -38,7 +38,7 @@ export function toTable(sums: readonly HourSum[]): SumTable {
   return { names, columns } as SumTable; // `hour` was filled above.
 }
 
-/** In the order in which `toTable` got them. */
+/** Converts a table back to rows, in the order in which they were passed to `toTable`. */
 export function toSums({ names, columns }: SumTable): HourSum[] {
   const text = (name: Dimension): ((row: number) => string) => {
     let next = 0;
@@ -49,7 +49,7 @@ export function toSums({ names, columns }: SumTable): HourSum[] {
   const [tool, model, upstream] = [text('tool'), text('model'), text('upstream')];
   const [labels, claims, tags] = [text('labels'), text('claims'), text('tags')];
   const amount = (column: readonly number[] | undefined, row: number): number => column?.[row] ?? 0;
-  // One literal: rows that are built field by field take several times as long to make and to read.
+  // Use a single object literal: rows built field by field are several times slower to create and read.
   return columns.hour.map((hour, row) => ({
     hourMs: hour * HOUR_MS,
     namespace: namespace(row),

@@ -1,12 +1,12 @@
-// Names the agent of a pod, from the pod alone: the webhook may not read its owners.
-// Limits per agent are keyed by this name, so all runs of one workload must get the same.
+// Derives the agent name from the pod alone, because the webhook may not read the pod's owners.
+// Per-agent limits are keyed by this name, so it must be the same for all runs of a workload.
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import type { LabelSet } from '../../core/policy/value/selector.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import type { Pod, PodOwner } from './pod.ts';
 
-/** `alias` is the name of this one run, if the agent's name is another. Stops and policies match both. */
+/** `alias` is the name of this particular run, if it differs from the agent name. Stops and policies match both. */
 export type AgentNames = { readonly agent: string; readonly alias: string | undefined };
 
 /** Kubernetes names may be longer than agent names. */
@@ -15,7 +15,7 @@ const MAX_LENGTH = 63;
 /** The template hash labels of Deployments and of Argo Rollouts. */
 const HASH_LABELS = ['pod-template-hash', 'rollouts-pod-template-hash'];
 
-/** What `generateName` appends. It has no vowels, so that it spells no word. */
+/** The random suffix that `generateName` appends. Its alphabet has no vowels. */
 const RANDOM = '-[bcdfghjklmnpqrstvwxz2456789]{5}';
 const GENERATED = new RegExp(`${RANDOM}$`);
 

@@ -1,5 +1,5 @@
-// What leads the calls that ignore the base URLs to the sidecar (docs/guides/agents-and-providers.md#capture-in-a-pod): variables in each
-// container, and a volume that the sidecar fills before they start.
+// Redirects calls that ignore the base URLs to the sidecar (docs/guides/agents-and-providers.md#capture-in-a-pod),
+// using environment variables in each container and a volume that the sidecar populates before they start.
 
 import {
   bundleFile,
@@ -25,10 +25,10 @@ import { freeName } from './sidecar-container.ts';
 /** Kubernetes evicts a pod that exceeds this size. Five bundles of the usual roots take 1 MiB. */
 const FOLDER_SIZE = '64Mi';
 
-/** The variables that load the hooks, each with what separates its entries. */
+/** The variables that load the hooks, each with its list separator. */
 const SEPARATORS = { NODE_OPTIONS: ' ', PYTHONPATH: ':' } as const;
 
-/** How one pod is captured. */
+/** The capture configuration for one pod. */
 export type CapturePlan = {
   readonly mode: Exclude<InjectionSettings['capture'], 'off'>;
   readonly volume: string;
@@ -36,7 +36,7 @@ export type CapturePlan = {
   readonly hasNamedCas: boolean;
 };
 
-/** Undefined if nothing is captured. */
+/** Returns the pod's capture plan, or undefined if capture is off. */
 export function planCapture(
   mode: InjectionSettings['capture'],
   volumes: readonly Volume[],
@@ -58,8 +58,8 @@ export function captureAdditions({ mode, volume: name }: CapturePlan): SidecarAd
 }
 
 /**
- * The variables for native programs. `governed` has the container's other new variables. A container that would lose
- * its proxy or its CAs by them gets none.
+ * The variables for native programs. `governed` has the container's other new variables. None are set if they would
+ * override the container's own proxy or CAs.
  */
 export function nativeVariables(
   container: Container,
@@ -102,7 +102,10 @@ function findJavaProblem({ env, command, args }: Container): string | undefined 
     : undefined;
 }
 
-/** Gives the container at `path` the hooks, around `others`: a patch that leaves it with an `env`, and may shift that. */
+/**
+ * Adds the capture hooks to the container at `path`. The result wraps `others`, a patch that ensures that `env` exists
+ * and may shift its indexes.
+ */
 export function withHooks(
   path: readonly (string | number)[],
   container: Container,
@@ -120,10 +123,10 @@ export function withHooks(
 }
 
 type Extended = {
-  /** Of the definition that applied; -1 if `env` has none. */
+  /** The index in `env` of the effective definition, or -1 if there is none. */
   readonly position: number;
   readonly variable: EnvVariable;
-  /** What `variable` refers to. */
+  /** The variable that `variable` references. */
   readonly source?: EnvVariable;
 };
 
@@ -131,7 +134,7 @@ function extend({ env, envFrom }: Container, name: keyof typeof SEPARATORS): Ext
   const position = env?.findLastIndex((variable) => variable.name === name) ?? -1;
   const own = env?.[position];
   const value = hookVariables({ [name]: own?.value }, POD_HOOK_FOLDER)[name];
-  // Kubelet leaves a reference that it cannot resolve as it is, and Node reads no option after such a word.
+  // The kubelet leaves unresolved references unexpanded, and Node ignores all options after one.
   const before = (other: string): EnvVariable => ({ name, value: `${value}${SEPARATORS[name]}$(${other})` });
   if (own?.valueFrom != null) {
     const source = { name: `FLYBALL_OWN_${name}`, valueFrom: own.valueFrom };

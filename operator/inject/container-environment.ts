@@ -25,7 +25,7 @@ export type SidecarTarget = {
   readonly agent: string;
   readonly addresses: ChosenAddresses;
   readonly named?: NamedUpstreams | undefined;
-  /** The container is captured at the providers' real addresses, so no agent needs to be given one. */
+  /** Whether the container keeps its base URLs. Its calls are then captured at the providers' real addresses. */
   readonly isKept?: boolean;
 };
 
@@ -69,7 +69,8 @@ function describeUnled({ name, command, args }: Container): string[] {
 }
 
 /**
- * Adds loopback to NO_PROXY in both spellings, because programs read either. Undefined if the list cannot be extended.
+ * Adds loopback to NO_PROXY in both spellings, because programs read either. Returns undefined if the list cannot be
+ * extended.
  */
 function withoutProxy({ env, envFrom }: Container): [string, string][] | undefined {
   const upper = env?.findLast(({ name }) => name === 'NO_PROXY');

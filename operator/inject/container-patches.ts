@@ -1,4 +1,4 @@
-// Leads the containers of a pod to its sidecar, each by the addresses that forward to where its calls went before.
+// Routes a pod's containers through its sidecar, using addresses that forward to each container's original upstreams.
 
 import { isDeepStrictEqual } from 'node:util';
 import { catalogApisAt } from '../../core/providers/hosts.ts';
@@ -36,7 +36,7 @@ import { POD_KEYS, type PodKeyValues } from './pod-keys.ts';
 
 const COUNT = 'FLYBALL_CONTAINERS';
 
-/** What the pod's keys say, with the defaults that every container needs. */
+/** The settings from the pod's labels and annotations, with defaults applied. */
 export type PodChoices = Pick<PodKeyValues, 'upstreams' | 'providerKeys' | 'forwardProxy' | 'baseUrls'> & {
   readonly agent: string;
   readonly providers: readonly ProviderAddress[];
@@ -46,14 +46,17 @@ export type PodChoices = Pick<PodKeyValues, 'upstreams' | 'providerKeys' | 'forw
 /** A container with its path in the pod. */
 export type ContainerPlace = { readonly path: readonly (string | number)[]; readonly container: Container };
 
-/** What patching containers gives. `ungoverned` says which calls still bypass the sidecar. */
+/** The result of patching containers. `ungoverned` describes the calls that still bypass the sidecar. */
 export type ContainerPatches = {
   readonly patch: readonly JsonPatchOperation[];
   readonly ungoverned: readonly string[];
   readonly warnings: readonly string[];
 };
 
-/** Patches the containers, and adds their original variables to `originals`. `takeKeys` decides who gets placeholders. */
+/**
+ * Patches the containers, and adds their original variables to `originals`. `takeKeys` decides which containers get
+ * placeholders.
+ */
 export function patchContainers(
   places: readonly ContainerPlace[],
   podKeys: PodChoices,
@@ -72,7 +75,7 @@ export function patchContainers(
     const target = { agent: podKeys.agent, addresses, named: podKeys.upstreams };
     const overridden = governedVariables(container, providers, target);
     const native = capture && nativeVariables(container, overridden.variables, capture);
-    // A container that cannot get the proxy in full needs its base URLs.
+    // A container that cannot be fully proxied still needs its base URLs overridden.
     const isKept = podKeys.baseUrls === 'keep' && native?.warnings.length === 0;
     const governed = isKept
       ? governedVariables(
@@ -105,7 +108,10 @@ export function patchContainers(
   };
 }
 
-/** Whether a provider's variables are overridden under `keep`: its calls might not be captured where they belong. */
+/**
+ * Whether to override a provider's variables even with `keep`, because capture might not route its calls to the right
+ * upstream.
+ */
 function needsBaseUrl(
   container: Container,
   provider: ProviderAddress,
@@ -145,7 +151,7 @@ function usedBy(
     .filter((provider) => !isServerOf(container, provider));
 }
 
-/** Warns of a container that shows that it uses Bedrock, but none of whose endpoints there is overridden. */
+/** Warns if a container appears to use Bedrock but none of its Bedrock endpoints is overridden. */
 function describeUnnamedAws(
   container: Container,
   providers: readonly ProviderAddress[],
@@ -160,7 +166,7 @@ function describeUnnamedAws(
     : [`${notGoverned(container, name)} its endpoint or credentials are not certain; ${fix}`];
 }
 
-/** Warns of a container that has the key of a provider of the catalog, whose calls no base URL variable redirects. */
+/** Warns if a container has the API key of a catalog provider whose calls no base URL variable redirects. */
 function describeUncapturedProviders(container: Container, { capture, upstreams }: PodChoices): string[] {
   if (capture !== undefined) return [];
   const variables = namedVariables(container);
@@ -231,10 +237,10 @@ export class ContainerVariables {
   readonly #containers: (readonly EnvVariable[])[];
   readonly #given: number;
 
-  /** `env` is that of a sidecar that is injected already. Its containers keep their numbers. */
+  /** `env` is the environment of an already injected sidecar. Existing containers keep their numbers. */
   constructor(env: readonly EnvVariable[] = []) {
     const count = Number(env.findLast(({ name }) => name === COUNT)?.value ?? 0);
-    // The creator of a pod may have written any count.
+    // The count is untrusted: the pod's creator can set any value.
     this.#given = count >= 0 ? Math.min(Math.floor(count), env.length) : 0;
     const groups = Map.groupBy(env, ({ name }) => /^FLYBALL_\d+_/.exec(name)?.[0]);
     this.#containers = Array.from(
@@ -243,7 +249,7 @@ export class ContainerVariables {
     );
   }
 
-  /** The number of a container with these variables, from 1. */
+  /** Returns the 1-based number assigned to containers with these variables. */
   numberOf(variables: readonly OwnVariable[]): number {
     const renamed = (number: number): EnvVariable[] =>
       variables.flatMap(([name, definitions]) =>

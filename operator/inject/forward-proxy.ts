@@ -23,7 +23,7 @@ export function forwardProxyVariables(container: Container, governed: Environmen
   return { variables: new Map(variables), warnings: [] };
 }
 
-/** NO_PROXY of a container whose proxy is the sidecar. */
+/** Returns NO_PROXY for a container that uses the sidecar as its proxy. */
 export function directHostVariables(governed: Environment['variables']): [string, string][] {
   return ['NO_PROXY', 'no_proxy'].map((name) => {
     const list = governed.get(name) ?? '';

@@ -103,7 +103,7 @@ export const INJECTION_SETTINGS = {
 
 type ParsedSettings = SettingsOf<typeof INJECTION_SETTINGS>;
 
-/** Settings with which sidecars can be injected. */
+/** Validated sidecar injection settings. */
 export type InjectionSettings = ParsedSettings & {
   readonly [Name in 'image' | 'control']: NonNullable<ParsedSettings[Name]>;
 } & {
@@ -111,7 +111,7 @@ export type InjectionSettings = ParsedSettings & {
   readonly providers: readonly ProviderAddress[];
 };
 
-/** Throws a Problem (INVALID) when something is missing, or sidecars could not use it. */
+/** Throws a Problem (INVALID) if a setting is missing or invalid. */
 export function toInjectionSettings(
   settings: ParsedSettings,
   providers: readonly ProviderAddress[],

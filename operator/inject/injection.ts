@@ -41,7 +41,7 @@ const EVICTABLE = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes'
 export type InjectionPlace = {
   readonly namespace: string;
   readonly namespaceLabels: LabelSet;
-  /** Undefined if there is no cluster to read them from. */
+  /** The namespace's LimitRanges and quotas; undefined when running without a cluster. */
   readonly bounds?: NamespaceBounds | undefined;
   /** Set only on OpenShift. */
   readonly uidRange?: UidRange | undefined;
@@ -59,7 +59,10 @@ export type Injection =
   /** The pod is rejected. `problem` says what is wrong, and how to fix it. */
   | { readonly kind: 'refused'; readonly problem: string };
 
-/** Decides about one pod. The patch keeps all of the pod's fields, and adds no second sidecar. */
+/**
+ * Decides whether to inject the sidecar into a pod. The patch preserves all of the pod's fields and never adds a second
+ * sidecar.
+ */
 export function injectSidecar(pod: Pod, place: InjectionPlace, settings: InjectionSettings): Injection {
   const podKeys = readPodKeys(pod);
   if (podKeys.kind === 'invalid') return { kind: 'refused', problem: podKeys.problem };
@@ -96,7 +99,7 @@ function isRequested(
   return { kind: 'valid', value: label?.value === 'enabled' };
 }
 
-/** For a pod that has its sidecar: governs the containers that were added since. Undefined for any other pod. */
+/** Patches containers that were added after the sidecar was injected. Returns undefined if the pod has no sidecar. */
 function completeInjection(
   pod: Pod,
   podKeys: PodKeyValues,
@@ -140,7 +143,7 @@ function findObstacle({ metadata, spec }: Pod, { namespace }: InjectionPlace): I
   return spec.os?.name === 'windows' ? skipped('there is none for Windows') : undefined;
 }
 
-/** Rejects upstreams with which the sidecar would not start, before the pod exists. */
+/** Rejects, at admission time, upstreams that would keep the sidecar from starting. */
 function findDisguise(
   { metadata }: Pod,
   upstreams: NamedUpstreams = new Map(),
@@ -227,7 +230,7 @@ function inject(
   };
 }
 
-/** Tells the sidecar whose calls it governs, and where they go. */
+/** Returns the environment variables that configure the sidecar's agent identity and upstreams. */
 function podVariables(
   { metadata }: Pod,
   { namespaceLabels }: InjectionPlace,

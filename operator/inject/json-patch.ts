@@ -12,7 +12,7 @@ export function pointer(...steps: readonly (string | number)[]): string {
   return steps.map((step) => `/${String(step).replaceAll('~', '~0').replaceAll('/', '~1')}`).join('');
 }
 
-/** The steps of a pointer. */
+/** Splits a JSON pointer into its segments. */
 export function stepsOf(path: string): string[] {
   return path
     .split('/')

@@ -1,4 +1,4 @@
-// Mounts provider keys into the sidecar alone. The other containers get a placeholder.
+// Mounts provider keys only into the sidecar. The other containers get a placeholder.
 
 import type { ProviderAddress } from '../../lib/agent-env/base-urls.ts';
 import type { EntryReference } from './entry-reference.ts';
@@ -8,7 +8,7 @@ import { freeName } from './sidecar-container.ts';
 
 const FOLDER = '/var/run/flyball-keys';
 
-/** Where the calls of a container to a provider go. */
+/** The route from a container to a provider. */
 export type ProviderRoute = {
   /** The address at the sidecar, such as `openai.1`. */
   readonly address: string;
@@ -73,8 +73,8 @@ export function takeKeys(request: KeyRequest): KeyCustody {
 }
 
 /**
- * For containers that join a pod whose sidecar holds the keys already; `held` is its FLYBALL_PROVIDER_KEYS. No key gets
- * another address.
+ * Handles containers that are added after the sidecar already has the keys; `held` is its FLYBALL_PROVIDER_KEYS.
+ * Existing keys keep their addresses.
  */
 export function shareKeys(request: KeyRequest, held: string): KeyCustody {
   const { containers, volumes } = request;
@@ -118,7 +118,7 @@ function describeUnused({ provider: { name }, route }: Key): string[] {
   ];
 }
 
-/** A container that calls another address has its own key for that. */
+/** A container that calls a different address keeps its own key. */
 function placeholdersOf(key: Key, { container, routes }: RoutedContainer): string[] {
   const { name, keyVariable } = key.provider;
   const route = routes[name];
@@ -128,7 +128,7 @@ function placeholdersOf(key: Key, { container, routes }: RoutedContainer): strin
   return route.baseUrl === key.route?.baseUrl ? [keyVariable] : [];
 }
 
-/** The variables of a container that have their value from the entry. */
+/** Returns the container's variables that take their value from this Secret entry. */
 function variablesOf({ secret, entry }: Omit<Key, 'route'>, { env, envFrom }: Container): string[] {
   const single = (env ?? []).filter(({ valueFrom }) => {
     const { secretKeyRef } = (valueFrom ?? {}) as { secretKeyRef?: { name?: string; key?: string } };

@@ -1,5 +1,5 @@
-// Governs containers that another webhook adds after injection. The API server calls Flyball's webhook once more then.
-// The sidecar in the pod says what was decided the first time, and no earlier container's address or key changes.
+// Governs containers that another webhook adds after injection, which makes the API server reinvoke Flyball's webhook.
+// Earlier decisions are read from the injected sidecar, so existing containers keep their addresses and keys.
 
 import { type ProviderAddress, providersBeside } from '../../lib/agent-env/base-urls.ts';
 import { POD_HOOK_FOLDER } from '../../lib/agent-env/capture-variables.ts';
@@ -16,8 +16,8 @@ import { takeCas } from './private-cas.ts';
 const MESH_CONTAINER = /^(?:istio|linkerd|kuma|consul)-/;
 
 /**
- * `position` is that of the sidecar among the init containers. Undefined if no container is left to govern, or if the
- * sidecar was written by hand: its author has chosen which containers use it.
+ * `position` is the sidecar's index among the init containers. Returns undefined if no container is left to govern, or
+ * if the sidecar was written by hand: its author has chosen which containers use it.
  */
 export function patchLateContainers(
   { spec }: Pod,
@@ -25,7 +25,7 @@ export function patchLateContainers(
   podKeys: PodKeyValues,
   known: readonly ProviderAddress[],
 ): ContainerPatches | undefined {
-  // Init containers before the sidecar run while it does not listen yet.
+  // Init containers that precede the sidecar run before it is listening.
   const [sidecar, ...inits] = placesOf('initContainers', spec.initContainers ?? []).slice(position);
   const places = [...placesOf('containers', spec.containers), ...inits].filter(({ container }) =>
     isLate(container),
@@ -63,7 +63,7 @@ export function patchLateContainers(
   };
 }
 
-/** Injection gives FLYBALL_GRPC to every container, whatever else it cannot change. */
+/** Injection always sets FLYBALL_GRPC, even in containers that it cannot otherwise change. */
 function isLate({ name, env }: Container): boolean {
   return !MESH_CONTAINER.test(name) && !env?.some((variable) => variable.name === 'FLYBALL_GRPC');
 }
@@ -81,7 +81,7 @@ function withPaths({ name, value = '' }: EnvVariable, earlier: string | undefine
   return { name, value: [...new Set([...(earlier?.split(':') ?? []), ...value.split(':')])].join(':') };
 }
 
-/** Sets variables and adds mounts. Each stays unique, as flyball.dev/enforce and the API server demand. */
+/** Adds variables and mounts without creating duplicates, which flyball.dev/enforce and the API server would reject. */
 function extendSidecar(
   sidecar: Container,
   path: readonly (string | number)[],

@@ -4,7 +4,7 @@ import { type ComputeResource, type Quantities, readAmount } from './quantity.ts
 
 type Named = { readonly metadata: { readonly name: string; readonly namespace?: string } };
 
-/** Not the client's type, which calls the field `default` `_default`. */
+/** Declared here because the client library's type renames the `default` field to `_default`. */
 export type LimitRange = Named & { readonly spec: { readonly limits?: readonly RangeItem[] | null } };
 
 type RangeField = 'min' | 'max' | 'maxLimitRequestRatio' | 'default' | 'defaultRequest';
@@ -18,7 +18,7 @@ export type ResourceQuota = Named & {
   };
 };
 
-/** Which pods a quota is for. */
+/** Selects the pods that a quota applies to. */
 export type QuotaScope = {
   readonly scopeName: string;
   readonly operator: 'In' | 'NotIn' | 'Exists' | 'DoesNotExist';
@@ -39,7 +39,7 @@ export function boundsIn(namespace: string | undefined, all: NamespaceBounds): N
   return { limitRanges: all.limitRanges.filter(isHere), resourceQuotas: all.resourceQuotas.filter(isHere) };
 }
 
-/** One number of a LimitRange, found at `spec.limits[position]`. A ratio is in thousandths. */
+/** One value from a LimitRange, found at `spec.limits[position]`. A ratio is in thousandths. */
 export type RangeAmount = { readonly amount: number; readonly range: LimitRange; readonly position: number };
 
 /** The values of this field in all LimitRanges, smallest first. */
@@ -59,7 +59,7 @@ export function rangeAmounts(
   return found.sort((one, other) => one.amount - other.amount);
 }
 
-/** What a quota can bound of CPU and memory, by its names in `spec.hard`. */
+/** The CPU and memory keys of a quota's `spec.hard`. */
 export const QUOTA_NAMES = {
   cpu: ['cpu', 'request'],
   memory: ['memory', 'request'],

@@ -23,17 +23,17 @@ export type OwnVariables =
   /** The container must stay unchanged. `problem` is undefined if the user intended that. */
   | { readonly kind: 'unknown'; readonly problem: string | undefined };
 
-/** Stands for a value that only the cluster knows. */
+/** Placeholder for a value that is only resolved at runtime. */
 const REFERENCE = '?';
 
-/** The variables that the container itself names. What `envFrom` holds cannot be known. */
+/** Returns the variables listed in the container's `env`. The contents of `envFrom` are unknown at injection time. */
 export function namedVariables({ env }: Container): Variables {
   return Object.fromEntries(
     (env ?? []).map(({ name, value, valueFrom }) => [name, valueFrom ? REFERENCE : value]),
   );
 }
 
-/** Whether the container is the provider's server, which reads from the same variable where to listen. */
+/** Whether the container runs the provider's server, which uses the same variable as its listen address. */
 export function isServerOf(container: Container, provider: ProviderAddress): boolean {
   const { serverImage, looseUrls, baseUrlVariables } = provider;
   const env = namedVariables(container);
@@ -49,7 +49,7 @@ function isSet(env: Container['env'], name: string): boolean {
   return Boolean(own?.value) || own?.valueFrom !== undefined;
 }
 
-/** The variables that say where the calls to one provider go. `sidecar` is the sidecar's origin. */
+/** The variables that set one provider's endpoint. `sidecar` is the sidecar's origin. */
 export function ownAddress(container: Container, provider: ProviderAddress, sidecar: string): OwnVariables {
   const { url, derivedUrl, baseUrlVariables } = provider;
   const own = ownBaseUrls(container, provider, sidecar);
@@ -69,7 +69,7 @@ export function ownAddress(container: Container, provider: ProviderAddress, side
 /** The base URLs for one provider. `sidecar` is the sidecar's origin, which a user may have set by hand. */
 function ownBaseUrls(container: Container, provider: ProviderAddress, sidecar: string): OwnVariables {
   const { baseUrlVariables, usedIfSet } = provider;
-  // These alone are overridden, so the others do not matter.
+  // Only these variables are overridden, so the others do not matter.
   const named = hasSeparateVariables(provider)
     ? baseUrlVariables.filter((name) => isSet(container.env, name))
     : [];
@@ -85,7 +85,7 @@ function ownBaseUrls(container: Container, provider: ProviderAddress, sidecar: s
   return { kind: 'unknown', problem: `${names} name different addresses` };
 }
 
-/** The proxy, for every provider. */
+/** Returns the container's proxy variables, which apply to all providers. */
 export function ownProxy(container: Container): OwnVariables {
   const variables = variablesOf(container, PROXY_VARIABLES);
   const problem = firstProblem(
@@ -95,7 +95,7 @@ export function ownProxy(container: Container): OwnVariables {
   return problem === undefined ? { kind: 'known', variables } : { kind: 'unknown', problem };
 }
 
-/** The keys with which the sidecar checks and renews the container's signatures; none if they cannot be copied. */
+/** The keys with which the sidecar verifies and re-signs the container's requests; none if they cannot be copied. */
 export function ownAwsKeys(container: Container): readonly OwnVariable[] {
   const variables = variablesOf(container, AWS_KEY_VARIABLES);
   return firstProblem(variables, referenceProblem) === undefined ? variables : [];
@@ -116,9 +116,7 @@ function definitionsOf({ env, envFrom }: Container, name: string): Definition[] 
   return [{ valueFrom: own.valueFrom }, ...sources];
 }
 
-/**
- * A reference to the key of a source that would become this variable. Only the cluster knows whether the key exists.
- */
+/** Returns a reference to the `envFrom` key that would define this variable. The key may not exist. */
 function keyOf({ prefix = '', configMapRef, secretRef }: EnvSource, name: string): Definition[] {
   const key = name.slice(prefix.length);
   if (!name.startsWith(prefix) || key === '') return [];
@@ -147,7 +145,7 @@ function baseUrlProblem(definition: Definition, { looseUrls }: ProviderAddress):
   return parsed.kind === 'invalid' ? parsed.problem : undefined;
 }
 
-/** References that mean the same in another container of the pod. */
+/** Reference types that resolve to the same value in every container of the pod. */
 const COPIED = ['configMapKeyRef', 'secretKeyRef', 'fieldRef'];
 
 function referenceProblem({ value, valueFrom }: Definition): string | undefined {

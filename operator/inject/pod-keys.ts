@@ -20,13 +20,13 @@ export type PodKey<T = unknown> = {
   readonly parser: SettingParser<T>;
   /** The default, as text for the docs. */
   readonly otherwise: string;
-  /** One sentence or two. */
+  /** A description of one or two sentences. */
   readonly doc: string;
 };
 
 const PREFIX = 'flyball.dev/';
 
-/** The annotation for a setting of the sidecar has the name of its flag. */
+/** Declares the annotation for a sidecar setting, named after the setting's flag. */
 function toAnnotation<T>(row: SettingRow<T> & { readonly flag: string }): PodKey<T> {
   const { flag, parser, default: otherwise = '-', doc } = row;
   return { key: PREFIX + flag.slice('--'.length), kind: 'annotation', parser, otherwise, doc };
@@ -157,7 +157,7 @@ export function readPodKeys({ metadata }: Pod): ReadPodKeys {
     else if (read !== undefined) values[setting] = read.value;
   }
   if (problems.length > 0) return { kind: 'invalid', problem: problems.join('; ') };
-  // Each row put the value of its own parser under its own name.
+  // Each value was produced by the parser declared for its key, so the types match.
   return { kind: 'valid', values, warnings: Object.keys(given.annotation).flatMap(unknownKey) };
 }
 
@@ -168,7 +168,7 @@ export function readPodKey<T>(
 ): ReturnType<SettingParser<T>['parse']> | undefined {
   const text = given[key];
   if (text === undefined) return undefined;
-  // In a file that the API server has not seen yet, true may stand without quotes.
+  // A manifest that the API server has not validated may contain an unquoted `true`.
   const parsed =
     typeof text === 'string'
       ? parser.parse(text)
@@ -182,7 +182,7 @@ export function readPodKey<T>(
   };
 }
 
-/** The settings that the valid annotations of a pod choose, as variables of its sidecar. */
+/** Converts a pod's valid setting annotations to sidecar environment variables. */
 export function settingVariables({ metadata }: Pod): EnvVariable[] {
   const given = metadata?.annotations ?? {};
   const log = readPodKey(POD_KEYS.decisionLog, given);

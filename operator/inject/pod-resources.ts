@@ -8,15 +8,15 @@ import { COMPUTE_RESOURCES, type ComputeResource, readAmount } from './quantity.
 /** The request and limit of one resource, in millicores or bytes; undefined if not stated. */
 export type ResourceAmounts = { readonly request: number | undefined; readonly limit: number | undefined };
 
-/** One resource of a pod. */
+/** A pod's requests and limits for one resource. */
 export type PodAmounts = {
   /** The amounts of each container, init containers included. */
   readonly containers: readonly ResourceAmounts[];
-  /** The most that its containers have at one time. */
+  /** The peak total across containers that run at the same time. */
   readonly sum: { readonly request: number; readonly limit: number };
   /** The amounts in `spec.resources`. */
   readonly podLevel: ResourceAmounts;
-  /** What LimitRanges and quotas count: `podLevel`, else `sum`. */
+  /** The amounts that count against LimitRanges and quotas: `podLevel` if set, otherwise `sum`. */
   readonly total: { readonly request: number; readonly limit: number };
 };
 
@@ -36,7 +36,7 @@ export function amountsOf(spec: PodSpec, resource: ComputeResource, bounds: Name
   return { containers, sum, podLevel, total };
 }
 
-/** The class by which Kubernetes chooses the pods to evict. */
+/** Returns the pod's QoS class, which determines eviction order. */
 export function qosClassOf(
   spec: PodSpec,
   bounds: NamespaceBounds,
@@ -69,7 +69,7 @@ function podLevelOf(
   return { request: isRequested ? peakOf(spec, containers, 'request') : limit, limit };
 }
 
-/** The peak over the pod's life. An ordinary init container runs only beside the native sidecars that precede it. */
+/** The peak over the pod's life. An ordinary init container runs only alongside the native sidecars that precede it. */
 function peakOf(
   { initContainers }: PodSpec,
   containers: readonly ResourceAmounts[],

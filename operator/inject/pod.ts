@@ -17,7 +17,7 @@ export type Json<Model, Empty = never> = Model extends Date
           | (undefined extends Model[Key] ? (Model[Key] extends object | undefined ? Empty : never) : never);
       };
 
-/** A pod, or the template of pods. */
+/** A pod or pod template. */
 export type Pod = Json<{ metadata?: PodMetadata; spec: k8s.V1PodSpec }, null>;
 export type PodMetadata = Omit<k8s.V1ObjectMeta, 'ownerReferences'> & { ownerReferences?: PodOwner[] };
 

@@ -17,13 +17,13 @@ const VARIABLES = [
   'CURL_CA_BUNDLE',
 ];
 
-/** A sidecar that captures also connects in the place of AWS's SDKs. */
+/** With capture enabled, the sidecar also connects on behalf of the AWS SDKs. */
 const CAPTURED_VARIABLES = [...VARIABLES, 'AWS_CA_BUNDLE'];
 
-/** Where programs look without a variable: Debian and Alpine; Red Hat. */
+/** The default CA directories on Debian, Alpine and Red Hat. */
 const SYSTEM_FOLDERS = ['/etc/ssl/certs', '/etc/pki/tls/certs', '/etc/pki/ca-trust/extracted/pem'];
 
-/** Kubernetes mounts it into every container, and a template does not show that yet. */
+/** Kubernetes mounts this path into every container, although it does not appear in pod templates. */
 const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';
 
 const FOLDER = '/var/run/flyball-ca';
@@ -61,7 +61,7 @@ export function takeCas(
   return { env, mounts, volumes: added, warnings };
 }
 
-/** Why a sidecar that captures cannot find all CAs that the container names; undefined if it can. */
+/** Returns why a capturing sidecar cannot load all of the container's CAs, or undefined if it can. */
 export function findCaProblem(container: Container): string | undefined {
   return casOf(container, CAPTURED_VARIABLES).problem;
 }
@@ -112,7 +112,7 @@ function placesOf(
   return places.length === 0 && paths.length > 0 ? 'names no file of a volume' : places;
 }
 
-/** The path in the volume that holds it. */
+/** Resolves a container path to a location in the volume that contains it. */
 function mountedAbove(path: string, mounts: readonly VolumeMount[]): CaPlace[] {
   if (pathBelow(SERVICE_ACCOUNT, path) !== undefined) return [{ volume: undefined, path }];
   const [nearest] = mounts

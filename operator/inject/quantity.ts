@@ -6,7 +6,7 @@ import type { SettingParser } from '../../lib/runtime/setting-parsers.ts';
 export const COMPUTE_RESOURCES = ['cpu', 'memory'] as const;
 export type ComputeResource = (typeof COMPUTE_RESOURCES)[number];
 
-/** By resource. In a file that the API server has not seen yet, an amount may be a number. */
+/** Quantities by resource name. In a manifest that the API server has not normalized, a value may be a number. */
 export type Quantities = Readonly<Record<string, string | number>>;
 
 const SETTING = /^\d+(?:\.\d+)?(?:m|k|[MGT]|[KMGT]i)?$/;
@@ -46,13 +46,13 @@ export function readAmount(resource: ComputeResource, text: string | number | un
   const thousandths = resource === 'cpu' ? 3 : 0;
   const [, digits, exponent, binary, decimal = ''] = QUANTITY.exec(String(text)) ?? [];
   if (digits === undefined) return undefined;
-  // As a text, because 1.1 * 1000 is more than 1100.
+  // Scale in string form to avoid floating-point rounding errors.
   const amount = Number(`${digits}e${Number(exponent ?? DECIMAL[decimal] ?? 0) + thousandths}`);
   const whole = Math.ceil(amount * 1_024 ** (binary === undefined ? 0 : 'KMGTPE'.indexOf(binary) + 1));
   return Number.isFinite(whole) ? whole : undefined;
 }
 
-/** Millicores or bytes, exactly, in the largest usual unit. */
+/** Formats millicores or bytes in the largest common unit that represents them exactly. */
 export function writeAmount(resource: ComputeResource, amount: number): string {
   if (resource === 'cpu') return amount % 1_000 === 0 ? String(amount / 1_000) : `${amount}m`;
   const units = [['Gi', 1_024 * MIB] as const, ['Mi', MIB] as const, ['Ki', 1_024] as const];

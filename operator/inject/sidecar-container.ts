@@ -4,7 +4,7 @@ import { CALL_PORT, GRPC_PORT, HEALTH_PORT } from '../../lib/agent-env/ports.ts'
 import type { InjectionSettings } from './injection-settings.ts';
 import type { EnvVariable } from './pod.ts';
 
-/** Name of the container. A pod that has one of this name is injected. */
+/** The sidecar container's name. A pod with such a container counts as injected. */
 export const SIDECAR = 'flyball';
 
 /** The audience of the sidecar's service account token. */

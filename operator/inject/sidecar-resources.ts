@@ -17,7 +17,7 @@ import { type ComputeResource, MIB, readAmount, writeAmount } from './quantity.t
 
 export type WantedResources = Pick<InjectionSettings, 'cpu' | 'cpuLimit' | 'memory' | 'memoryLimit'>;
 
-/** A LimitRange under which no sidecar could run. `problem` is one clause, `fix` a command. */
+/** Describes a LimitRange that leaves no room for a sidecar. `problem` is a single clause, and `fix` is a command. */
 export type NoRoom = {
   readonly kind: 'no-room';
   readonly limitRange: string;
@@ -34,7 +34,7 @@ export type SidecarResources =
     }
   | NoRoom;
 
-/** With less, a sidecar runs out of memory under load, or takes minutes to start. */
+/** Below these limits, a sidecar runs out of memory under load, or takes minutes to start. */
 const LEAST_LIMIT = { cpu: 50, memory: 128 * MIB } as const;
 
 /** The range of a derived CPU limit. One thread serves all calls, so more than one core is of no use. */
@@ -156,7 +156,7 @@ function fitLimit({ limit }: Own, situation: Situation): number | undefined {
   if (limit === undefined) return undefined;
   const { podLevel, sum } = situation.pod;
   const [each, whole] = [rangeOf(situation, 'Container'), rangeOf(situation, 'Pod')];
-  // Under a limit of the pod, those of its containers are not added up.
+  // With a pod-level limit, container limits are not summed.
   const others = podLevel.limit === undefined ? sum.limit : 0;
   const forPod = podLevel.limit === undefined ? whole.min - others : 0;
   return Math.min(Math.max(limit, each.min, forPod), each.max, whole.max - others);

@@ -3,15 +3,15 @@
 import type { LabelSet } from '../../core/policy/value/selector.ts';
 import type { PodSpec } from './pod.ts';
 
-/** `FIRST/COUNT` or `FIRST-LAST`. The chart's enforcement policy names it too. */
+/** `FIRST/COUNT` or `FIRST-LAST`. The chart's enforcement policy also uses this annotation. */
 const RANGE_ANNOTATION = 'openshift.io/sa.scc.uid-range';
 
 const MAX_UID = 2 ** 31 - 1;
 
-/** A pod with its own user namespace has no higher ids. */
+/** The highest UID available to a pod in its own user namespace. */
 const MAX_MAPPED_UID = 65_535;
 
-/** The user ids that pods of a namespace may have, both inclusive. */
+/** The inclusive range of UIDs that pods in a namespace may use. */
 export type UidRange = { readonly first: number; readonly last: number };
 
 /** The range in the annotations of a namespace. Returns undefined if it is missing, or if OpenShift would reject it. */

@@ -5,14 +5,14 @@ import { mapOf } from '../../core/common/plain-value.ts';
 import type { InstallationIdentity } from '../membership/installation-store.ts';
 import { type ApiClient, undefinedIfAbsent } from './api/api-client.ts';
 
-/** `name` and `namespace` are those of the operator. Rejects with the Problems of the API server. */
+/** `name` and `namespace` are those of the operator. Rejects if an API request fails. */
 export async function readInstallation(
   client: Pick<ApiClient, 'send'>,
   { name, namespace }: { readonly name: string; readonly namespace: string },
 ): Promise<InstallationIdentity> {
   const { metadata } = await client.send({ method: 'GET', path: '/api/v1/namespaces/kube-system' });
   const isPod = async (replica: string): Promise<boolean> => {
-    // The API server answers 400 to a name with a slash or a percent sign.
+    // The API server returns 400 for a name with a slash or a percent sign.
     if (!/^[a-z0-9][a-z0-9.-]*$/.test(replica)) return false;
     const path = `/api/v1/namespaces/${namespace}/pods/${replica}`;
     return (await client.send({ method: 'GET', path }).catch(undefinedIfAbsent)) !== undefined;

@@ -12,7 +12,7 @@ import { secretsOf } from './certificates/owner-reference.ts';
 import type { OperatorSettings } from './operator-settings.ts';
 import { POLICY_PLURALS } from './policies/policy-resource.ts';
 
-/** A rule of a role. */
+/** An RBAC policy rule. */
 export type Right = {
   readonly group: string;
   readonly resources: readonly string[];
@@ -29,28 +29,28 @@ type Installed = Pick<OperatorSettings, 'namespace' | 'service' | 'ownEtcd'>;
 /** Optional, because earlier charts do not grant it: see pods/dead-pods.ts. */
 const READ_NODES: Right = { group: '', resources: ['nodes'], verbs: ['get'] };
 
-/** Optional too. Without it, sidecars are fitted to their pods but not to their namespaces. */
+/** Optional. Without it, sidecar resources are sized for the pod but ignore the namespace's constraints. */
 const READ_BOUNDS: Right = {
   group: '',
   resources: ['limitranges', 'resourcequotas'],
   verbs: ['list', 'watch'],
 };
 
-/** Optional too. Without it, no event names the NetworkPolicy that keeps a sidecar from the control plane. */
+/** Optional. Without it, events cannot identify the NetworkPolicy that blocks a sidecar from the control plane. */
 const LIST_NETWORK_POLICIES: Right = {
   group: 'networking.k8s.io',
   resources: ['networkpolicies'],
   verbs: ['list'],
 };
 
-/** Optional too. Without it, users cannot sign in to the page. */
+/** Optional. Without it, users cannot sign in to the web UI. */
 const REVIEW_ACCESS: Right = {
   group: 'authorization.k8s.io',
   resources: ['subjectaccessreviews'],
   verbs: ['create'],
 };
 
-/** Optional too. Without them, `kubectl flyball` needs a forwarded port. */
+/** Optional. Without them, `kubectl flyball` needs a port-forward. */
 function adminRequestRights(service: string): readonly Right[] {
   return [
     { group: 'flyball.dev', resources: [ADMIN_REQUEST_PLURAL], verbs: ['get', 'list', 'delete'] },
@@ -103,7 +103,7 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
   };
 }
 
-/** Rejects with a Problem: FORBIDDEN names everything that is missing, the others are those of the API server. */
+/** Rejects with a Problem (FORBIDDEN) that lists all missing permissions, or with the API server's error. */
 export async function checkRights(client: Pick<ApiClient, 'send'>, installed: Installed): Promise<void> {
   const { cluster, own } = rightsOf(installed);
   const optional = [
@@ -129,7 +129,7 @@ export async function checkRights(client: Pick<ApiClient, 'send'>, installed: In
   throw new Problem('FORBIDDEN', message);
 }
 
-/** One thing that a client may or may not do. */
+/** A single permission to check. */
 type Question = Readonly<V1ResourceAttributes>;
 
 function toQuestions({ group, resources, names, verbs }: Right, namespace?: string): Question[] {

@@ -195,7 +195,7 @@ function observePolicies(metrics: OperatorMetrics, policies: ClusterPolicies): v
   observeUnreadyPolicies(metrics, policies);
 }
 
-/** Frees what a pod held as soon as the pod is known to have stopped, however it ended. */
+/** Releases a pod's leases as soon as the pod is known to have stopped, however it ended. */
 function freeDeadPods(
   replica: RunningReplica,
   watch: ClusterWatch,
@@ -248,7 +248,7 @@ async function toOwnEtcd(
 // Exports the operator's metrics to the OpenTelemetry collector of its sidecars. The exporter is loaded only if there
 // is one.
 
-/** Exports them until the lifecycle stops. */
+/** Exports the metrics until the lifecycle stops. */
 export async function exportOwnMetrics(
   { injection, settings }: { readonly injection: OtlpSettings; readonly settings: { readonly name: string } },
   telemetry: Telemetry,

@@ -14,12 +14,12 @@ export type LateKind = 'jobs' | 'closed' | 'notes';
 /** The record of a closed job. */
 type ClosedJob = { readonly decision: string; readonly claim: string; readonly hasCorrections: boolean };
 
-/** Without a namespace, the prefix of all namespaces. */
+/** Returns the key prefix for a namespace, or for all namespaces if none is given. */
 export function prefixOf(kind: LateKind, namespace?: string): string {
   return `${KEY_PREFIX}v1/late/${kind}/${namespace === undefined ? '' : `${encodeURIComponent(namespace)}/`}`;
 }
 
-/** Writes a note or the record of a closed job, with the time from which it ages. */
+/** Writes a note or the record of a closed job, with a timestamp for expiry. */
 export function toDatedPut(
   key: string,
   fields: ClosedJob | { readonly note: string },

@@ -25,7 +25,7 @@ import type { SharedJobs } from './shared-jobs.ts';
 
 type ReplyFields = MessageInitShape<typeof LateStoreReplySchema>;
 
-/** Never rejects. */
+/** Handles one job store request from a sidecar. Never rejects. */
 export async function serveLateRequest(
   jobs: SharedJobs,
   namespace: string,

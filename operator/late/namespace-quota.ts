@@ -2,22 +2,22 @@
 
 import { MAX_OPEN_JOBS } from '../../core/late/late-job.ts';
 
-/** An entry counts once for each started unit of this size. A job usually takes under 1 KiB. */
+/** Entry sizes are rounded up to a multiple of this. A job usually takes under 1 KiB. */
 const UNIT_BYTES = 4_096;
 
 const MAX_IN_CLUSTER = 4 * MAX_OPEN_JOBS;
 
-/** A namespace may have this many even if others have filled the cluster's quota. */
+/** The minimum quota guaranteed to each namespace, even when the cluster-wide quota is full. */
 const GUARANTEED = 256;
 
 type Namespace = { readonly units: Map<string, number>; total: number };
 
 /**
- * A replica's view: the entries of its last sweep, and its own writes since. So between two sweeps each replica can
- * fill the remaining room.
+ * One replica's view of quota usage: the entries seen in its last sweep plus its own writes since. Between sweeps, each
+ * replica can therefore use up the remaining quota on its own.
  */
 export class NamespaceQuota {
-  /** By the prefix of their keys. Within each, the oldest key comes first. */
+  /** Entries grouped by key prefix, oldest first. */
   readonly #namespaces = new Map<string, Namespace>();
   #total = 0;
 
@@ -29,7 +29,7 @@ export class NamespaceQuota {
     this.#resize(key, 0);
   }
 
-  /** The used fraction of the quota that binds this namespace: its own or the cluster's. */
+  /** Returns the used fraction of the namespace's or the cluster's quota, whichever is the tighter constraint. */
   usedFraction(prefix: string): number {
     const own = this.#namespaces.get(prefix)?.total ?? 0;
     return Math.max(own / MAX_OPEN_JOBS, Math.min(this.#total / MAX_IN_CLUSTER, own / GUARANTEED));

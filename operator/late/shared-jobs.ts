@@ -37,7 +37,7 @@ type ReadKey = { readonly key: string; readonly entry: StoreEntry | undefined };
 /** The current entries of one job. */
 type JobEntries = { readonly open: ReadKey; readonly closed: ReadKey };
 
-/** Every method rejects with the Problems of the store. */
+/** Every method rejects if the store operation fails. */
 export class SharedJobs {
   readonly #store: Store;
   readonly #clock: Pick<Clock, 'wallMs'>;
@@ -57,7 +57,7 @@ export class SharedJobs {
   of(namespace: string): LateStore {
     const read = (kind: LateKind, key: string) => this.#read(prefixOf(kind, namespace) + key);
     const entriesOf = async (key: string): Promise<JobEntries> => {
-      // In this order: a job that is closed between the two reads is then seen as closed.
+      // Order matters: a job that is closed between the two reads must be seen as closed.
       const open = await read('jobs', key);
       return { open, closed: await read('closed', key) };
     };
@@ -79,7 +79,7 @@ export class SharedJobs {
     return toOpenJobs((await this.#readAll('jobs')).flatMap(({ value }) => parseJob(value) ?? []));
   }
 
-  /** Learns what other replicas have written. Call it every few seconds. */
+  /** Loads the writes of other replicas. Call it every few seconds. */
   async refresh(): Promise<void> {
     const [jobs, notes] = await Promise.all([this.#readAll('jobs'), this.#readAll('notes')]);
     [this.#jobs, this.#notes] = [toQuota(jobs), toQuota(notes)];
@@ -92,7 +92,7 @@ export class SharedJobs {
     this.#started = new Map(jobs.map((entry) => [entry.key, startOf(entry)]));
   }
 
-  /** Deletes what has expired. One replica should call it every few minutes. */
+  /** Deletes expired entries. One replica should call it every few minutes. */
   async prune(): Promise<void> {
     const nowMs = this.#clock.wallMs();
     const olderThan = async (kind: LateKind, ageMs: number): Promise<StoreEntry[]> =>
@@ -131,7 +131,7 @@ export class SharedJobs {
       return decisionOf(earlier) === decisionOf(job) ? { kind: 'stored' } : { kind: 'taken', job: earlier };
     if (this.#jobs.usedFraction(prefix) >= HARD_QUOTA)
       return { kind: 'refused', reason: 'too many jobs are open' };
-    // A job from the future would never expire.
+    // Clamp the start time: a job with a future timestamp would never expire.
     const value = formatJob({ ...job, startedMs: Math.min(job.startedMs, Math.ceil(this.#clock.wallMs())) });
     await this.#write({ open, closed }, [{ kind: 'put', key: open.key, value }]);
     this.#jobs.set(open.key, value);

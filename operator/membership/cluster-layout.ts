@@ -19,10 +19,10 @@ export const CLUSTER_PREFIX = ROOT;
 export const OFFSET_KEY = `${ROOT}offset`;
 export const INSTALLATION_KEY = `${ROOT}installation`;
 
-/** What only one replica holds at a time: a shard, or the right to publish. */
+/** An exclusive role that one replica holds at a time: owning a shard, or publishing policies. */
 export type ReplicaClaim = number | 'publisher';
 
-/** Every claim there is. */
+/** All claims: one per shard, plus the publisher claim. */
 export const CLAIMS: readonly ReplicaClaim[] = [
   ...Array.from({ length: SHARDS }, (_, shard) => shard),
   'publisher',
@@ -30,9 +30,9 @@ export const CLAIMS: readonly ReplicaClaim[] = [
 
 /** The entry that a replica writes about itself. */
 export type ReplicaMember = {
-  /** Where sidecars reach it, HOST:PORT. */
+  /** The HOST:PORT that sidecars connect to. */
   readonly address: string;
-  /** The port on which local programs can read its views. */
+  /** The port of the replica's health and status endpoints. */
   readonly healthPort: number;
   /** Digest of the policies in its source; empty if the source is invalid. */
   readonly policies: string;
@@ -55,7 +55,7 @@ export type ClaimHolder = {
 
 /** All replicas and what they own, at one revision. */
 export type Cluster = {
-  /** Ascending. */
+  /** Increases monotonically. */
   readonly revision: number;
   readonly members: ReadonlyMap<string, ReplicaMember>;
   readonly holders: ReadonlyMap<ReplicaClaim, ClaimHolder>;

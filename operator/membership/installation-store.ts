@@ -17,37 +17,39 @@ import type {
 } from '../store/store.ts';
 import { CLUSTER_PREFIX, INSTALLATION_KEY, readCluster } from './cluster-layout.ts';
 
-/** The replicas that may share keys. */
+/** Identifies an installation: the set of replicas that may share etcd keys. */
 export type InstallationIdentity = {
-  /** The same at all of its replicas, and after an upgrade or a reinstall. Messages quote it. */
+  /** Identical on all replicas, and stable across upgrades and reinstalls. It appears in error messages. */
   readonly id: string;
-  /** Earlier versions write no id. True if these running replicas may belong to this installation. */
+  /** Earlier versions write no id. Returns true if these running replicas may belong to this installation. */
   mayInclude(replicas: readonly string[]): Promise<boolean>;
 };
 
 /** Replicas of `flyball control` have nothing in common but their etcd, so all of them are one installation. */
 export const STANDALONE: InstallationIdentity = { id: 'flyball control', mayInclude: async () => true };
 
-/** The interval of checks. An emptied etcd gets the id again within this time. */
+/** The check interval. If etcd is emptied, the id is rewritten within this time. */
 const CHECK_MS = 2_000;
 
 const FIX =
   'give this one its own --etcd-prefix (in the chart: etcd.prefix), or see docs/kubernetes/production.md#share-an-etcd';
 
-/** A store that only one installation can use. While it is refused, every call rejects with UNAVAILABLE. */
+/**
+ * A store that only one installation can use. While another installation owns it, every call rejects with UNAVAILABLE.
+ */
 export class InstallationStore implements Store {
   readonly #store: Store;
   readonly #installation: InstallationIdentity;
   readonly #log: Log;
   readonly #timer: NodeJS.Timeout;
-  /** Starts the watches that wait for the first successful check. */
+  /** Callbacks that start the deferred watches after the first successful check. */
   readonly #waiting = new Set<() => void>();
   #state: 'unchecked' | 'open' | 'closed' = 'unchecked';
-  /** Why this replica is refused. */
+  /** Why this replica may not use the store. */
   #problem: string | undefined;
   #checking: Promise<void> | undefined;
 
-  /** Checks from construction until `close`, which also closes `store`. */
+  /** Checks ownership periodically until `close`, which also closes `store`. */
   constructor(store: Store, installation: InstallationIdentity, log: Log) {
     this.#store = store;
     this.#installation = installation;
@@ -123,7 +125,7 @@ export class InstallationStore implements Store {
     const written = await this.#store
       .write([{ kind: 'absent', key }], [{ kind: 'put', key, value: this.#installation.id }])
       .catch((error: unknown) => {
-        // Nobody can write to a full etcd, and its policies and stops must still be read. A later check writes the id.
+        // A full etcd rejects writes, but its policies and stops must still be read. A later check writes the id.
         if (toProblem(error).code !== 'EXHAUSTED') throw error;
       });
     return written?.kind === 'conflict' ? this.#verify() : this.#open();

@@ -1,4 +1,4 @@
-// Keeps this replica listed as a member, and takes and releases its claims. Both are tied to an etcd lease. Each
+// Keeps this replica listed as a member, and acquires and releases its claims. Both are tied to an etcd lease. Each
 // reconcile plans from what the store shows, so the next one corrects any failed or late write.
 
 import { setTimeout as pause } from 'node:timers/promises';
@@ -24,15 +24,15 @@ const LEASE_MS = 5_000;
 /** The reconcile interval when nothing changes. */
 const RECONCILE_MS = 1_000;
 
-/** Receives the claims that this replica wins and loses. */
+/** Receives notifications when this replica acquires or loses a claim. */
 export interface ClaimUser {
   /** This replica holds the claim until `release` resolves or `lost` is called. `supportsShares`: see `allSupportShares`. */
   won(claim: ReplicaClaim, epoch: number, supportsShares: boolean): void;
   /** Stops using the claim gracefully. Never rejects; a second call does nothing. */
   release(claim: ReplicaClaim): Promise<void>;
-  /** The claim is lost, and another replica may hold it already. */
+  /** Called when the claim is lost. Another replica may already hold it. */
   lost(claim: ReplicaClaim): void;
-  /** Replicas or owners have changed. */
+  /** Called when the replicas or shard owners change. */
   clusterChanged(cluster: Cluster): void;
 }
 
@@ -42,7 +42,7 @@ export type MembershipOptions = {
   readonly log: Log;
   /** Unique among the replicas. */
   readonly name: string;
-  /** Where sidecars reach it, HOST:PORT. */
+  /** The HOST:PORT that sidecars connect to. */
   readonly address: string;
   readonly healthPort: number;
   readonly user: ClaimUser;
@@ -52,12 +52,12 @@ export type MembershipOptions = {
 export const SETTLED_MS = 5_000;
 
 /**
- * After etcd was unavailable, the other replicas get this long to join again and win their shards back. Only they have
- * the exact usage of those.
+ * After an etcd outage, other replicas get this long to rejoin and reacquire their shards, because only they have the
+ * exact usage for them.
  */
 const REJOIN_MS = 5_000;
 
-/** What a replica knows when it plans. */
+/** The inputs to claim planning. */
 export type ClaimView = {
   /** The name of this replica. */
   readonly self: string;
@@ -82,7 +82,7 @@ export class Membership {
   #known = new Map<string, number>();
   /** Claims of this replica with their epochs. */
   readonly #own = new Map<ReplicaClaim, number>();
-  /** Shards that were won while some replica did not support shares. */
+  /** Shards that were acquired while some replica did not support shares. */
   readonly #unspread = new Set<ReplicaClaim>();
   /** Epochs of released claims. A stale read may still show them. */
   readonly #released = new Set<number>();
@@ -90,7 +90,7 @@ export class Membership {
   /** The running tasks, at most one of each name. */
   readonly #tasks = new Map<ReplicaClaim | 'lease' | 'member', Promise<void>>();
   #isLeaving = false;
-  /** When this replica was last without a safe lease. */
+  /** The last time at which this replica had no valid lease. */
   #cutOffMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: MembershipOptions) {
@@ -134,10 +134,10 @@ export class Membership {
     clearInterval(this.#timer);
     await Promise.all(this.#tasks.values());
     try {
-      // Unlist first, so that the others can compute the next owner of each shard.
+      // Deregister first, so that the others can compute the next owner of each shard.
       if (this.isListed) await store.write([], [{ kind: 'delete', key: memberKey(name) }]);
     } catch (error) {
-      // Nothing can be handed over. The shards must stop all the same, or their timers would keep the process alive.
+      // Nothing can be handed over. The shards must stop anyway, or their timers would keep the process alive.
       for (const claim of this.#own.keys()) this.#lose(claim);
       throw error;
     }
@@ -167,14 +167,14 @@ export class Membership {
     const view = { self: this.#options.name, members: this.#known, held, own };
     const { take, give } = planClaims(view, nowMs);
     for (const claim of take) this.#start(claim, () => this.#take(claim, lease));
-    // Release shards that were won without shares: once they are won again, their owner leases shares.
+    // Release shards that were acquired with shares disabled, so that they are reacquired with shares enabled.
     const old = allSupportShares(cluster) ? this.#unspread : [];
     for (const claim of [...give, ...old]) this.#start(claim, () => this.#give(claim));
   }
 
   /**
-   * Updates the own claims from the store: an unanswered write may have won one, and another writer may have removed
-   * one.
+   * Syncs this replica's claims with the store: a timed-out write may have acquired one, and another writer may have
+   * removed one.
    */
   #recognise({ revision, holders, members }: Cluster, lease: StoreLease): void {
     for (const [claim, holder] of holders) if (holder.lease === lease.id) this.#win(claim, holder.epoch);
@@ -211,8 +211,8 @@ export class Membership {
   }
 
   /**
-   * Writes the member entry. That fails while the name is taken: by a killed run until its lease expires, or by another
-   * replica.
+   * Writes the member entry. That fails while the name is taken: by a killed process until its lease expires, or by
+   * another replica.
    */
   async #list(lease: StoreLease, entry: ReplicaMember | undefined): Promise<void> {
     const { store, name, address, healthPort } = this.#options;

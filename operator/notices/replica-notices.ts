@@ -1,4 +1,4 @@
-// The notices of a replica: of the budgets that it owns, of all stops, and of the runaways that sidecars report to it.
+// Sends a replica's notices: for the budgets that it owns, for all stops, and for runaways that sidecars report to it.
 
 import type { ToCommand } from '../../core/notices/notice.ts';
 import type { RunawayReport } from '../../core/notices/runaway-notices.ts';
@@ -41,7 +41,7 @@ export class ReplicaNotices {
     const limits = this.#shards;
     let stops: readonly StopAction[] = [];
     const end = new StopRegister(store, clock).watch((list) => {
-      // A list that cannot be read lifts no stop.
+      // Ignore an unreadable list, so that it does not appear to lift the stops.
       if (list.revision > 0) stops = list.stops;
     });
     lifecycle.onStop('stops of notices', end, 0);

@@ -4,7 +4,7 @@ import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import { MAX_DECISIONS, readActivity } from '../../lib/wire/activity-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 
-/** The most characters of all reports together, and the overhead counted for each report. */
+/** The maximum total size of all reports in characters, and the overhead counted per report. */
 const ROOM = 48 * 2 ** 20;
 const CHARACTERS_OF_ENTRY = 200;
 
@@ -17,7 +17,7 @@ type Posted = {
 
 export class ActivityBoard {
   readonly #room: number;
-  /** By instance. */
+  /** Keyed by instance. */
   readonly #posted = new Map<string, Posted>();
   readonly #sizes = new Map<string, number>();
   #size = 0;
@@ -28,8 +28,9 @@ export class ActivityBoard {
   }
 
   /**
-   * Replaces the report of a sidecar; `by` is its stream. A namespace gets no more room than it leaves to the others.
-   * Beyond that, its agents keep one decision each, or are not shown. Throws as `readActivity`.
+   * Replaces the report of a sidecar; `by` is its stream. A namespace may use no more space than it leaves free for the
+   * others. Beyond that, its agents keep one decision each, or are not shown. Throws with the same errors as
+   * `readActivity`.
    */
   post(
     { instance, namespace }: Pick<SidecarIdentity, 'instance' | 'namespace'>,
@@ -64,7 +65,7 @@ export class ActivityBoard {
     return this.#posted.has(instance);
   }
 
-  /** Each agent once, merged across its sidecars. */
+  /** The activity of each agent, merged across its sidecars. */
   get agents(): readonly AgentActivity[] {
     if (this.#merged !== undefined) return this.#merged;
     const all = [...this.#posted.values()].flatMap(({ agents }) => agents);

@@ -11,7 +11,7 @@ import type { Log } from '../../lib/runtime/log.ts';
 import { pack, unpack } from '../history/packed.ts';
 import { isAsRead, KEY_PREFIX, type Store, type StoreEntry } from '../store/store.ts';
 
-/** The longest wait for responses. For a late replica its previous response is used; earlier versions never respond. */
+/** The response timeout. A late replica's previous response is reused; older versions never respond. */
 const WAIT_MS = 1_000;
 const POLL_MS = 50;
 
@@ -20,7 +20,7 @@ const REST_PER_WORK = 9;
 
 export type ExchangeParts = {
   readonly name: string;
-  /** Separates exchanges whose `own` differs: empty, or a name and a slash. */
+  /** The key prefix that separates exchanges with different `own` data: empty, or a name followed by a slash. */
   readonly folder: string;
   readonly store: Store;
   readonly clock: Clock;
@@ -36,7 +36,7 @@ export class LimitExchange {
   readonly #askKey: string;
   readonly #limitsPrefix: string;
   #own: { readonly limits: PageLimits; readonly untilMs: number } | undefined;
-  /** Replicas that did not answer the last time, and are not waited for. */
+  /** Replicas that did not respond last time and are therefore not waited for. */
   #late: ReadonlySet<string> = new Set();
 
   constructor(parts: ExchangeParts) {
@@ -56,7 +56,7 @@ export class LimitExchange {
     });
   }
 
-  /** The most used first. Rejects with the Problems of the store. */
+  /** Returns the limits of all replicas, most utilized first. Rejects if the store operation fails. */
   async read(): Promise<PageLimits> {
     const { name, members } = this.#parts;
     const others = members().filter((member) => member !== name);

@@ -1,4 +1,4 @@
-// Wires up the data of the web page at a replica: receives the reports of sidecars, and responds to other replicas.
+// Wires up the web UI's data at a replica: receives the reports of sidecars, and responds to other replicas.
 
 import type { Admin } from '../../lib/admin/admin.ts';
 import { readUsage } from '../../lib/wire/usage-message.ts';

@@ -1,4 +1,4 @@
-// The queries and actions of the web page at a replica.
+// The web UI's queries and actions on a replica.
 
 import { policyLabel } from '../../core/denial/denial.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
@@ -18,7 +18,7 @@ import type { Store } from '../store/store.ts';
 import type { ActivityBoard } from './activity-board.ts';
 import type { LimitExchange } from './limit-exchange.ts';
 
-/** What the page needs of its replica. */
+/** The parts of a replica that the web UI needs. */
 export type ShownReplica = { readonly state: ReplicaState; readonly admin: ReplicaAdmin };
 
 export type PageSourceParts = {
@@ -76,7 +76,7 @@ export function createPageSource(replica: ShownReplica, parts: PageSourceParts):
 }
 
 /**
- * Counts each sidecar as connected or `silent`. Silent are earlier versions, which do not report, and disconnected
+ * Counts each sidecar as connected or `silent`. The latter covers older versions, which do not report, and disconnected
  * sidecars that may still make calls.
  */
 function countSidecars(
@@ -100,7 +100,7 @@ function countSidecars(
   return { sidecars: all, sidecarsIn };
 }
 
-/** The oldest first. Rejects with the Problems of the store. */
+/** Returns the policy changes, oldest first. Rejects if the store operation fails. */
 async function readPolicyEdits(store: Pick<Store, 'read'>): Promise<PolicyEdit[]> {
   const { entries } = await store.read(AUDIT_PREFIX);
   return entriesOf(entries.map(({ value }) => value)).flatMap(({ at, by, revision, changes }) =>

@@ -1,4 +1,4 @@
-// Serves the page of a replica.
+// Serves a replica's web UI.
 
 import { createClock } from '../../lib/runtime/clock.ts';
 import type { PrivateRoutes } from '../../lib/runtime/health-server.ts';
@@ -14,13 +14,16 @@ export type ReplicaPage = {
   /** If true and the port is taken, any free port is used. */
   readonly mayMove?: boolean;
   readonly access: PageAccess;
-  /** Routes that the page adds to the health port. */
+  /** Routes that the web UI adds to the health port. */
   readonly routes?: PrivateRoutes;
 };
 
 const CLOSE_GRACE_MS = 1_000;
 
-/** Resolves to its port; undefined without a page. Rejects with a Problem (UNAVAILABLE) when it cannot listen. */
+/**
+ * Resolves to the web UI's port, or to undefined if it is disabled. Rejects with a Problem (UNAVAILABLE) when it cannot
+ * listen.
+ */
 export async function servePage(
   { page, log }: { readonly page?: ReplicaPage | undefined; readonly log: Log },
   source: PageSource,

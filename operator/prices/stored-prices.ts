@@ -1,4 +1,4 @@
-// New list prices for all sidecars. One replica fetches them, and all replicas pass on what the store has.
+// Distributes price list updates to all sidecars. One replica fetches them, and every replica forwards the stored copy.
 
 import { fetchDaily, type PriceKeeper, RETRY_MS } from '../../lib/prices/daily-prices.ts';
 import { compressPrices, decompressPrices, type PriceUpdate } from '../../lib/prices/price-update.ts';
@@ -26,14 +26,17 @@ export class StoredPrices implements PriceKeeper {
     this.#options = options;
   }
 
-  /** Calls `changed` with each stored update, and with a `url` fetches daily. Returns a function that ends both. */
+  /**
+   * Calls `changed` with each stored update and, if `url` is set, fetches prices daily. Returns a function that stops
+   * both.
+   */
   start(url: URL | undefined, changed: (update: PriceUpdate) => void): () => void {
     const { store, clock, log } = this.#options;
     let stopFetching: (() => void) | undefined;
     const stopWatching = store.watch(LIST_KEY, (reading) => {
       const update = this.#parse(reading);
       if (update !== undefined) changed(update);
-      // Only now is the store known to answer.
+      // Start only now that the store is known to be reachable.
       if (url !== undefined)
         stopFetching ??= fetchDaily({ url, keeper: this, clock, log, egress: egressFromEnv(process.env) });
     });
@@ -52,7 +55,7 @@ export class StoredPrices implements PriceKeeper {
     const [entry] = (await store.read(ATTEMPT_KEY)).entries;
     const last = parseJsonMap(entry?.value ?? '');
     const atMs = clock.wallMs();
-    // Half of the interval, because the replica that tried last comes back a moment before a whole one is over.
+    // Use half the interval, because the replica that fetched last wakes slightly before a full interval has passed.
     if (last.source === source && Math.abs(atMs - Number(last.atMs)) < RETRY_MS / 2) return false;
     const put = { kind: 'put', key: ATTEMPT_KEY, value: JSON.stringify({ source, atMs }) } as const;
     return (await store.write([isAsRead(ATTEMPT_KEY, entry)], [put])).kind === 'written';

@@ -12,14 +12,14 @@ import {
   revisionAfter,
 } from './registry-layout.ts';
 
-/** All lines of the registry, at one moment. Rejects with the Problems of the store. */
+/** Returns a consistent snapshot of the registry, one value per line. Rejects if the store operation fails. */
 export async function readAuditLog(store: Pick<Store, 'read'>): Promise<string[]> {
   const { entries } = await store.read(REGISTRY_PREFIX);
   // Flyball writes no line feeds. A value with one was changed by another writer, and its digest still reveals that.
   return entries.map(({ value }) => value.replaceAll('\n', ' '));
 }
 
-/** The audit entries among lines, in their order. */
+/** Extracts the audit entries from `lines`, in order. */
 export function entriesOf(lines: readonly string[]): AuditEntry[] {
   return lines.flatMap((line) => readEntry(line) ?? []);
 }

@@ -34,21 +34,21 @@ export function readDocuments(texts: readonly string[]): PolicyDocument[] {
   return sortDocuments(documents);
 }
 
-/** `readDocuments` for the loads of one source. It validates only the texts that have changed. */
+/** A caching `readDocuments` for one policy source. It validates only documents that have changed. */
 export class DocumentReader {
-  /** One document for a valid text, and none for another. */
+  /** Maps valid text to one document, and invalid text to none. */
   readonly #cache = new DocumentCache((text) => attempt(() => readDocuments([text])) ?? []);
 
-  /** Does the work of a later `read` in short steps. */
+  /** Fills the cache incrementally, so that a later `read` is fast. */
   *prepare(texts: readonly string[]): Steps {
     yield* this.#cache.mapAll(texts);
   }
 
-  /** The contract is that of `readDocuments`. */
+  /** Behaves like `readDocuments`. */
   read(texts: readonly string[]): PolicyDocument[] {
     const documents = atOnce(this.#cache.mapAll(texts)).flat();
     const isValid = new Set(documents.map(({ policy }) => policy)).size === texts.length;
-    // The Problem names a position among all texts.
+    // On failure, reparse everything, so that the error reports the position in the full list.
     return isValid ? sortDocuments(documents) : readDocuments(texts);
   }
 }

@@ -36,7 +36,7 @@ export function planPublication(
   documents: readonly PolicyDocument[],
   { authors, ...origin }: PublicationOrigin,
 ): Publication {
-  // A sidecar that cannot receive them would lose its connection, and with it all shared limits.
+  // A sidecar that cannot receive the policies would lose its connection, and with it all shared limits.
   const bytes = documents
     .flatMap(({ text }) => toSidecarDocuments(text))
     .reduce((sum, text) => sum + sizeOf(text), 0);
@@ -71,7 +71,7 @@ export function planPublication(
   return { revision: entry.revision, writes: toWriteParts([...last, ...puts]).reverse() };
 }
 
-/** The one write that makes this entry the newest, with these policies active. */
+/** Builds the transaction that appends this audit entry and activates these policies. */
 export function toNewest(entry: AuditEntry, policies: RegistryHead['policies']): Put[] {
   const { lineage, revision, gap } = entry;
   const text = JSON.stringify(entry);

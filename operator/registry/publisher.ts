@@ -31,7 +31,10 @@ export type PublisherOptions = {
 export type SourceState = 'unknown' | 'broken' | PublishPlan;
 
 type SourcePolicies = { readonly documents: readonly PolicyDocument[]; readonly digest: string };
-/** The valid documents of a source. `kept` as in a load; `others`: a broken file may hold any policy that is missing. */
+/**
+ * The valid documents of a source. For `kept`, see `PolicyLoad`; `others` means that any missing policy may be in an
+ * invalid file.
+ */
 type Loaded = { readonly documents: readonly string[]; readonly kept: readonly string[] | 'others' };
 
 /** Changes made while this replica was down are published only after this delay, in which other replicas can join. */
@@ -90,7 +93,7 @@ export class Publisher {
     return this.#state;
   }
 
-  /** Is this the replica that publishes? */
+  /** Whether this replica is the publisher. */
   get isActive(): boolean {
     return this.#epoch !== undefined;
   }
@@ -105,7 +108,7 @@ export class Publisher {
     return this.#reader.prepare(load.documents ?? []);
   }
 
-  /** Takes a load of the source. `isEdited`: the source changed while this replica was running. */
+  /** Updates the policies from the source. `isEdited` is true if the source changed while this replica was running. */
   setSource(load: PolicyLoad, isEdited: boolean): void {
     this.#isEdited = isEdited;
     const before = this.#loaded;
@@ -135,13 +138,13 @@ export class Publisher {
     this.#reconcile();
   }
 
-  /** This replica publishes from now on. */
+  /** Called when this replica becomes the publisher. */
   won(epoch: number): void {
     this.#epoch = epoch;
     this.#reconcile();
   }
 
-  /** This replica no longer holds the publisher claim. */
+  /** Called when this replica loses the publisher claim. */
   lost(): void {
     this.#epoch = undefined;
   }
@@ -165,7 +168,10 @@ export class Publisher {
     }
   }
 
-  /** The active documents that stay active while their newer versions are invalid. This version may not read them. */
+  /**
+   * Returns the active documents to retain because their newer versions are invalid. This version of Flyball may be
+   * unable to parse them.
+   */
   #savedDocuments(kept: Loaded['kept'], valid: readonly PolicyDocument[]): readonly PolicyDocument[] {
     if (kept.length === 0 || this.#registry.kind !== 'current') return [];
     const named = new Set(kept === 'others' ? valid.map(({ policy }) => policy) : kept);
@@ -187,7 +193,10 @@ export class Publisher {
     this.#logDifference(this.#differsSinceMs !== undefined && nowMs - this.#differsSinceMs >= SETTLE_MS);
   }
 
-  /** Logs a lasting difference, and its end. Sources that are updated one after the other differ only briefly. */
+  /**
+   * Logs when a persistent difference starts and ends. Sources that are updated one after the other differ only
+   * briefly.
+   */
   #logDifference(differs: boolean): void {
     if (differs === this.#isDifferenceLogged) return;
     this.#isDifferenceLogged = differs;

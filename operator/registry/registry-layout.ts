@@ -14,18 +14,18 @@ import { KEY_PREFIX } from '../store/store.ts';
 
 const ROOT = `${KEY_PREFIX}v1/registry/`;
 
-/** Everything that the registry keeps. */
+/** The prefix of all registry keys. */
 export const REGISTRY_PREFIX = ROOT;
 export const HEAD_KEY = `${ROOT}head`;
 export const AUDIT_PREFIX = `${ROOT}audit/`;
 export const DOCUMENTS_PREFIX = `${ROOT}documents/`;
 
-/** Entries sort by their keys. */
+/** Returns the key of an audit entry. Keys sort in revision order. */
 export function auditKey(revision: number): string {
   return AUDIT_PREFIX + String(revision).padStart(12, '0');
 }
 
-/** `policy` as in `PolicyChange`. */
+/** Returns the key of a policy document. For the format of `policy`, see `PolicyChange`. */
 export function documentKey(policy: string, digest: string): string {
   return `${DOCUMENTS_PREFIX}${policy}/${digest}`;
 }
@@ -53,9 +53,9 @@ export type RecordGap = {
 
 /** One publication, or one restore. */
 export type AuditEntry = {
-  /** 1 for the first, and one more each time, except after a gap. */
+  /** Starts at 1 and increments by one, except after a restore gap. */
   readonly revision: number;
-  /** By the wall clock of the publisher, in ISO 8601. */
+  /** The publisher's wall-clock time, in ISO 8601. */
   readonly at: string;
   /** The actor, as given to the publisher. */
   readonly by: string;
@@ -64,7 +64,7 @@ export type AuditEntry = {
   readonly changes: readonly PolicyChange[];
   /** Digest of all documents that are active from this entry on: `Policies.digest` of control_service.proto. */
   readonly digest: string;
-  /** Digest of the entry before; empty in the first. */
+  /** Digest of the previous entry; empty for the first entry. */
   readonly previous: string;
   /** Set in the entry of a restore, which changes no policy. */
   readonly gap?: RecordGap;
@@ -75,7 +75,7 @@ export function revisionAfter(entry: Pick<AuditEntry, 'revision' | 'gap'> | unde
   return entry?.gap?.nextRevision ?? (entry?.revision ?? 0) + 1;
 }
 
-/** Names the active documents. `gap` is that of the newest entry. */
+/** Lists the active documents. `gap` is copied from the newest audit entry. */
 export type RegistryHead = Pick<AuditEntry, 'lineage' | 'revision' | 'gap'> & {
   /** Digest of the newest entry. */
   readonly entry: string;

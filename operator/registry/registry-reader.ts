@@ -19,7 +19,7 @@ import {
 export type PublishedPolicies = {
   /** The id of the registry. A registry that starts again from empty has a new one. */
   readonly lineage: string;
-  /** Ascending. */
+  /** Increases monotonically. */
   readonly revision: number;
   /** Digest of the documents: `Policies.digest` of control_service.proto. */
   readonly digest: string;
@@ -52,7 +52,7 @@ export class RegistryReader {
   }
 
   /**
-   * Reads the active policies; undefined before the first publication. Rejects with the Problems of the store. If
+   * Reads the active policies; undefined before the first publication. Rejects if the store operation fails. If
    * verification fails, rejects with CONFLICT and a message for users.
    */
   async read(): Promise<RegistryReading | undefined> {
@@ -96,7 +96,7 @@ export class RegistryReader {
     await this.#entryOf(known);
   }
 
-  /** The entry that a head names as the newest. */
+  /** Reads the audit entry that the head points to. */
   async #entryOf({ revision, entry }: RegistryHead): Promise<AuditEntry> {
     const stored = await this.#get(auditKey(revision));
     const read =

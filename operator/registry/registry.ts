@@ -107,7 +107,7 @@ export class Registry {
     return { kind: writes.length === 0 ? 'unchanged' : 'published', revision };
   }
 
-  /** Undefined while the store is unavailable. */
+  /** Reads the registry state. Returns undefined while the store is unavailable. */
   async #readState(): Promise<RegistryState | undefined> {
     try {
       const reading = await this.#reader.read();

@@ -26,13 +26,16 @@ export function toQueueWrites(id: string, corrections: readonly Correction[]): S
   }));
 }
 
-/** The shards that have entries of this version's format in a reading of CORRECTIONS_PREFIX. */
+/** Returns the shards that have corrections in the current format, given a read of CORRECTIONS_PREFIX. */
 export function shardsWithCorrections({ entries }: Reading): ReadonlySet<number> {
   const known = entries.filter(({ value }) => value.startsWith(`{"format":${LATE_FORMAT},`));
   return new Set(known.map(({ key }) => Number.parseInt(key.slice(CORRECTIONS_PREFIX.length), 10)));
 }
 
-/** Some entries of a shard. Those of another format are left for the version that wrote them. Rejects as the store. */
+/**
+ * Reads a batch of a shard's corrections. Entries in other formats are left for the version that wrote them. Rejects if
+ * the store fails.
+ */
 export async function readCorrections(store: Store, shard: number): Promise<QueuedCorrections[]> {
   const { entries } = await store.read(prefixOf(shard));
   return entries

@@ -1,6 +1,7 @@
-// Saves what sidecars hold of one shard's budgets and concurrency limits, in etcd at /flyball/v1/budgets/shares/SHARD.
-// For a sidecar that never reports to it, the next owner sets the slots aside, and names what is lost of budgets.
-// Every owner writes the key before it serves, so the key also shows who served last, and whether it saved its exact usage.
+// Persists the budget and concurrency shares leased to sidecars for one shard, in etcd at
+// /flyball/v1/budgets/shares/SHARD. If a sidecar never reports to the next owner, that owner keeps its slots reserved
+// and reports its lost budget. Every owner writes the key before serving, so the key also records the last owner and
+// whether it saved its exact usage.
 
 import { parseBucketName } from '../../core/budgets/budget-name.ts';
 import { isMap, isWhole, listOf } from '../../core/common/plain-value.ts';
@@ -13,22 +14,24 @@ import type { Ownership } from './use-table.ts';
 
 export const HELD_SHARES_PREFIX = `${KEY_PREFIX}v1/budgets/shares/`;
 
-/** The pause between two writes. It is longer after a large one, because etcd keeps earlier values for a while. */
+/**
+ * The minimum interval between writes. It is longer after a large one, because etcd keeps earlier values for a while.
+ */
 const LEAST_PAUSE_MS = 5_000;
-/** The same while leases wait for the write. */
+/** The minimum write interval while leases are waiting for the write. */
 const URGENT_PAUSE_MS = 500;
 const BYTES_PER_MS = 5;
 
 const MAX_BYTES = MAX_WRITE_BYTES / 2;
 
-/** What the last owner of a shard saved. An owner of an earlier version saves no `epoch`. */
+/** The state saved by the shard's previous owner. An owner from an older version saves no `epoch`. */
 export type LastOwner = {
   readonly shares: readonly HeldShare[];
   readonly epoch: number | undefined;
   readonly isFinal: boolean;
 };
 
-/** The saved shares of a shard, as one ownership reads and writes them. Times are monotonic milliseconds. */
+/** The saved shares of a shard, for one ownership epoch. Times are monotonic milliseconds. */
 export class HeldSharesTable {
   readonly #store: Store;
   readonly #ownership: Ownership;
@@ -43,7 +46,7 @@ export class HeldSharesTable {
     this.#key = HELD_SHARES_PREFIX + String(ownership.shard).padStart(2, '0');
   }
 
-  /** What the last owner saved, without invalid entries. Rejects with the Problems of the store. */
+  /** Loads the previous owner's state, skipping invalid entries. Rejects if the store operation fails. */
   async load(): Promise<LastOwner> {
     const [entry] = (await this.#store.read(this.#key)).entries;
     const { shares, epoch, isFinal } = parseJsonMap(entry?.value ?? '');
@@ -54,12 +57,12 @@ export class HeldSharesTable {
     };
   }
 
-  /** Takes over the last owner's shares. Call it before the first grant. Rejects as `save`. */
+  /** Takes over the last owner's shares. Call it before the first grant. Rejects with the same errors as `save`. */
   async begin(shares: readonly HeldShare[]): Promise<void> {
     await this.#write(selectFitting(shares), false);
   }
 
-  /** This is an owner's last write. `isFinal`: its exact usage is saved. Rejects as `save`. */
+  /** This is an owner's last write. `isFinal`: its exact usage is saved. Rejects with the same errors as `save`. */
   async end(shares: readonly HeldShare[], isFinal: boolean): Promise<void> {
     await this.#write(selectFitting(shares), isFinal);
   }
@@ -71,7 +74,7 @@ export class HeldSharesTable {
 
   /**
    * Resolves to the shares that the store now has. Writes nothing if nothing has changed. Rejects with CONFLICT if
-   * another replica owns the shard, or with the Problems of the store.
+   * another replica owns the shard, or with the store's error.
    */
   async save(shares: readonly HeldShare[], nowMs: number): Promise<readonly HeldShare[]> {
     const fitting = selectFitting(shares);
@@ -94,7 +97,10 @@ export class HeldSharesTable {
   }
 }
 
-/** If not all shares fit into one write: slots in the order given, because a limit depends on them, then the largest. */
+/**
+ * Selects the shares that fit in one write: first concurrency slots in the given order, because enforcement depends on
+ * them, then the largest remaining shares.
+ */
 function selectFitting(shares: readonly HeldShare[]): HeldShare[] {
   const budgets = shares.filter((share) => !isOfSlots(share)).sort((a, b) => b.units - a.units);
   const fitting: HeldShare[] = [];

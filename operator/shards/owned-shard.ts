@@ -1,4 +1,5 @@
-// One shard at its owner. Connects the pure `ShardOwner` of core/lease to a clock, the store and the sidecar streams.
+// A shard that this replica owns. Connects the pure `ShardOwner` of core/lease to a clock, the store and the sidecar
+// streams.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets/budget-action.ts';
@@ -55,7 +56,7 @@ export type OwnedShardOptions = Ownership & {
 /** `broken`: the usage that earlier owners saved cannot be read. `over`: the shard was released or lost. */
 export type ShardState = 'loading' | 'serving' | 'broken' | 'over';
 
-/** What a hub knows of its clusters in one shard. */
+/** The hub's per-cluster accounting for one shard. */
 export type LedgerState = { readonly spend: readonly ClusterSpend[]; readonly awaited: Awaited };
 
 /** A correction may change nothing, for example after the end of its period. Its entry is deleted anyway. */
@@ -67,7 +68,7 @@ const RETRY_MS = 1_000;
 /** How often a budget change checks whether sidecars have returned their shares, and whether it is saved. */
 const ACTION_POLL_MS = 20;
 
-/** The most reports queued while the shard loads. Sidecars resend those that are dropped. */
+/** The maximum number of reports queued while the shard loads. Sidecars resend those that are dropped. */
 const MAX_EARLY = 10_000;
 
 /** An owned shard. The constructor starts loading its saved usage. */
@@ -80,7 +81,7 @@ export class OwnedShard {
   #early: [sidecar: string, report: SidecarReport][] = [];
   /** Sidecars that were found to hold nothing here while the shard was loading. */
   readonly #idle = new Set<string>();
-  /** Sidecars that died meanwhile. */
+  /** Sidecars that died while the shard was loading. */
   readonly #dead = new Map<string, SidecarDeath | undefined>();
   readonly #flushSoon = onceATurn(() => this.#flush());
   /** The losses that go into the next write, or into the one that is running. */
@@ -100,7 +101,7 @@ export class OwnedShard {
     this.#options = options;
     this.#unsaved = unsaved;
     this.#store = new ShardStore(options.store, options, (loss) => options.writeOffs.announce(loss));
-    // A draw may be answered after the ownership has ended.
+    // The hub's reply may arrive after this replica has lost the shard.
     this.#draws = new ShardDraws(options, (owner) => owner === this.#owner && this.#wake(owner));
     void this.#load();
   }
@@ -129,7 +130,7 @@ export class OwnedShard {
     return this.#owner?.standingsByKey(rule, this.#options.clock.nowMs()) ?? [];
   }
 
-  /** What each sidecar holds. */
+  /** The calls that each sidecar has running or waiting. */
   get holders(): readonly SidecarAtOwner[] {
     return this.#owner?.holders(this.#options.clock.nowMs()) ?? [];
   }
@@ -139,17 +140,20 @@ export class OwnedShard {
     return this.#owner?.leasedShares(this.#options.clock.nowMs()) ?? [];
   }
 
-  /** Undefined unless it is served at a hub. */
+  /** The per-cluster accounting; undefined unless a hub is serving this shard. */
   get ledger(): LedgerState | undefined {
     const ledger = this.#owner?.ledger;
     return ledger && { spend: ledger.spend(this.#options.clock.nowMs()), awaited: ledger.awaited };
   }
 
-  /** At a hub: resolves once the reply is saved; to undefined if this replica cannot answer now. */
+  /**
+   * Handles a cluster's lease request on a hub. Resolves to the reply once it is persisted, or to undefined if this
+   * replica cannot reply now.
+   */
   async draw(cluster: string, draw: Draw): Promise<DrawReply | undefined> {
     const owner = this.#owner;
     if (owner === undefined || owner.revision < 0 || !this.#mayGrant) return undefined;
-    // Its period may have ended a moment ago.
+    // The budget's period may have just ended.
     this.#wake(owner);
     return this.#draws.take(owner, cluster, draw);
   }
@@ -190,7 +194,7 @@ export class OwnedShard {
     while (this.#owner !== undefined && this.#mayGrant) {
       const { nowMs, wallMs } = readClock(clock);
       if (result.outcome === 'pending') {
-        // Its period may have ended a moment ago.
+        // The budget's period may have just ended.
         this.#owner.wake(nowMs, wallMs);
         result = this.#owner.changeBudget(action, nowMs < startMs + OWNER_TUNING.recall.slowWaitMs, nowMs);
         this.#flushSoon();
@@ -204,8 +208,8 @@ export class OwnedShard {
   }
 
   /**
-   * Applies some queued corrections, and starts to save them. Call it one at a time. Rejects with the Problems of the
-   * store.
+   * Applies a batch of queued corrections, and starts to save them. Must not be called concurrently. Rejects if the
+   * store operation fails.
    */
   async applyCorrections(): Promise<void> {
     const { store, shard, clock } = this.#options;
@@ -224,7 +228,7 @@ export class OwnedShard {
     this.#flushSoon();
   }
 
-  /** The sidecar is known to be dead. */
+  /** Called when the sidecar is known to be dead. */
   gone(sidecar: string, death?: SidecarDeath): void {
     if (this.#state === 'loading') {
       this.#dead.set(sidecar, death);
@@ -247,8 +251,8 @@ export class OwnedShard {
   }
 
   /**
-   * Stops at once without saving, because another replica may own the shard. Returns the exact state, which the next
-   * ownership of this replica saves if there was no other.
+   * Stops immediately without saving, because another replica may own the shard. Returns the exact state, which this
+   * replica saves if it reacquires the shard with no other owner in between.
    */
   abandon(): ExactState | undefined {
     const owner = this.#owner;
@@ -287,7 +291,8 @@ export class OwnedShard {
     while (this.#state === 'loading') {
       try {
         const [expected, role] = await Promise.all([findSidecars(), this.#draws.load()]);
-        // Not concurrently with the reads: if one of them failed, these writes could overlap with those of the retry.
+        // Do not run this concurrently with the reads: if one of them failed, these writes could overlap with those of
+        // the retry.
         const use = await this.#store.begin(this.#unsaved, readClock(clock).wallMs);
         warnOfLaterUse(use.saved, clock.wallMs(), this.#options.log);
         const start = { shard, epoch, expected, ...use, ...role, ...settings };
@@ -351,7 +356,7 @@ export class OwnedShard {
     return { losses: this.#losses, corrected: [...this.#corrected] };
   }
 
-  /** Undefined if no write is due. */
+  /** Saves the leased shares. Returns undefined if no write is due. */
   #saveHeldShares(owner: ShardOwner): Promise<void> | undefined {
     const { clock, log, shard } = this.#options;
     const nowMs = clock.nowMs();
@@ -372,7 +377,10 @@ export class OwnedShard {
     this.#flush();
   }
 
-  /** Undefined if nothing is due. Otherwise resolves once the owner has the result of the write. */
+  /**
+   * Saves pending usage. Returns undefined if nothing is due. Otherwise resolves once the owner has the result of the
+   * write.
+   */
   #save(owner: ShardOwner, due: DueUse | undefined): Promise<void> | undefined {
     if (due === undefined && this.#corrected.size === 0) return undefined;
     const { clock, metrics } = this.#options;

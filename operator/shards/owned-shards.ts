@@ -19,7 +19,7 @@ export type OwnedShardsOptions = Omit<
   'shard' | 'epoch' | 'supportsShares' | 'bucketsElsewhere' | 'unsaved'
 >;
 
-/** A replica that does not win a lost shard back within this time has lost it to another. */
+/** A lost shard that is not reacquired within this time is assumed to belong to another replica. */
 const UNSAVED_MS = 60_000;
 
 /** The active policies, parsed. */
@@ -69,7 +69,7 @@ export class OwnedShards implements LimitsSource {
     );
   }
 
-  /** What each sidecar holds, shard by shard. */
+  /** The calls that each sidecar has running or waiting, across all owned shards. */
   get holders(): readonly SidecarAtOwner[] {
     return [...this.#shards.values()].flatMap(({ holders }) => holders);
   }
@@ -98,7 +98,7 @@ export class OwnedShards implements LimitsSource {
     for (const [shard, owned] of this.#shards) this.#applyTo(owned, shard);
   }
 
-  /** Undefined if this replica does not own the shard. */
+  /** Returns the shard, or undefined if this replica does not own it. */
   get(shard: number): OwnedShard | undefined {
     return this.#shards.get(shard);
   }
@@ -137,7 +137,7 @@ export class OwnedShards implements LimitsSource {
     await owned?.release();
   }
 
-  /** Drops the shard at once, because another replica may own it. */
+  /** Drops the shard immediately, because another replica may own it. */
   lost(shard: number): void {
     const state = this.#shards.get(shard)?.abandon();
     this.#shards.delete(shard);
@@ -150,7 +150,7 @@ export class OwnedShards implements LimitsSource {
     ).unref();
   }
 
-  /** Passes a report to its shard. False if this replica does not own the shard. */
+  /** Passes a report to its shard. Returns false if this replica does not own the shard. */
   take(sidecar: string, report: SidecarReport): boolean {
     const owned = this.#shards.get(report.shard);
     owned?.take(sidecar, report);
@@ -163,7 +163,7 @@ export class OwnedShards implements LimitsSource {
       if (owned.epoch <= revision && !asked.has(shard)) owned.hasNothing(sidecar);
   }
 
-  /** The sidecar is known to be dead. */
+  /** Called when the sidecar is known to be dead. */
   gone(sidecar: string, death?: SidecarDeath): void {
     for (const owned of this.#shards.values()) owned.gone(sidecar, death);
   }

@@ -1,5 +1,6 @@
-// The draws of one owned shard. In a cluster it sends them to the hub. At a hub it answers them, and saves which
-// clusters are still awaited in etcd at /flyball/v1/clusters/awaited/SHARD. Without that key, all are awaited.
+// Handles hub lease requests (`Draw`) for one owned shard. In a cluster it sends them to the hub. On a hub it replies
+// to them, and records the clusters that have yet to report in etcd at /flyball/v1/clusters/awaited/SHARD. If that key
+// is missing, it waits for all clusters.
 
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -15,9 +16,9 @@ import type { Ownership } from './use-table.ts';
 
 export const AWAITED_PREFIX = `${KEY_PREFIX}v1/clusters/awaited/`;
 
-/** A control plane has at most one of these. */
+/** The control plane's role in a multi-cluster setup. At most one field is set. */
 export type HubPlace = {
-  /** The clusters that it serves as their hub. */
+  /** The clusters that this control plane serves as a hub. */
   readonly clusters?: readonly string[] | undefined;
   readonly hubLink?: Pick<HubLink, 'draw'> | undefined;
 };
@@ -32,7 +33,7 @@ export class ShardDraws {
   readonly #key: string;
   /** Called when the owner has work to do. */
   readonly #wake: (owner: ShardOwner) => void;
-  /** The draws that wait for their write, by cluster. */
+  /** Lease requests waiting to be persisted, keyed by cluster. */
   readonly #open = new Map<string, (reply: DrawReply | undefined) => void>();
   /** What this owner last saved. */
   #saved: Awaited | undefined;
@@ -44,7 +45,7 @@ export class ShardDraws {
     this.#wake = wake;
   }
 
-  /** The role of a new owner. Rejects with the Problems of the store. */
+  /** The role of a new owner. Rejects if the store operation fails. */
   async load(): Promise<{ readonly chunks?: ChunkRole }> {
     const { store, clusters, hubLink } = this.#options;
     const id = randomUUID();
@@ -53,7 +54,10 @@ export class ShardDraws {
     return { chunks: { id, kind: 'hub', clusters, awaited: isAwaited(awaited) ? awaited : undefined } };
   }
 
-  /** At a hub. Resolves once the reply is saved; to undefined if the cluster draws again or the ownership ends first. */
+  /**
+   * Handles a lease request on a hub. Resolves to the reply once it is persisted, or to undefined if the cluster sends
+   * another request or ownership ends first.
+   */
   take(owner: ShardOwner, cluster: string, draw: Draw): Promise<DrawReply | undefined> {
     this.#open.get(cluster)?.(undefined);
     return new Promise((resolve) => {
@@ -63,7 +67,7 @@ export class ShardDraws {
     });
   }
 
-  /** Sends the draw and the replies that are ready. Call it only while the owner may grant. */
+  /** Sends the lease request and the replies that are ready. Call it only while the owner may grant. */
   flush(owner: ShardOwner): void {
     const nowMs = this.#options.clock.nowMs();
     const draw = owner.holder?.takeDraw(nowMs);
@@ -92,7 +96,7 @@ export class ShardDraws {
     this.#wake(owner);
   }
 
-  /** Nothing waits for this write: with an older value, the next owner only awaits more. */
+  /** Nothing waits for this write: a stale value only makes the next owner wait for more clusters. */
   async #save(awaited: Awaited): Promise<void> {
     const { store, shard, epoch, log } = this.#options;
     this.#isSaving = true;

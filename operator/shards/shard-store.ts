@@ -1,4 +1,5 @@
-// What passes from one owner of a shard to the next through etcd: its usage, and the shares that sidecars hold.
+// The state that is handed from one owner of a shard to the next through etcd: its usage, and the shares that sidecars
+// hold.
 // Invariant: a write-off is saved with the usage that counts it. If the owner ends first, the next one finds it again.
 
 import type { DueUse, UseRecord } from '../../core/key/durable-use.ts';
@@ -11,21 +12,21 @@ import { type Ownership, type SavedShard, UseTable } from './use-table.ts';
 
 export const WRITE_OFFS_PREFIX = `${KEY_PREFIX}v1/budgets/write-offs/`;
 
-/** What must be written together with the usage that counts it. */
+/** Records that must be written atomically with the usage that includes them. */
 export type BookEntries = {
   readonly losses: readonly BudgetLoss[];
   /** The keys of the queued corrections that were applied. */
   readonly corrected: readonly string[];
 };
 
-/** The exact state of an owner that grants nothing any more. */
+/** The exact state of an owner that has stopped granting. */
 export type ExactState = BookEntries & {
   readonly epoch: number;
   readonly use: DueUse | undefined;
   readonly heldShares: readonly HeldShare[];
 };
 
-/** The two tables of one ownership. Every method rejects with their Problems. */
+/** The usage and share tables for one ownership epoch. Methods propagate their errors. */
 export class ShardStore {
   readonly heldShares: HeldSharesTable;
   readonly #use: UseTable;
@@ -39,7 +40,7 @@ export class ShardStore {
   }
 
   /**
-   * Loads what the new owner starts with. `unsaved` is the state with which this replica lost the shard. If no other
+   * Loads the new owner's initial state. `unsaved` is the state with which this replica lost the shard. If no other
    * replica has served the shard since, it replaces the usage that was saved ahead.
    */
   async begin(
@@ -59,7 +60,7 @@ export class ShardStore {
     return { ...use, heldShares: shares, isFinal };
   }
 
-  /** Saves the usage that is due, one call at a time. */
+  /** Saves pending usage. Must not be called concurrently. */
   async save(due: Pick<DueUse, 'forgotten' | 'records'>, entries: BookEntries): Promise<void> {
     await this.#use.save(due, toWrites(entries));
     for (const loss of entries.losses) this.#onListed(loss);

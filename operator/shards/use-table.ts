@@ -21,19 +21,22 @@ import {
   type StoreEntry,
 } from '../store/store.ts';
 
-/** One ownership of a shard. */
+/** Identifies one ownership epoch of a shard. */
 export type Ownership = { readonly shard: number; readonly epoch: number };
 
-/** What a new owner loads. */
+/** The persisted state that a new owner loads. */
 export type SavedShard = Pick<OwnerStart, 'saved' | 'isFirst' | 'handedOver'>;
 
-/** The most changes that an owner saves on release: about seventy writes. The shard is not served meanwhile. */
+/**
+ * The maximum number of changes that an owner saves on release: about seventy writes. The shard is not served
+ * meanwhile.
+ */
 const MAX_LAST_CHANGES = 8_192;
 
-/** The rest of a write is for its keys and its fence. */
+/** Leaves room in the write for its keys and fencing conditions. */
 const MAX_HANDOVER_BYTES = MAX_WRITE_BYTES - 4_096;
 
-/** Reads the saved usage of a shard without owning it. Rejects as `UseTable.load`. */
+/** Reads the saved usage of a shard without owning it. Rejects with the same errors as `UseTable.load`. */
 export async function readSavedUse(store: Store, shard: number): Promise<UseRecord[]> {
   return (await store.read(`${prefixOf(shard)}buckets/`)).entries.map(readRecord);
 }
@@ -42,7 +45,7 @@ function prefixOf(shard: number): string {
   return `${KEY_PREFIX}v1/use/${String(shard).padStart(2, '0')}/`;
 }
 
-/** The saved usage of a shard, as one ownership reads and writes it. */
+/** Reads and writes a shard's saved usage during one ownership epoch. */
 export class UseTable {
   readonly #store: Store;
   readonly #prefix: string;
@@ -76,7 +79,7 @@ export class UseTable {
 
   /**
    * Saves the exact usage at the end of an ownership, limits with few keys first. If there are too many keys, the rest
-   * keep the usage that was saved ahead, and it resolves to false. Rejects as `save`.
+   * keep the usage that was saved ahead, and it resolves to false. Rejects with the same errors as `save`.
    */
   async saveLast(
     { forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>,
@@ -95,7 +98,7 @@ export class UseTable {
 
   /**
    * Passes the usage of buckets that are not otherwise saved to the next owner. If it does not fit one write, nothing
-   * is passed and those buckets start empty. This is an owner's last write. Rejects as `save`.
+   * is passed and those buckets start empty. This is an owner's last write. Rejects with the same errors as `save`.
    */
   async handOver(records: readonly UseRecord[]): Promise<void> {
     const value = records.map(writeRecord).join('\n');
@@ -104,9 +107,9 @@ export class UseTable {
   }
 
   /**
-   * Saves the usage that is due, one call at a time. Rejects with CONFLICT if another replica owns the shard, or with
-   * the Problems of the store. A partial save never understates the usage. `others` go first, in the same
-   * step as far as it has room.
+   * Saves pending usage. Must not be called concurrently. Rejects with CONFLICT if another replica owns the shard, or
+   * with the store's error. A partial save never understates usage. `others` are written first, in the same transaction
+   * if they fit.
    */
   save(
     { forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>,
@@ -155,7 +158,7 @@ function readRecord({ key, value }: StoreEntry): UseRecord {
     Array.isArray(data.key) &&
     data.key.every((part) => typeof part === 'string') &&
     [used, wallMs, mostAllowed, periodEndMs].every((number) => typeof number === 'number' && number >= 0);
-  // The books have numbers that sidecars have reported. Without them the usage is still right.
+  // `books` contains values reported by sidecars, so it may be invalid. The usage is still correct without it.
   const books = isSavedBooks(data.books) ? data.books : undefined;
   if (isRecord) return { ...data, periodEndMs, books } as UseRecord; // Checked above, field by field.
   throw new Problem(

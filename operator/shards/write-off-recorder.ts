@@ -1,5 +1,5 @@
-// Turns losses into rows of the history, and announces them once they are saved: in the log, in a metric, and to
-// whoever sends events. A shard saves the rows in the same write as the usage that counts them.
+// Converts losses to write-off records and, once they are saved, reports them in the log, a metric and the event
+// callback. A shard saves the records atomically with the usage that includes them.
 
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { toGiveBackWords, toWriteOffReason, type WriteOff } from '../../core/budgets/write-off.ts';
@@ -67,7 +67,7 @@ export class WriteOffRecorder {
   }
 }
 
-/** The id depends only on the loss, so an owner that repeats an interrupted save adds no second line of the history. */
+/** The id depends only on the loss, so an owner that repeats an interrupted save adds no duplicate history record. */
 function toWriteOff(loss: KeyLoss, reason: string, atMs: number): WriteOff {
   const { cause, occasion, bucket, units, periodEndMs, figures } = loss;
   const id = digestOf([occasion, bucket.ruleId, ...bucket.key, String(periodEndMs)]).slice(0, 12);

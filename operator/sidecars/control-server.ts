@@ -16,7 +16,7 @@ import type { SidecarAccess } from './sidecar-access.ts';
 import type { SidecarHub } from './sidecar-hub.ts';
 import type { ConnectCall } from './sidecar-stream.ts';
 
-/** Each sidecar takes a file descriptor and some ten kilobytes. */
+/** Each sidecar takes a file descriptor and tens of kilobytes. */
 const MAX_CONNECTIONS = 20_000;
 
 /** A sidecar has one stream. A process that simulates many sidecars, as tests do, has more. */
@@ -32,7 +32,7 @@ const MAX_IDLE_MS = 30_000;
 /** Time for the last messages to be sent. */
 const LAST_MESSAGES_MS = 500;
 
-/** Serves the sidecars of a hub. */
+/** Accepts sidecar connections and passes their streams on for handling. */
 export class ControlServer {
   readonly #server: Server;
   readonly #injector: ConnectionInjector;
@@ -64,7 +64,7 @@ export class ControlServer {
     });
   }
 
-  /** Resolves to the port in use. Rejects with the system's error. */
+  /** Resolves to the port in use. Rejects if it cannot listen. */
   listen({ host, port }: HostPort): Promise<number> {
     return listen(this.#listener, host, port);
   }

@@ -24,7 +24,7 @@ export type AccessSettings = Pick<ControlSettings, 'listen' | 'tlsCert' | 'tlsKe
   Pick<HubSettings, 'clusters'>;
 
 type Credentials = {
-  /** Undefined: plain text. */
+  /** The TLS options; undefined for plaintext. */
   readonly tls: TlsOptions | undefined;
   /** Digests of the valid tokens; undefined if no token is required. */
   readonly tokens: readonly Buffer[] | undefined;
@@ -58,7 +58,7 @@ export class FileAccess implements SidecarAccess {
     return new FileAccess(settings, credentials, log);
   }
 
-  /** The certificates that are loaded, which after a failed reload are not those of the files. */
+  /** The loaded certificates. After a failed reload they may differ from the files on disk. */
   get certificates(): CertificateSources {
     return {
       server: () => this.#credentials.tls?.cert?.toString(),

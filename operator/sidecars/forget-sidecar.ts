@@ -15,23 +15,23 @@ export type ForgetRequest = {
   readonly instance: string | undefined;
 };
 
-/** One run of a sidecar, with the fields by which users distinguish runs of the same name. */
+/** A sidecar instance, with the fields that help users distinguish instances with the same name. */
 export type SidecarRun = Pick<SidecarIdentity, 'instance' | 'agent' | 'place'> &
   Pick<KnownSidecar, 'connectedTo' | 'silentMs'>;
 
 /**
- * - forgotten: what the sidecar held is free.
+ * - forgotten: the sidecar's leases were released.
  * - connected: the sidecar is alive, and nothing was done.
  * - several: the request must name an instance.
  * - unknown: no sidecar has this name or instance.
  */
 export type ForgetReply = {
   readonly outcome: 'forgotten' | 'connected' | 'several' | 'unknown';
-  /** The matching run, or all runs of that name if no single one matches. */
+  /** The matching instance, or all instances of that name if no single one matches. */
   readonly sidecars: readonly SidecarRun[];
 };
 
-/** Rejects with the Problems of the store; the sidecar may have been forgotten nevertheless. */
+/** Rejects if the store operation fails; the sidecar may have been forgotten nevertheless. */
 export async function forgetSidecar(
   store: Pick<Store, 'read' | 'write'>,
   { sidecar, instance }: ForgetRequest,

@@ -2,7 +2,7 @@
 
 import type { RegisteredSidecar, Registers } from './register-layout.ts';
 
-/** One run of a sidecar, as all registers together describe it. */
+/** A sidecar instance, merged from the registers of all replicas. */
 export type KnownSidecar = {
   readonly sidecar: RegisteredSidecar;
   /** Replicas whose register lists it, including those that have left. */
@@ -43,6 +43,6 @@ type Sightings = {
   readonly sidecar: RegisteredSidecar;
   readonly listedBy: string[];
   readonly connectedTo: string[];
-  /** In milliseconds since 1970; 0 if no replica has seen it disconnect. */
+  /** When it was last seen, in Unix milliseconds; 0 if no replica has seen it disconnect. */
   lastAtMs: number;
 };

@@ -5,11 +5,11 @@ import type { PodLabels } from '../../lib/wire/pod-labels.ts';
 import type { SidecarIdentity } from './sidecar-hello.ts';
 import { type SidecarStream, toResponse } from './sidecar-stream.ts';
 
-/** Knows the labels of pods. */
+/** Provides the current labels of pods. */
 export interface LabelSource {
   /**
-   * Undefined while the pod or its namespace is unknown. A set of labels stays the same object until its resource is
-   * read again.
+   * Returns the pod and namespace labels, or undefined while either is unknown. A set of labels stays the same object
+   * until its resource is read again.
    */
   labelsOfPod(sidecar: Pick<SidecarIdentity, 'namespace' | 'name' | 'podUid'>): PodLabels | undefined;
   /** Calls `listener` after any pod or namespace has changed. */
@@ -21,7 +21,7 @@ const GAP_MS = 100;
 
 type Follower = { readonly sidecar: SidecarIdentity; sent?: PodLabels };
 
-/** Tracks which labels each stream has got. Without a source, as outside a cluster, it sends nothing. */
+/** Tracks which labels each stream has received. Without a source, as outside a cluster, it sends nothing. */
 export class LabelPush {
   readonly #source: LabelSource | undefined;
   readonly #followers = new Map<SidecarStream, Follower>();
@@ -55,8 +55,8 @@ export class LabelPush {
     const follower = this.#followers.get(stream);
     const value = follower && this.#source?.labelsOfPod(follower.sidecar);
     if (follower === undefined || value === undefined || stream.isFull) return;
-    // Equal labels that were read again are sent again. This replica may have missed a change and its reversal, of
-    // which another replica has sent only the change.
+    // Resend reread labels even if they are unchanged: this replica may have missed a change and its reversal, and
+    // another replica may have sent only the change.
     const { sent } = follower;
     if (sent?.pod.labels === value.pod.labels && sent.namespace.labels === value.namespace.labels) return;
     follower.sent = value;

@@ -27,11 +27,11 @@ export const REMEMBERED_MS = LEASE_MEMORY_MS;
 /** A sidecar counts as dead this long after it was last seen. */
 export const MISSED_MS = 24 * 60 * 60_000;
 
-/** One sidecar. `revision` is that of the policies that it enforces now. */
+/** A registered sidecar. `revision` is the policy revision that it currently enforces. */
 export type RegisteredSidecar = SidecarIdentity & {
   /** Why it rejected the newest policies; empty if it applied them. */
   readonly problem: string;
-  /** Absent if the sidecar is not in a pod, or is of an earlier version. */
+  /** Absent if the sidecar is not in a pod, or is from an older version. */
   readonly traffic?: PodTraffic;
   /** Absent until the sidecar has applied labels that it was sent. */
   readonly appliedLabels?: AppliedLabels;
@@ -39,11 +39,11 @@ export type RegisteredSidecar = SidecarIdentity & {
 
 /** A sidecar as its replica has stored it. */
 export type StoredSidecar = RegisteredSidecar & {
-  /** When it disconnected without notice, in milliseconds since 1970; absent while it is connected. */
+  /** When it disconnected without notice, in Unix milliseconds; absent while it is connected. */
   readonly lastSeenAtMs?: number;
 };
 
-/** Where a replica writes its sidecars. */
+/** Returns the key prefix under which a replica registers its sidecars. */
 export function registerPrefix(replica: string): string {
   return `${ROOT}${replica}/`;
 }
@@ -60,10 +60,10 @@ export function toForgotten({ entries }: Reading): readonly string[] {
   );
 }
 
-/** Sidecars by the replica that has written them; a replica has several rows. */
+/** Sidecars grouped by the replica that registered them. A replica may appear several times. */
 export type Registers = readonly (readonly [replica: string, sidecars: readonly StoredSidecar[]])[];
 
-/** Reads the sidecars of all replicas, except forgotten ones. Rejects with the Problems of the store. */
+/** Reads the sidecars of all replicas, except forgotten ones. Rejects if the store operation fails. */
 export async function readRegisters(store: Pick<Store, 'read'>): Promise<Registers> {
   const reading = await store.read(ROOT);
   const forgotten = new Set(toForgotten(reading));
@@ -92,7 +92,7 @@ export function readPart({ value }: StoreEntry): readonly StoredSidecar[] {
 
 /**
  * Deletes the registers of replicas that left long ago. Returns the replicas that have left, each with the time when
- * that was first seen: pass it as `gone` next time. Rejects with the Problems of the store.
+ * that was first seen: pass it as `gone` next time. Rejects if the store operation fails.
  */
 export async function sweepRegisters(
   store: Pick<Store, 'read' | 'write'>,

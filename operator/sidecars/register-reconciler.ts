@@ -20,10 +20,10 @@ export type ReconcilerOptions = {
   markDead(instance: string): void;
 };
 
-/** Reconciles one register. Its async methods reject with the Problems of the store. */
+/** Reconciles one register. Its async methods reject if the store operation fails. */
 export class RegisterReconciler {
   readonly #options: ReconcilerOptions;
-  /** Instances that have ended, with when that became known or a register listed them last. */
+  /** Terminated instances, each with the time when its end was learned or it was last listed in a register. */
   readonly #ended = new Map<string, number>();
 
   constructor(options: ReconcilerOptions) {

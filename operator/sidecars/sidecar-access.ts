@@ -17,8 +17,12 @@ export interface SidecarAccess {
   /** Creates a server that passes decrypted connections to `accept`. */
   createServer(accept: (socket: Socket) => void): Server;
   /**
-   * Returns the verified identity of a caller, or `anybody` if the caller may use any name. Rejects with a Problem
-   * (UNAUTHENTICATED) if the caller may not connect.
+   * Returns the verified identity of a caller, or `anybody` if the caller may use any name.
+   *
+   * @throws Problem (UNAUTHENTICATED) if the caller may not connect
+   * @example
+   * const verified = await access.identify(call.metadata);
+   * const namespace = verified === 'anybody' ? undefined : verified.namespace;
    */
   identify(metadata: Metadata): Promise<VerifiedIdentity | 'anybody'>;
   close(): void;

@@ -7,11 +7,11 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { readId, readWhole } from '../../lib/wire/field.ts';
 import type { Hello } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 
-/** One run of a sidecar. */
+/** Identifies one sidecar process. */
 export type SidecarIdentity = {
-  /** Unique for each run. */
+  /** Unique to each process start. */
   readonly instance: string;
-  /** The same after each start. */
+  /** Stable across restarts. */
   readonly name: string;
   readonly namespace: string;
   readonly agent: string;

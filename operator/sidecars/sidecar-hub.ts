@@ -68,29 +68,38 @@ export type HubOptions = {
   readonly stops: Pick<ReplicaStops, 'acceptReport'>;
   readonly quarantines: Pick<QuarantineRecorder, 'take'>;
   readonly page: UsageReceiver;
-  /** Undefined outside a cluster. */
+  /** The source of pod labels; undefined outside Kubernetes. */
   readonly podLabels: LabelSource | undefined;
-  /** Passes a report to its shard. False if this replica does not own the shard. */
+  /** Passes a report to its shard. Returns false if this replica does not own the shard. */
   take(sidecar: string, report: SidecarReport): boolean;
-  /** The sidecar knows the owners as of this revision, and has reserved only at the shards in `asked`. */
+  /**
+   * Called when the sidecar acknowledges the shard owners at this revision. It has sent reserve requests only to the
+   * shards in `asked`.
+   */
   ownersTaken(sidecar: string, revision: number, asked: ReadonlySet<number>): void;
-  /** The sidecar is known to be dead. */
+  /** Called when the sidecar is known to be dead. */
   gone(sidecar: string, death: SidecarDeath): void;
 };
 
 /** Debounce interval for messages about owners. */
 const OWNERS_GAP_MS = 50;
 
-/** Streams of one sidecar. When it reconnects, the replica may not know yet that its old stream is broken. */
+/**
+ * The maximum number of streams per sidecar. When it reconnects, the replica may not know yet that its old stream is
+ * broken.
+ */
 const MAX_STREAMS = 2;
 
-/** The most instances with one name. A sidecar that keeps sending new instance ids must not fill the register. */
+/**
+ * The maximum number of instances with one name. A sidecar that keeps sending new instance ids must not fill the
+ * register.
+ */
 const MAX_NAMESAKES = 32;
 
-/** The longest policy error that is kept of a sidecar: it goes into the store, which all replicas read. */
+/** The maximum stored length of a sidecar's policy error. It goes into the store, which all replicas read. */
 const MAX_PROBLEM = 256;
 
-/** The most warnings about sidecars that are remembered, so that each is logged once. */
+/** The maximum number of warnings about sidecars that are remembered, so that each is logged once. */
 const MAX_COMPLAINTS = 1_000;
 
 /** One connected sidecar. It may briefly have two streams. */
@@ -99,7 +108,7 @@ type ConnectedSidecar = {
   readonly streams: Set<SidecarStream>;
   /** The stream of its last report, on which replies are sent. */
   replyStream: SidecarStream;
-  /** The sidecar has announced that it is shutting down and holds nothing. */
+  /** Whether the sidecar has announced its shutdown and holds no leases. */
   isLeaving: boolean;
 };
 
@@ -107,18 +116,18 @@ type ConnectedSidecar = {
 export class SidecarHub implements SidecarStreamListener {
   /** Where users lift a quarantine. Set before any sidecar connects. */
   resumeAt = { healthPort: 0, isOnCluster: false };
-  /** As `Welcome.sidecar_settings` of the contract. */
+  /** See `Welcome.sidecar_settings` in the protobuf definition. */
   sidecarSettings = '';
   readonly #options: HubOptions;
   readonly #turns = new TurnQueue();
   readonly #push = new PolicyPush();
   readonly #labels: LabelPush;
-  /** By instance. */
+  /** Keyed by instance. */
   readonly #connected = new Map<string, ConnectedSidecar>();
   readonly #complaints = new Set<string>();
   #policies: PublishedPolicies | undefined;
   readonly #stops = new StopPush();
-  /** `Hello.stops` of the streams that are not welcome yet. */
+  /** `Hello.stops` of the streams that have not been sent a `Welcome` yet. */
   readonly #reportedStops = new WeakMap<SidecarStream, string>();
   #prices: { readonly digest: string; readonly message: ConnectResponse } | undefined;
   /** The digest of the prices that each stream's sidecar has. */
@@ -162,7 +171,7 @@ export class SidecarHub implements SidecarStreamListener {
   /** Sends the shard owners to all sidecars. */
   setOwners(cluster: Cluster): void {
     this.#cluster = cluster;
-    // Shards change their owners dozens at a time.
+    // Debounce, because dozens of shards change owners at a time.
     this.#ownersTimer ??= setTimeout(() => {
       this.#ownersTimer = undefined;
       this.#owners = toSharedResponse({ case: 'owners', value: toOwnersMessage(this.#cluster ?? cluster) });
@@ -328,7 +337,7 @@ export class SidecarHub implements SidecarStreamListener {
       });
   }
 
-  /** True the first time that it is called with this complaint. */
+  /** Returns true the first time it is called with this warning. */
   #isNew(complaint: string): boolean {
     if (this.#complaints.has(complaint)) return false;
     if (this.#complaints.size === MAX_COMPLAINTS) this.#complaints.clear();
@@ -381,7 +390,7 @@ export class SidecarHub implements SidecarStreamListener {
     if (isWelcome && this.#owners !== undefined && !stream.isFull) stream.send(this.#owners);
   }
 
-  /** Skips a stream that is not welcome yet. A full one gets the newest prices when it drains. */
+  /** Skips a stream that has not been sent a `Welcome` yet. A full stream gets the newest prices when it drains. */
   #sendPrices(stream: SidecarStream): void {
     const sent = this.#pricesSent.get(stream);
     if (this.#prices === undefined || sent === undefined || sent === this.#prices.digest || stream.isFull)

@@ -176,7 +176,7 @@ export class SidecarRegister {
     this.#change(registration.part);
   }
 
-  /** The sidecar has reported the traffic of its pod. */
+  /** Records the pod traffic that the sidecar reported. */
   setTraffic(instance: string, traffic: PodTraffic): void {
     const registration = this.#registrations.get(instance);
     if (
@@ -197,7 +197,7 @@ export class SidecarRegister {
     this.#change(registration.part);
   }
 
-  /** The sidecar is not connected any more. */
+  /** Marks the sidecar as disconnected. */
   left(instance: string): void {
     const registration = this.#registrations.get(instance);
     if (registration === undefined) return;
@@ -218,7 +218,7 @@ export class SidecarRegister {
     return instances.filter((instance) => !alive.some(({ sidecar }) => sidecar.instance === instance));
   }
 
-  /** The sidecar is dead, or holds nothing any more. */
+  /** Removes a sidecar that is dead or no longer holds any leases. */
   remove(instance: string): void {
     const registration = this.#registrations.get(instance);
     if (registration === undefined) return;

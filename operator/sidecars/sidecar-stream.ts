@@ -37,10 +37,10 @@ type ResponseMessage = NonNullable<MessageInitShape<typeof ConnectResponseSchema
 
 type Replies = { taskReply: TaskStoreReply; approvalReply: ApprovalReply; lateReply: LateStoreReply };
 
-/** What sidecars report for the history and the page. */
+/** The reports that sidecars send for the usage history and the web UI. */
 export type UsageOrActivity = Extract<ConnectRequest['message'], { case: 'usage' | 'activity' }>;
 
-/** Names as Node writes them, separated by commas; one that has a comma itself is in quotes. */
+/** Matches subject alternative names as Node formats them: comma-separated, and quoted if they contain a comma. */
 const NAMES = /([^:]+):("(?:[^"\\]|\\.)*"|[^",]*)(?:, |$)/gy;
 
 const SPIFFE = /^spiffe:\/\/[^/]+/i;
@@ -62,14 +62,17 @@ export interface SidecarStreamListener {
   /** Called once, after the hello. The stream is not read again before `resume`. `stops` is `Hello.stops`. */
   greeted(stream: SidecarStream, sidecar: SidecarIdentity, stops: string): void;
   applied(sidecar: SidecarIdentity, revision: number, problem: string): void;
-  /** The sidecar knows the owners as of this revision, and has reserved only at the shards in `asked`. */
+  /**
+   * Called when the sidecar acknowledges the shard owners at this revision. It has sent reserve requests only to the
+   * shards in `asked`.
+   */
   ownersTaken(sidecar: SidecarIdentity, revision: number, asked: ReadonlySet<number>): void;
   reported(stream: SidecarStream, sidecar: SidecarIdentity, report: SidecarReport): void;
-  /** Never rejects. */
+  /** Handles a task store request. Never rejects. */
   answerTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<TaskStoreReply>;
-  /** Never rejects. */
+  /** Handles an approval request. Never rejects. */
   answerApproval(sidecar: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply>;
-  /** Never rejects. */
+  /** Handles a job store request. Never rejects. */
   answerLate(sidecar: SidecarIdentity, request: LateStoreRequest): Promise<LateStoreReply>;
   runaway(sidecar: SidecarIdentity, report: RunawayReport): void;
   quarantine(sidecar: SidecarIdentity, quarantine: Quarantine): void;
@@ -77,16 +80,16 @@ export interface SidecarStreamListener {
   usageReported(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void;
   trafficSeen(sidecar: SidecarIdentity, traffic: PodTraffic): void;
   labelsApplied(sidecar: SidecarIdentity, labels: AppliedLabels): void;
-  /** The stream is no longer full. */
+  /** Called when the stream's write buffer has drained. */
   drained(stream: SidecarStream): void;
   /** Called once. `problem` is set if the sidecar broke the protocol. */
   ended(stream: SidecarStream, sidecar: SidecarIdentity | undefined, problem: Problem | undefined): void;
 }
 
-/** The longest wait for the hello. */
+/** The maximum wait for the hello. */
 const HELLO_TIMEOUT_MS = 5_000;
 
-/** By kind of reply, the most requests whose replies are not sent yet. Further ones are dropped. */
+/** The maximum number of outstanding requests per reply type. Further requests are dropped. */
 const MAX_REQUESTS = { taskReply: 16, approvalReply: 128, lateReply: 16 } as const;
 
 const MAX_POLICY_NAME = 253;

@@ -1,4 +1,5 @@
-// Sends the stops to sidecars. A sidecar whose own list is being recovered gets none until the stops include that list.
+// Sends stops to sidecars. While a sidecar's own list is being recovered, it receives no updates until that list has
+// been merged.
 
 import { formatStopList, type StopList } from '../../core/stops/stop-list.ts';
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
@@ -26,7 +27,9 @@ export class StopPush {
     }
   }
 
-  /** Sends the current list at once, or with `minRevision` the first list that has at least that revision. */
+  /**
+   * Sends the current list immediately or, if `minRevision` is given, the first list that has at least that revision.
+   */
   add(stream: SidecarStream, minRevision?: Promise<number>): void {
     const isHeld = minRevision !== undefined;
     const receiver = { minRevision: isHeld ? Number.POSITIVE_INFINITY : 0, isBehind: isHeld };

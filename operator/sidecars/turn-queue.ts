@@ -15,13 +15,13 @@ export class TurnQueue {
   readonly #waiting = new Set<Worker>();
   #isScheduled = false;
 
-  /** The worker has something to do. */
+  /** Schedules a worker that has pending work. */
   add(worker: Worker): void {
     this.#waiting.add(worker);
     this.#schedule();
   }
 
-  /** The worker has nothing to do any more. */
+  /** Removes a worker from the queue. */
   remove(worker: Worker): void {
     this.#waiting.delete(worker);
   }

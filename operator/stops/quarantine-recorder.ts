@@ -8,7 +8,7 @@ import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { MAX_STOPS, type StopRegister } from './stop-register.ts';
 
-/** The most active quarantines of one namespace. Also the most that wait to be stored, of all namespaces. */
+/** The maximum number of active quarantines per namespace, and of pending writes across all namespaces. */
 export const MAX_OF_NAMESPACE = 32;
 
 export class QuarantineRecorder {

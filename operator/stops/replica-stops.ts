@@ -1,7 +1,7 @@
 // The stops as one replica sends them: those in etcd, and those that it could not write because etcd is full.
 //
-// Every sidecar is connected to every replica, and takes the list with the highest revision. So one replica can make a
-// stop hold everywhere without etcd. It writes the stop as soon as there is room.
+// Every sidecar is connected to every replica, and applies the list with the highest revision. So one replica can
+// enforce a stop everywhere without etcd. It writes the stop as soon as there is room.
 
 import {
   activeAt,
@@ -26,7 +26,9 @@ export type ReportVerdict =
   | { readonly kind: 'ignored' }
   /** The list has a stop that may be lost, but no valid signature. */
   | { readonly kind: 'unverified' }
-  /** The list is being merged. One below `revision` would make the sidecar drop stops. Never rejects. */
+  /**
+   * The list is being merged. Sending a list older than `revision` would make the sidecar drop stops. Never rejects.
+   */
   | { readonly kind: 'recovering'; readonly revision: Promise<number> };
 
 export class ReplicaStops {
@@ -60,13 +62,13 @@ export class ReplicaStops {
     const endSigner = this.#signer.watch(send);
     const end = this.#register.watch((list) => {
       if (mayHaveLostStops(this.#stored, list, this.#clock.wallMs())) {
-        // After an ordinary resume etcd knows the previous list, so this changes nothing.
+        // After an ordinary resume etcd already has the previous list, so this changes nothing.
         this.#recoverer.forgetResults();
         void this.#recoverer.recover(this.#stored, 'this replica');
       }
       this.#stored = list;
       this.#hasStored = true;
-      // A stop that was stored with cluster-wide rights wins over an unsaved one with fewer.
+      // A stored stop with cluster-wide permissions takes precedence over an unsaved one with narrower permissions.
       this.#unsaved = this.#unsaved.filter(
         (stop) => !isStored(stop, list) && !findProtected(list.stops, stop),
       );
@@ -110,14 +112,14 @@ export class ReplicaStops {
     return this.#unsaved.some((stop) => isSameTarget(stop.target, target));
   }
 
-  /** Like `StopRegister.act`. If etcd is full, a stop holds all the same. */
+  /** Like `StopRegister.act`. If etcd is full, the stop is still enforced. */
   async act(given: StopAction): Promise<ActionOutcome> {
     const action = { ...given, atMs: Math.floor(this.#clock.wallMs()) };
     checkProtection(this.#unsaved, action);
     try {
       const outcome = await this.#register.act(action);
       if (outcome === 'full' || !this.isUnsaved(action)) return outcome;
-      // The action replaces the unsaved one. A stop stays among them until the watch shows it.
+      // The action replaces the unsaved one. A stop stays in the unsaved list until the watch shows it.
       this.#unsaved = applyAction(this.#unsaved, action).filter((stop) => !isStored(stop, this.#stored));
       this.#publish();
       return 'done';
@@ -128,7 +130,7 @@ export class ReplicaStops {
   }
 
   #keepUnsaved(stop: StopAction): ActionOutcome {
-    // Another stop may have come while the write failed.
+    // Another stop may have been added during the failed write.
     checkProtection([...this.#stored.stops, ...this.#unsaved], stop);
     if (isStored(stop, this.#stored) && !this.isUnsaved(stop)) return 'done';
     const unsaved = applyAction(this.#unsaved, stop);
@@ -168,7 +170,7 @@ function mayHaveLostStops(before: StopList, after: StopList, wallMs: number): bo
   );
 }
 
-/** Ends are stored in whole seconds, rounded up. */
+/** Expiry times are stored in seconds, rounded up. */
 function isStored({ target, untilMs, rights }: StopAction, { stops }: StopList): boolean {
   const storedMs = Math.ceil(untilMs / 1_000) * 1_000;
   return stops.some(

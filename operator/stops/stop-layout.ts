@@ -1,6 +1,6 @@
 // The stops of a control plane, in etcd below /flyball/v1/stops/:
 //
-//   active                       the stops that the last action left
+//   active                       the current stop list
 //   acts/001798222092000         one action, by its revision. Written once, together with `active`.
 //   recovered/001798222093000    what one recovery changed, by its revision. Written once, together with `active`.
 //   recovery/key                 signs the lists that sidecars get. Backups contain it.
@@ -18,8 +18,8 @@ export const SIGNING_KEY = `${RECOVERY_PREFIX}key`;
 const RESTORED_AT_KEY = `${RECOVERY_PREFIX}restored-at`;
 
 /**
- * How long after a restore the lists of sidecars count: as long as a disconnected sidecar is remembered. At other times
- * not even the holder of a backup, and so of the key, can change stops through a sidecar.
+ * How long after a restore the stop lists from sidecars are accepted: as long as a disconnected sidecar is remembered.
+ * Outside this window, even someone with a backup, and thus the signing key, cannot change stops through a sidecar.
  */
 const RECOVERY_MS = 24 * 3_600_000;
 

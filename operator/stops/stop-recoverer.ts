@@ -9,7 +9,7 @@ import type { StopRegister } from './stop-register.ts';
 
 const RETRY_MS = 1_000;
 
-/** The most lists whose results are cached. */
+/** The maximum number of lists whose results are cached. */
 const MAX_RESULTS = 1_000;
 
 export type RecovererOptions = AdminListener & { readonly log: Pick<Log, 'warn'> };
@@ -17,7 +17,7 @@ export type RecovererOptions = AdminListener & { readonly log: Pick<Log, 'warn'>
 export class StopRecoverer {
   readonly #register: StopRegister;
   readonly #options: RecovererOptions;
-  /** By the revision of the list, which most sidecars have in common. */
+  /** Keyed by list revision, which most sidecars share. */
   readonly #results = new Map<number, Promise<number>>();
   #isClosed = false;
 
@@ -28,8 +28,8 @@ export class StopRecoverer {
 
   /**
    * Merges an authentic list into etcd, and retries until that succeeds. `source` names who had the list, for the log.
-   * Resolves to the first revision that includes the list. If etcd is full it resolves to 0 at once, because new stops
-   * must still reach the sidecar. Never rejects.
+   * Resolves to the first revision that includes the list. If etcd is full it resolves to 0 immediately, because new
+   * stops must still reach the sidecar. Never rejects.
    */
   recover(list: StopList, source: string): Promise<number> {
     if (this.#results.size === MAX_RESULTS) this.forgetResults();

@@ -27,14 +27,15 @@ import {
 } from './stop-layout.ts';
 
 /**
- * Each call is compared with each stop, and every sidecar gets all stops. The stop of everything does not count here.
+ * Bounded because every call is checked against every stop, and every sidecar receives them all. The global stop is
+ * exempt.
  */
 export const MAX_STOPS = 256;
 
 /** unchanged: a resume found no stop with its target. full: there are MAX_STOPS others. */
 export type ActionOutcome = 'done' | 'unchanged' | 'full';
 
-/** `revision`: that of the stops afterwards. `actions`: what has changed. */
+/** `revision` is the stop list's revision after recovery, and `actions` are the changes made. */
 export type Recovered = { readonly revision: number; readonly actions: readonly StopAction[] };
 
 /** The actions that led to one revision. For a recovery, `lostRevision` is the revision of the list that it merged. */
@@ -54,19 +55,19 @@ export class StopRegister {
     return this.#store.watch(ACTIVE_KEY, (reading) => changed(toList(reading)));
   }
 
-  /** Every action, in the order in which they were stored. Rejects with the Problems of the store. */
+  /** Every action, in the order in which they were stored. Rejects if the store operation fails. */
   async history(): Promise<StopAction[]> {
     return (await this.#records()).flatMap(({ actions }) => actions);
   }
 
-  /** The stops that the last action left. Rejects with the Problems of the store. */
+  /** Returns the current stop list. Rejects if the store operation fails. */
   async stops(): Promise<readonly StopAction[]> {
     return toList(await this.#store.read(ACTIVE_KEY)).stops;
   }
 
   /**
-   * Applies the action, timed by this replica's clock. Rejects with the Problems of the store; it may have been applied
-   * then. Also rejects as `checkProtection` does.
+   * Applies the action, timestamped by this replica's clock. Rejects if `checkProtection` fails, or if the store fails,
+   * in which case the action may still have been applied.
    */
   async act(given: StopAction): Promise<ActionOutcome> {
     for (;;) {
@@ -78,7 +79,7 @@ export class StopRegister {
       // After a restore, a sidecar may still report the stop that this resume is meant for.
       if (!isEffective && !isRecovering(await this.#store.read(RECOVERY_PREFIX), action.atMs))
         return 'unchanged';
-      // The revision follows the clock, so that sidecars also accept acts after etcd was restored.
+      // The revision follows the clock, so that sidecars also accept actions after etcd was restored.
       const after = {
         revision: Math.max(before.revision + 1, action.atMs),
         stops: applyAction(before.stops, action),
@@ -91,7 +92,7 @@ export class StopRegister {
 
   /**
    * Merges an authentic list that etcd may have lost, as `planRecovery` does. Nothing changes if etcd knows that
-   * revision, or has merged a later one. Rejects with the Problems of the store; it is safe to retry.
+   * revision, or has merged a later one. Rejects if the store operation fails; it is safe to retry.
    */
   async recover(lost: StopList): Promise<Recovered> {
     for (;;) {
@@ -159,7 +160,7 @@ export class StopRegister {
   }
 }
 
-/** A recovery can leave more than MAX_STOPS. A resume, and the stop of everything, must work then too. */
+/** A recovery can leave more than MAX_STOPS. Resumes and the global stop must still work. */
 function exceedsBound(action: StopAction, after: readonly StopAction[]): boolean {
   const isCounted = ({ kind, target }: StopAction): boolean => kind === 'stop' && !isSameTarget(target, {});
   return isCounted(action) && after.filter(isCounted).length > MAX_STOPS;

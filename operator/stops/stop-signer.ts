@@ -39,7 +39,7 @@ export class StopSigner {
     };
   }
 
-  /** Whether the last restore is recent enough for the lists of sidecars to count. */
+  /** Whether the last restore is recent enough for stop lists from sidecars to be accepted. */
   isRecovering(wallMs: number): boolean {
     return this.#reading !== undefined && isRecovering(this.#reading, wallMs);
   }

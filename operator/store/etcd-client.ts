@@ -9,13 +9,13 @@ import { type EtcdAccess, EtcdConnection } from './etcd-connection.ts';
 
 /** The members of etcd, and the credentials for it. */
 export type EtcdAddress = EtcdAccess & {
-  /** Its members; at least one. */
+  /** The etcd endpoints; must not be empty. */
   readonly urls: readonly URL[];
   /** Where a store keeps its keys; by default KEY_PREFIX. */
   readonly prefix?: string;
 };
 
-/** How a call is made. */
+/** Per-call options. */
 export type CallTerms = {
   /** The deadline of the call, retries included. */
   readonly deadlineMs: number;

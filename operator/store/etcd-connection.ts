@@ -69,7 +69,7 @@ export class EtcdConnection implements ICallable<Host> {
     this.#metadata.set('hasleader', 'true');
   }
 
-  /** Exchanges the password, if there is one, for a token. Comes before the first call. */
+  /** Exchanges the password, if there is one, for a token. Must precede the first call. */
   async signIn(options: CallOptions): Promise<void> {
     if (this.#user === undefined || this.#metadata.get('token').length > 0) return;
     const { name, password } = this.#user;

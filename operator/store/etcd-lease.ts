@@ -12,17 +12,17 @@ import type { StoreLease } from './store.ts';
 /** Keepalives sent in one TTL. */
 const KEEPALIVES = 5;
 
-/** The longest that a call may take, however long the lease is. */
+/** The maximum call duration, regardless of the lease TTL. */
 const DEADLINE_MS = 4_000;
 
 /** Clocks drift, and timers fire late. */
 const CLOCK_ERROR = 2e-3;
 const MARGIN_MS = 50;
 
-/** The grant or an answered keepalive: when it was sent, and the TTL that etcd returned. */
+/** The grant or an acknowledged keepalive: when it was sent, and the TTL that etcd returned. */
 type Renewal = { readonly sentAt: ClockReading; readonly ttlMs: number };
 
-/** What a lease needs. */
+/** The dependencies of a lease. */
 export type LeaseOptions = { readonly client: Pick<EtcdClient, 'call'>; readonly clock: Clock };
 
 /** Grants a lease. It lives until `revoke` or `abandon`, or until etcd reports it gone, which calls `lost`. */
@@ -41,7 +41,7 @@ export class EtcdLease implements StoreLease {
   readonly #options: LeaseOptions;
   readonly #lost: () => void;
   #timer: NodeJS.Timeout | undefined;
-  /** Undefined once the lease is over. */
+  /** The last successful renewal; undefined once the lease has ended. */
   #renewal: Renewal | undefined;
 
   constructor(options: LeaseOptions, id: string, renewal: Renewal, lost: () => void) {
@@ -93,7 +93,7 @@ export class EtcdLease implements StoreLease {
     this.#lost();
   }
 
-  /** etcd takes keepalives on a stream. A new stream for each one avoids having to detect stalled streams. */
+  /** etcd receives keepalives on a stream. A new stream for each one avoids having to detect stalled streams. */
   async #keepAlive(etcd: EtcdConnection, call: CallOptions): Promise<Renewal> {
     const stream = await etcd.leases.leaseKeepAlive(call);
     const sentAt = readClock(this.#options.clock);

@@ -4,7 +4,7 @@ import type { IKeyValue } from 'etcd3';
 import type { CallTerms, EtcdClient } from './etcd-client.ts';
 import type { Reading, StoreEntry } from './store.ts';
 
-/** Entries of the first page. One policy may have a megabyte. */
+/** The size of the first page. A single policy can be a megabyte. */
 const PAGE_ENTRIES = 200;
 
 /**
@@ -35,7 +35,7 @@ export async function readRange(
     const request = { key, range_end, limit, revision };
     const page = await client.call(terms, (etcd, options) => etcd.kv.range(request, options));
     entries.push(...page.kvs.map(toEntry));
-    // Later pages are asked for at the revision of the first.
+    // Request later pages at the first page's revision.
     if (revision === 0) revision = Number(page.header.revision);
     const last = page.kvs.at(-1);
     if (!page.more || last === undefined) return { revision, entries };

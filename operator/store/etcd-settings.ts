@@ -27,7 +27,10 @@ function members(): SettingParser<readonly URL[]> {
 const PREFIX_HINT =
   'one name of letters, digits, ".", "_" and "-" between two slashes, such as /flyball-staging/';
 
-/** One name only, so that no prefix lies below another one, whose restore would delete its keys. */
+/**
+ * Allow only a single path segment, so that prefixes cannot nest: restoring the outer one would delete the inner one's
+ * keys.
+ */
 const PREFIX: SettingParser<string> = {
   form: 'PREFIX',
   hint: PREFIX_HINT,
@@ -38,7 +41,7 @@ const PREFIX: SettingParser<string> = {
       : { kind: 'invalid', problem: `is not a prefix; write ${PREFIX_HINT}` },
 };
 
-/** How etcd is reached. */
+/** The etcd connection settings. */
 export const ETCD_SETTINGS = {
   etcd: {
     flag: '--etcd',
@@ -84,7 +87,10 @@ export const ETCD_SETTINGS = {
   },
 } as const satisfies SettingsTable;
 
-/** The etcd that settings name; undefined when they name none. Throws a Problem (INVALID) when something is missing. */
+/**
+ * Returns the configured etcd address, or undefined if none is set. Throws a Problem (INVALID) if the settings are
+ * incomplete.
+ */
 export function toEtcdAddress(settings: SettingsOf<typeof ETCD_SETTINGS>): EtcdAddress | undefined {
   const { etcd: urls, etcdPrefix: prefix, etcdCa, etcdCert, etcdKey, etcdUser, etcdPassword } = settings;
   if (urls === undefined) return undefined;

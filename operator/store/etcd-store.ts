@@ -17,7 +17,7 @@ import {
   type Written,
 } from './store.ts';
 
-/** The longest that a caller waits for etcd. */
+/** The maximum time that a caller waits for etcd. */
 const DEADLINE_MS = 4_000;
 const READ: CallTerms = { deadlineMs: DEADLINE_MS, isRepeatable: true };
 /**
@@ -36,7 +36,7 @@ export type EtcdStoreOptions = {
   readonly historyMs?: number;
 };
 
-/** Connects at once. Checks and compacts etcd until the store is closed. */
+/** Connects immediately. Checks and compacts etcd until the store is closed. */
 export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: EtcdStoreOptions): Store {
   const { prefix: root = KEY_PREFIX } = address;
   // Separate connections, so that a failure of one kind of call does not affect the others.
@@ -114,12 +114,12 @@ function toOperation(change: StoreChange): IRequestOp {
 /** The interval of health checks. etcd serves them from memory. */
 const CHECK_MS = 3_000;
 
-/** What upkeep needs. */
+/** Options for etcd health checks and compaction. */
 type UpkeepOptions = {
   readonly client: EtcdClient;
   readonly terms: CallTerms;
   readonly clock: Clock;
-  /** The prefix of all keys. A user of etcd may have no right to read others. */
+  /** The prefix of all keys. A user of etcd may have no permission to read others. */
   readonly root: string;
   /**
    * History is kept for at least this long, and at most twice as long. An etcd that compacts by itself may keep less.
@@ -198,9 +198,7 @@ class EtcdUpkeep {
   }
 }
 
-/**
- * Ignores that the revision is compacted already, and that compaction is forbidden: since 3.6.9 only root may compact.
- */
+/** Ignores "already compacted" and permission errors: since etcd 3.6.9, only root may compact. */
 function unlessNeedless(error: unknown): void {
   if (!(error instanceof Problem && ['NOT_FOUND', 'FORBIDDEN'].includes(error.code))) throw error;
 }

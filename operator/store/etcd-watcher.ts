@@ -23,7 +23,7 @@ const PACE: EtcdWatcherPace = { relistMs: 5 * 60_000, probeMs: 2_000, silenceMs:
 /** Exponential backoff before listing again after a failure. */
 const MIN_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 10_000;
-/** A watch that fails after this time did work, and the backoff starts again. */
+/** A watch that lasted this long counts as healthy and resets the backoff. */
 const LASTED_MS = 30_000;
 
 /** The dependencies of a watcher. */
@@ -34,7 +34,7 @@ export type EtcdWatcherOptions = {
   readonly pace?: EtcdWatcherPace;
 };
 
-/** Watches from construction until `stop`. */
+/** Starts watching when constructed, and stops on `stop`. */
 export class EtcdWatcher {
   readonly #options: EtcdWatcherOptions;
   readonly #prefix: string;
@@ -65,7 +65,7 @@ export class EtcdWatcher {
     while (!this.#stopped.signal.aborted) {
       const startMs = performance.now();
       const isHealthy = await this.#keepUp().catch(() => false);
-      // Otherwise rare failures would add up to the longest pause, and delay a stop for that long.
+      // Reset the backoff, or occasional failures would raise it to the maximum and delay stops by that much.
       const hasLasted = performance.now() - startMs > LASTED_MS;
       failures = isHealthy || hasLasted ? 0 : failures + 1;
       const longestMs = Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS * 2 ** failures);
@@ -126,15 +126,15 @@ export class EtcdWatcher {
         if (canceled) end(false);
         else this.#take(events);
       });
-      // Not from the next revision: etcd answers no progress request until it has reached the start of the watch, so on
-      // a quiet etcd the stream would look dead.
+      // Do not start from the next revision: etcd answers no progress request until it has reached the start of the
+      // watch, so on a quiet etcd the stream would look dead.
       stream.write({ create_request: { ...rangeOf(this.#prefix), start_revision: this.#revision } });
       // It may have been stopped while the stream was made.
       if (this.#stopped.signal.aborted) stop();
     });
   }
 
-  /** The events of a revision come together. Those of the listed revision are known already. */
+  /** Events of one revision arrive together. Those of the listed revision are already applied. */
   #take(events: readonly IEvent[]): void {
     const unknown = events.filter(({ kv }) => Number(kv.mod_revision) > this.#revision);
     if (unknown.length === 0) return;

@@ -13,7 +13,7 @@ export class OrderedWriter {
   /** Revision of the newest write; 0 before the first. */
   #lastRevision = 0;
 
-  /** `fence`: what must hold for every write. */
+  /** `fence` holds the conditions that every write must satisfy. */
   constructor(store: Store, prefix: string, fence: readonly WriteCondition[] = []) {
     this.#store = store;
     this.#key = `${prefix}turn`;
@@ -26,7 +26,7 @@ export class OrderedWriter {
     return entries.filter(({ key }) => key !== this.#key);
   }
 
-  /** Creates the sequence key, so that later writers know that they are not the first. False if it existed. */
+  /** Creates the sequence key, so that later writers know that they are not the first. Returns false if it existed. */
   async begin(): Promise<boolean> {
     if (this.#lastRevision !== 0) return false;
     await this.#writePart([]);
@@ -34,8 +34,8 @@ export class OrderedWriter {
   }
 
   /**
-   * Writes changes, in several steps if they are many. One call at a time. Rejects with CONFLICT if the fence does not
-   * hold, or with the Problems of the store; some changes may be written then.
+   * Writes changes, in several transactions if necessary. Must not be called concurrently. Rejects with CONFLICT if the
+   * fence does not hold, or with the store's error; some changes may be written then.
    */
   async write(changes: Iterable<StoreChange>): Promise<void> {
     for (const part of toWriteParts(changes)) await this.#writePart(part);

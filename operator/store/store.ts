@@ -1,7 +1,7 @@
 // The interface to etcd that the control plane needs. etcd-store.ts is the real store; tests also have one in
 // memory. Both pass test/operator/store/store-contract.ts.
 
-/** One key as it is stored. Revisions are those of the whole store, ascending. */
+/** A stored key-value pair. Revisions are store-wide and increase monotonically. */
 export type StoreEntry = {
   readonly key: string;
   readonly value: string;
@@ -9,7 +9,7 @@ export type StoreEntry = {
   readonly modRevision: number;
 };
 
-/** What must hold of a key for a write to happen. */
+/** A precondition on a key that must hold for a write to succeed. */
 export type WriteCondition =
   | { readonly kind: 'absent'; readonly key: string }
   /** The key was last written at this revision. */
@@ -33,13 +33,13 @@ export type StoreChange =
  */
 export type Written = { readonly kind: 'written'; readonly revision: number } | { readonly kind: 'conflict' };
 
-/** The prefix of every key of Flyball. In etcd another one may replace it: see etcd-store.ts. */
+/** The prefix of all Flyball keys. It can be mapped to a different prefix in etcd: see etcd-store.ts. */
 export const KEY_PREFIX = '/flyball/';
 
-/** The most conditions, and the most changes, of one write: etcd's own default. */
+/** The maximum number of conditions, and of changes, per write. This is etcd's default. */
 export const MAX_WRITE_CHANGES = 128;
 
-/** The most bytes of all keys and values of one write. etcd's default is 1.5 MiB, framing included. */
+/** The maximum number of bytes of all keys and values of one write. etcd's default is 1.5 MiB, framing included. */
 export const MAX_WRITE_BYTES = 1.25 * 2 ** 20;
 
 /**
@@ -50,7 +50,7 @@ export interface StoreLease {
   readonly id: string;
   /**
    * The monotonic time until which the store certainly keeps the lease; 0 once the lease has ended. It counts from the
-   * *sending* of the last answered keepalive, less a margin and any time that the machine slept since.
+   * *sending* of the last acknowledged keepalive, less a margin and any time that the machine slept since.
    *
    * The holder must pause at this time, and may continue when it moves forward again. No other client can have held the
    * keys before `lost` is called.
@@ -60,7 +60,7 @@ export interface StoreLease {
   revoke(): Promise<void>;
 }
 
-/** Everything below a prefix at one revision, by key. */
+/** A snapshot of all entries under a prefix at one revision, sorted by key. */
 export type Reading = { readonly revision: number; readonly entries: readonly StoreEntry[] };
 
 /** The last known health of the store. */
@@ -83,11 +83,28 @@ export type StoreHealth =
  */
 export interface Store {
   readonly health: StoreHealth;
-  /** Reads all keys with this prefix, which may be a whole key. It sees every write that finished before the call. */
+  /**
+   * Reads all keys with this prefix, which may be a complete key. It sees every write that finished before the call.
+   */
   read(prefix: string): Promise<Reading>;
-  /** Applies all changes atomically if all conditions hold. A key may occur only once among the changes. */
+  /**
+   * Applies all changes atomically if all conditions hold. A key may occur only once among the changes.
+   *
+   * @throws Problem with one of the codes listed on `Store`
+   * @example
+   * const entry = (await store.read(key)).entries.find((each) => each.key === key);
+   * const written = await store.write([isAsRead(key, entry)], [{ kind: 'put', key, value }]);
+   * const mustRetry = written.kind === 'conflict';
+   */
   write(conditions: readonly WriteCondition[], changes: readonly StoreChange[]): Promise<Written>;
-  /** A new lease. `lost` is called once if it ends other than by `revoke` or `close`. */
+  /**
+   * Grants a new lease. `lost` is called once if it ends other than by `revoke` or `close`.
+   *
+   * @throws Problem with one of the codes listed on `Store`
+   * @example
+   * const lease = await store.lease(5_000, rejoin);
+   * await store.write([{ kind: 'absent', key }], [{ kind: 'put', key, value, lease }]);
+   */
   lease(ttlMs: number, lost: () => void): Promise<StoreLease>;
   /**
    * Calls `changed` with all keys below the prefix, first when they are known and then after every change. States may
@@ -99,7 +116,7 @@ export interface Store {
   close(): Promise<void>;
 }
 
-/** Deletes these entries, in several writes if they are many. A write is skipped if one of its entries has changed. */
+/** Deletes these entries, in several writes if necessary. A write is skipped if one of its entries has changed. */
 export async function deleteUnchanged(
   store: Pick<Store, 'write'>,
   entries: readonly StoreEntry[],

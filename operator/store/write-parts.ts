@@ -1,4 +1,4 @@
-// Splits changes that are too many for one write.
+// Splits a large set of changes into several writes.
 
 import { MAX_WRITE_BYTES, MAX_WRITE_CHANGES, type StoreChange } from './store.ts';
 

@@ -61,7 +61,9 @@ export class SharedTasks {
     };
   }
 
-  /** Rebuilds the index from the tasks of all replicas, and deletes expired ones. Rejects as the store does. */
+  /**
+   * Rebuilds the index from the tasks of all replicas, and deletes expired ones. Rejects if the store operation fails.
+   */
   async sweep(): Promise<void> {
     const entries = await this.#read(TASKS_PREFIX);
     this.#index = new TaskIndex();
@@ -161,7 +163,7 @@ type Namespace = { readonly entries: Map<string, TaskEntry>; bytes: number };
  * so between two sweeps each replica can fill the remaining room.
  */
 class TaskIndex {
-  /** By prefix. */
+  /** Keyed by prefix. */
   readonly #namespaces = new Map<string, Namespace>();
   readonly #size = { tasks: 0, bytes: 0 };
 

@@ -23,7 +23,7 @@ export function prefixOfKey(key: string): string {
   return key.slice(0, key.indexOf('/', TASKS_PREFIX.length) + 1);
 }
 
-/** With an empty id, the prefix of a caller. */
+/** Returns a task's key, or the caller's key prefix if the id is empty. */
 export function keyOf(namespace: string, { caller, id }: TaskKey): string {
   return `${prefixOf(namespace)}${caller}/${id}`;
 }
@@ -36,7 +36,7 @@ export function putTask(key: string, task: Task, bodyBytes: number): StoreChange
   return { kind: 'put', key, value: `${bodyBytes} ${JSON.stringify(task)}` };
 }
 
-/** Undefined for an entry that this version cannot parse. */
+/** Parses a task entry. Returns undefined if this version cannot parse it. */
 export function toTaskEntry({ key, value, modRevision }: StoreEntry): TaskEntry | undefined {
   const [, bodyBytes, json = ''] = /^(-?\d+) (.*)/s.exec(value) ?? [];
   const task = parseTask(json);

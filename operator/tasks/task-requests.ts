@@ -18,7 +18,7 @@ type TaskReplyFields = MessageInitShape<typeof TaskStoreReplySchema>;
 
 const MAX_CALLBACKS = 100;
 
-/** Never rejects. */
+/** Handles one task store request from a sidecar. Never rejects. */
 export async function answerTaskRequest(
   tasks: SharedTasks,
   { namespace, instance }: { readonly namespace: string; readonly instance: string },

@@ -20,7 +20,7 @@ const PACKAGE_FOLDER = /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/;
 
 const LICENSE_FILE = /^(?:licen[cs]e|notice|copying)\b/i;
 
-/** Each version of a package once, sorted by name and version. */
+/** Returns the bundled packages, deduplicated and sorted by name and version. */
 export function findBundledPackages(bundles: readonly RolldownOutput[]): BundledPackage[] {
   const files = bundles.flatMap(({ output }) => output);
   const ids = files.flatMap((file) => (file.type === 'chunk' ? file.moduleIds : []));

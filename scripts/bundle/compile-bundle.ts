@@ -33,7 +33,7 @@ const AGENT = `fetch(process.env.OPENAI_BASE_URL + '/chat/completions', {
 
 const run = promisify(execFile);
 
-/** `main`: the file that starts every command. Uses ports of the loopback address for a moment. */
+/** `main` is the bundle's entry point. Briefly listens on loopback ports. */
 export async function compileBundle(main: string): Promise<void> {
   const bundle = dirname(main);
   mkdirSync(join(bundle, COMPILED_FOLDER));

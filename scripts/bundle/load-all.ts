@@ -1,4 +1,4 @@
-// Loads every file of a bundle but those that run a program. Run: node scripts/bundle/load-all.ts FOLDER
+// Loads every file of a bundle except entry points. Run: node scripts/bundle/load-all.ts FOLDER
 
 import { readdirSync } from 'node:fs';
 import { createBundleLoader } from '../../cli/launcher/bundle-loader.ts';

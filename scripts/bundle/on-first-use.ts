@@ -12,7 +12,9 @@ export const LATE_MODULES = {
   'catalog-prices': 'core/prices/list/catalog-data.ts',
 };
 
-/** By the text with which the sources import it, the entry of a late module. A file is imported from its own folder. */
+/**
+ * Maps each import specifier to the bundle entry of its lazily loaded module. Files are imported from their own folder.
+ */
 const LATE_ENTRIES = new Map(
   Object.entries(LATE_MODULES).map(([entry, name]) => [
     name.endsWith('.ts') ? `./${basename(name)}` : name,

@@ -1,4 +1,4 @@
-// Bundles the page for the browser: index.html, page.js and page.css.
+// Bundles the web UI for the browser: index.html, page.js and page.css.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import type { BuildOptions, Plugin } from 'rolldown';
 
 const ROOT = join(import.meta.dirname, '../..');
 const SOURCE = join(ROOT, 'web/browser');
-/** In the order of the cascade. */
+/** Stylesheets in cascade order. */
 const STYLES = ['base', 'header', 'overview', 'tables', 'dialogs'];
 const LICENCES =
   '/*! Has Preact (c) 2015-present Jason Miller, and Signals (c) 2022-present Preact Team. MIT licence: docs/reference/third-party-licenses.md */';
@@ -28,7 +28,7 @@ export function pageBundle(root: string): BuildOptions {
     input: join(SOURCE, 'main.tsx'),
     platform: 'browser',
     plugins: [pageFiles],
-    // Not from tsconfig.json, whose references would have to be resolved first.
+    // Ignore tsconfig.json, whose references would have to be resolved first.
     tsconfig: false,
     transform: { jsx: { runtime: 'automatic', importSource: 'preact' } },
     output: {

@@ -22,7 +22,7 @@ export const PLAIN_EXPORTS: Plugin = {
       return '';
     });
     if (plain.length === 0) return null;
-    // No line of a source moves, so no source map is needed. One statement for each would allocate 0.3 MiB more.
+    // Source lines do not move, so no source map is needed. One statement per export would allocate 0.3 MiB more.
     return { code: `${rest}\nObject.assign(exports, { ${plain.join(', ')} });`, map: null };
   },
 };

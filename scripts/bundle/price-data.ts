@@ -24,7 +24,7 @@ export const LAZY_PRICES: Plugin = {
   },
 };
 
-/** Names and versions are those that `make prices` and `make providers` recorded. The notices are those of the manual. */
+/** Names and versions come from `make prices` and `make providers`, and licence notices from the manual. */
 export function findDataSources(): BundledPackage[] {
   const terms = findInLicenses(/^## The MIT licence\n\n([^#]+)/m);
   const [ofPrices = {}, ofProviders = {}] = ['prices', 'providers'].map(

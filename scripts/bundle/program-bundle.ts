@@ -12,7 +12,7 @@ import { sourceLinesFiles } from './source-lines-files.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
-/** The file that starts every command, from the root of a checkout, a package or an image. */
+/** The entry point for all commands, relative to the root of a checkout, package or image. */
 export const MAIN = 'dist/bundle/main.js';
 
 const ENTRIES = {
@@ -72,7 +72,10 @@ export function launcherBundles(folder: string): BuildOptions[] {
   }));
 }
 
-/** Each file takes time to load. So a sidecar has three: what every command needs, what the parser of policies needs too, and the rest. */
+/**
+ * Each file adds load time, so a sidecar loads only three: code common to all commands, code shared with the policy
+ * parser, and the rest.
+ */
 function sidecarFiles(): CodeSplittingGroup {
   let names: ReadonlyMap<string, string> | undefined;
   const nameAll = (context: ChunkingContext): ReadonlyMap<string, string> => {
@@ -101,7 +104,7 @@ function sidecarFiles(): CodeSplittingGroup {
   };
 }
 
-/** These modules, and all that they import before they run. */
+/** Returns these modules and their transitive static imports. */
 function loadedWith(first: readonly string[], context: ChunkingContext): ReadonlySet<string> {
   const ids = new Set(first);
   for (const id of ids)
@@ -109,7 +112,7 @@ function loadedWith(first: readonly string[], context: ChunkingContext): Readonl
   return ids;
 }
 
-/** docs/reference/third-party-licenses.md says where the client of Kubernetes is. */
+/** docs/reference/third-party-licenses.md refers to the Kubernetes client's file by name. */
 function fileNameOf({ moduleIds }: PreRenderedChunk): string {
   const isLibrary = moduleIds.some((id) => id.endsWith('/kubernetes-library.ts'));
   return isLibrary ? 'kubernetes-library.cjs' : '[name].cjs';

@@ -3,7 +3,7 @@
 
 import type { BundledPackage } from './bundled-packages.ts';
 
-/** Its name, beside the bundle. */
+/** The SBOM's file name, next to the bundle. */
 export const SBOM_FILE = 'sbom.cdx.json';
 
 export type Component = {
@@ -39,7 +39,7 @@ export function toComponent({ registry, name, version, license }: BundledPackage
   };
 }
 
-/** The text of the SBOM of the product that has this manifest. */
+/** Serializes the SBOM for the product with this package manifest. */
 export function toSbomText(
   { name, version, license }: { readonly name: string; readonly version: string; readonly license: string },
   components: readonly Component[],

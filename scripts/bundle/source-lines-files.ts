@@ -5,7 +5,7 @@ import { relative, resolve } from 'node:path';
 import type { OutputChunk, Plugin } from 'rolldown';
 import { SOURCE_LINES_ENDING, type SourceLines } from '../../cli/launcher/source-lines.ts';
 
-/** Needs `sourcemap: 'hidden'`. Sources are named from `root`. */
+/** Needs `sourcemap: 'hidden'`. Sources are relative to `root`. */
 export function sourceLinesFiles(root: string): Plugin {
   return {
     name: 'source-lines-files',

@@ -12,7 +12,7 @@ import { findDataSources } from './price-data.ts';
 import { launcherBundles, MAIN, programBundle } from './program-bundle.ts';
 import { type Component, NODE_COMPONENT, SBOM_FILE, toComponent, toSbomText } from './sbom.ts';
 
-/** What a package or an image holds beside the program and the page. */
+/** Components that a package or image ships in addition to the program and the web UI. */
 export type ShippedBeside = {
   readonly bundles?: readonly RolldownOutput[];
   readonly components?: readonly Component[];

@@ -1,4 +1,4 @@
-// Chinese, Japanese and Korean text for the corpus: sentences of our own with slots.
+// Chinese, Japanese and Korean text for the corpus: our own sentence templates.
 
 import type { Choices } from './random.ts';
 
@@ -8,7 +8,7 @@ type Source = {
   readonly names: readonly string[];
   readonly places: readonly string[];
   readonly sentences: readonly string[];
-  /** Parts of composed sentences: when, did what, with which outcome. */
+  /** Sentence fragments: time, action and outcome. */
   readonly times: readonly string[];
   readonly actions: readonly string[];
   readonly outcomes: readonly string[];

@@ -1,4 +1,4 @@
-// English prose for the corpus: sentences of our own with slots for names, numbers and dates.
+// English prose for the corpus: our own sentence templates with placeholders for names, numbers and dates.
 
 import type { Choices } from './random.ts';
 

@@ -1,4 +1,4 @@
-// A seeded source of choices, so that the corpus is the same on every machine.
+// A seeded random generator, so that the corpus is the same on every machine.
 
 /** Repeatable choices: the same seed gives the same sequence (mulberry32). */
 export type Choices = {
@@ -10,7 +10,7 @@ export type Choices = {
   readonly text: (alphabet: string, length: number) => string;
 };
 
-/** Choices from a seed. */
+/** Creates a seeded random generator. */
 export function createChoices(seed: number): Choices {
   let state = seed >>> 0;
   const next = (): number => {

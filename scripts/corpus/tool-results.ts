@@ -1,4 +1,4 @@
-// JSON and code for the corpus: what tools answer to agents, and the source files that agents read.
+// JSON and code for the corpus: tool results, and the source files that agents read.
 
 import type { Choices } from './random.ts';
 

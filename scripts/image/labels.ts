@@ -9,7 +9,7 @@ export type Labels = Readonly<Record<string, string>>;
 
 const ROOT = join(import.meta.dirname, '../..');
 
-/** They name no commit of ours, because several releases share one image of etcd. */
+/** These labels omit the commit, because several releases share one etcd image. */
 export const ETCD_LABELS = toLabels({
   title: 'etcd',
   description: "etcd for Flyball's chart, built from unmodified sources",

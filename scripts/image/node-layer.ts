@@ -1,4 +1,4 @@
-// The layer below every image of ours: Node, the libraries that it needs, their licences, and nothing else.
+// The base layer of our images: Node, the libraries that it needs, their licences, and nothing else.
 
 import { chmodSync, cpSync, existsSync, globSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -39,7 +39,7 @@ export function createNodeLayer(
 }
 
 function findOwnNode(): NodeFiles {
-  // The package `node` installs the package of this platform, which alone has the licence.
+  // The `node` package installs a platform-specific package, and only that one contains the licence.
   const root = join(import.meta.dirname, '../..');
   const [license] = globSync('node_modules/{node/node_modules/,}node-{linux,darwin,bin-darwin}-*/LICENSE', {
     cwd: root,

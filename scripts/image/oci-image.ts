@@ -1,5 +1,6 @@
-// Writes an image as an OCI layout in one archive (https://github.com/opencontainers/image-spec/blob/v1.1.0/image-layout.md), with tar
-// alone: `kind load image-archive`, `ctr images import` and `skopeo copy` take it. The same input makes the same image.
+// Writes an image as an OCI layout in one archive
+// (https://github.com/opencontainers/image-spec/blob/v1.1.0/image-layout.md), using only tar: `kind load
+// image-archive`, `ctr images import` and `skopeo copy` accept it. The same input makes the same image.
 
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -36,7 +37,7 @@ export type MultiArchImage = Omit<Image, 'layers'> & {
   readonly layers: ReadonlyMap<string, Image['layers']>;
 };
 
-/** This machine's processor, as images and Go name it. */
+/** This machine's CPU architecture, in OCI and Go naming. */
 export const OWN_ARCHITECTURE = process.arch === 'x64' ? 'amd64' : process.arch;
 
 type Descriptor = { readonly mediaType: string; readonly digest: string; readonly size: number };
@@ -44,8 +45,8 @@ type Descriptor = { readonly mediaType: string; readonly digest: string; readonl
 const OCI = 'application/vnd.oci.image';
 
 /**
- * Writes an image for this machine's processor, which `docker load` takes too. Its layers are not compressed, so it is
- * quick to write and to load.
+ * Writes an image for this machine's architecture, which `docker load` also accepts. Its layers are not compressed, so
+ * it is quick to write and to load.
  */
 export function writeImage(image: Image, file: string): Promise<void> {
   return writeLayout(image.name, file, async (blobs) => {

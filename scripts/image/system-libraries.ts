@@ -7,7 +7,7 @@ import { basename, join } from 'node:path';
 import { parseEnv } from 'node:util';
 import type { Component } from '../bundle/sbom.ts';
 
-/** Those of glibc and of GCC's runtime, by file name. dpkg does not record licences. */
+/** The licences of glibc and of GCC's runtime, by file name. dpkg does not record licences. */
 const LICENSES = [
   [/^(?:ld-linux|lib(?:c|m|dl|pthread|rt)\.)/, 'LGPL-2.1-or-later'],
   [/^lib(?:atomic|gcc_s|stdc\+\+)\./, 'GPL-3.0-or-later WITH GCC-exception-3.1'],
@@ -23,7 +23,7 @@ type DebianPackage = Release & {
 export type SystemLibrary = {
   /** Where Node loads it from. */
   readonly path: string;
-  /** Where it is on the machine that builds. */
+  /** The library's path on the build machine. */
   readonly file: string;
   /** Its package and that package's copyright file, if it comes from one. */
   readonly owner?: DebianPackage & { readonly copyrightFile: string };
@@ -112,7 +112,7 @@ function toDebianNames(
   return { name, version, purl: `pkg:deb/${system.name}/${release}?${qualifiers}` };
 }
 
-/** Empty if the system has no dpkg. */
+/** Runs a dpkg query. Returns an empty string if dpkg is not installed. */
 function askDpkg(...words: readonly string[]): string {
   return spawnSync('dpkg-query', words, { encoding: 'utf8' }).stdout ?? '';
 }

@@ -45,7 +45,7 @@ export async function writePlugin(file: string): Promise<void> {
     writeFileSync(join(folder, 'version'), version);
     writeFileSync(join(folder, 'sea.json'), JSON.stringify(settings));
     execFileSync(process.execPath, ['--build-sea', 'sea.json'], { cwd: folder, stdio: 'pipe' });
-    // macOS starts no program whose signature does not match.
+    // macOS refuses to run a binary with an invalid signature.
     if (process.platform === 'darwin') execFileSync('codesign', ['--force', '--sign', '-', file]);
   } finally {
     rmSync(folder, { recursive: true });

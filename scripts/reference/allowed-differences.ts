@@ -1,5 +1,5 @@
-// What may differ between a program alone and the same under `flyball run`. The differential test of `make clients`
-// fails on any other difference, and docs/reference/errors.md lists these.
+// The allowed differences between running a program directly and under `flyball run`. The differential test of `make
+// clients` fails on any other difference, and docs/reference/errors.md lists these.
 
 /** `pattern` matches the text of a difference: see test/real-agents/differential/differences.ts. */
 export type AllowedDifference = { readonly name: string; readonly pattern: RegExp; readonly reason: string };

@@ -43,7 +43,7 @@ const CAPTURE_SITUATIONS = {
 
 export type CaptureSituation = keyof typeof CAPTURE_SITUATIONS;
 
-/** What the differential test reports of a program, by column name. */
+/** The columns of the differential test's report. */
 const DIFFERENCES = { compared: 'compared', differences: 'differences' } as const;
 
 /** The observed behaviour of one package, written by `make clients`. A situation that was not run is absent. */

@@ -30,7 +30,7 @@ export const COMMAND_LINE_SECTIONS: Sections = {
   'install-checks': renderChecks(BEFORE_INSTALL_CHECKS),
 };
 
-/** In the groups and the order of the help. */
+/** Renders the commands, grouped and ordered as in `--help`. */
 function renderCommands(commands: readonly Command[]): string {
   const rows = Object.entries(GROUPS).flatMap(([group, title]) =>
     commands

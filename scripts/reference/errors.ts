@@ -81,7 +81,7 @@ function waitWords(denyClass: DenyClass): string {
   return rule.inMs ? `${bounds}, and \`retry-after-ms\`` : bounds;
 }
 
-/** Every status that the class has over its reasons. */
+/** Returns all HTTP statuses used by the reasons in a denial class. */
 function statuses(denyClass: DenyClass, toDenialResponse: typeof http.toDenialResponse): string {
   const all = REASONS.filter((reason) => mayCarry(denyClass, reason)).map(
     (reason) => toDenialResponse({ ...EXAMPLES[denyClass], reason }, CONTEXT).status,

@@ -19,7 +19,7 @@ export function fillSections(page: string, sections: Sections): string {
   }, page);
 }
 
-/** A `|` in a cell is escaped. */
+/** Renders a Markdown table, escaping `|` in cells. */
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   return [head, head.map(() => '---'), ...rows]
     .map((cells) => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`)
@@ -30,7 +30,7 @@ export function code(text: string): string {
   return `\`${text}\``;
 }
 
-/** In the order of first appearance. */
+/** Removes duplicates, preserving the order of first appearance. */
 export function unique<Item>(items: readonly Item[]): Item[] {
   return [...new Set(items)];
 }

@@ -55,7 +55,7 @@ function renderProvider(provider: Provider): string[] {
   ];
 }
 
-/** Undefined for a route that costs nothing. */
+/** Describes how a route is handled, or returns undefined for a free route. */
 function treatmentOf(provider: Provider, written: string): string | undefined {
   const [method = '', path = ''] = written.split(' ');
   if (batchRouteOf({ service: provider }, method, path)?.kind === 'create')

@@ -64,7 +64,10 @@ export function renderSdks({ sdks, situations }: SdkResults): string {
   return [table(['class', 'cause', ...Object.values(FAMILIES)], rows), '', ...versions].join('\n');
 }
 
-/** What a family does. If its SDKs differ, or plain and streamed calls, the cell says which does what. */
+/**
+ * Describes an SDK family's behaviour, listing variants separately if its SDKs, or streaming and non-streaming calls,
+ * differ.
+ */
 function cellOf({ cells }: SdkSituation, members: readonly SdkColumn[]): string {
   const calls = members.flatMap(({ name, title }) => [
     { who: `${title} (plain)`, result: cells[name]?.plain },
@@ -81,7 +84,7 @@ function cellOf({ cells }: SdkSituation, members: readonly SdkColumn[]): string 
   return texts.join('; ');
 }
 
-/** All but the class of the error, which SDKs name differently. */
+/** Describes a result, omitting the error class because SDKs name it differently. */
 function toWords({ requests, waited, status, ends, reached }: SdkResult): string {
   const isServed = ends === 'served';
   return [

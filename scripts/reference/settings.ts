@@ -22,14 +22,14 @@ export function renderSettings(settings: SettingsTable): string {
   return `${table(['flag', 'variable', 'form', 'default', 'what it does'], cells)}\n\n${forms}`.trimEnd();
 }
 
-/** What a user types to set it. */
+/** Returns the setting's flag or environment variable name. */
 export function nameOf({ flag, env }: Pick<Row, 'flag' | 'env'>): string {
   return flag ?? env ?? '-';
 }
 
 /**
  * One line per form, or one per setting if the settings of a form have different hints. Forms that explain themselves
- * are left out: any text, and a list of choices.
+ * are omitted: any text, and a list of choices.
  */
 export function renderForms(
   rows: readonly { readonly name: string; readonly parser: Row['parser'] }[],

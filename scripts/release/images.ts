@@ -24,7 +24,7 @@ export async function writeFlyballImage({ registry, out, work }: ReleaseBuild): 
     createNodeLayer(node, fetchNode({ os: 'linux', arch }), libraries);
     await createAppLayer(app, libraries);
     const bundle = join(app, 'app', dirname(MAIN));
-    // The code cache fits only the processor that made it.
+    // The code cache is valid only on the architecture that created it.
     if (arch !== OWN_ARCHITECTURE) rmSync(join(bundle, COMPILED_FOLDER), { recursive: true });
     copyFileSync(join(bundle, SBOM_FILE), join(out, `${stem}-${arch}.cdx.json`));
     layers.set(arch, [node, app]);

@@ -49,7 +49,7 @@ export async function writePlugins(build: ReleaseBuild, downloadUrl: string): Pr
 function writePluginArchive({ out, work }: ReleaseBuild, { os, arch }: Platform): string {
   const name = `kubectl-flyball-${VERSION}-${os}-${arch}`;
   const folder = join(work, name);
-  // The code cache fits only the platform that made it.
+  // The code cache is valid only on the platform that created it.
   const isOwn = os === process.platform && arch === OWN_ARCHITECTURE;
   const filter = (path: string): boolean => isOwn || basename(path) !== COMPILED_FOLDER;
   for (const file of FILES)

@@ -1,4 +1,4 @@
-// What the steps of a release share, and the two files by which scripts/publish-release knows the result.
+// State shared by the release steps, and the two index files that scripts/publish-release reads.
 
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ export type ReleaseBuild = {
   readonly registry: string;
   /** The folder for the files of the release. */
   readonly out: string;
-  /** A folder for anything else, which is deleted afterwards. */
+  /** A scratch folder, deleted afterwards. */
   readonly work: string;
 };
 
@@ -20,7 +20,7 @@ export type Artifact = { readonly file: string; readonly reference: string };
 const REGISTRY =
   /^(?:localhost|[a-z\d-]+(?=[.:])(?:\.[a-z\d-]+)*)(?::\d+)?(?:\/[a-z\d]+(?:[._-]+[a-z\d]+)*)*$/;
 
-/** What is wrong with the variables of `make release`, with the fix. An empty `downloadUrl` is valid. */
+/** Validates the `make release` variables, and returns each problem with its fix. An empty `downloadUrl` is valid. */
 export function findProblems(registry: string, downloadUrl: string): string[] {
   const problems: string[] = [];
   if (!REGISTRY.test(registry))

@@ -1,5 +1,5 @@
-// Stands between an allowed A2A request and its agent. It adds the delegation to a message, reads what the response
-// says about tasks, and keeps the call of a message open while its task is active. No byte of a body is changed.
+// Relays an allowed A2A request to the called agent. It adds the delegation to a message, reads task updates from the
+// response, and keeps the message's call open while its task is active. Bodies are forwarded unchanged.
 
 import type { Call } from '../../core/call/call.ts';
 import type { Delegation, Payer } from '../../core/call/delegation.ts';
@@ -37,11 +37,14 @@ export type RelayContext = {
 type RelayedRequest = {
   readonly a2a: A2aRequest;
   readonly upstream: Upstream;
-  /** For a message: its caller as the caller's model calls see it, and as the call of the message does. */
+  /** Set for a message: the caller's identity in its own model calls, and its identity in the message's call. */
   readonly callers: readonly [Call, Call] | undefined;
 };
 
-/** Undefined unless the request is a message, or is about one task. `call` is its allowed call, if it makes one. */
+/**
+ * Returns a relay for the request, or undefined unless it is a message or refers to one task. `call` is the allowed
+ * call, if the request counts as one.
+ */
 export function toRelay(
   context: RelayContext,
   head: ToolHead,
@@ -60,7 +63,7 @@ class AgentRelay implements CallRelay {
   readonly #request: RelayedRequest;
   #delegation: OpenDelegation | undefined;
   #sent: Pick<OutgoingRequest, 'target' | 'fields'> | undefined;
-  /** The last state of the task that the response has shown. */
+  /** The latest task state seen in the response. */
   #task: Extract<A2aNews, { kind: 'task' }> | undefined;
   #isAnswered = false;
 
@@ -117,12 +120,14 @@ class AgentRelay implements CallRelay {
     return true;
   }
 
-  /** Only the endpoint that began a task is believed about it. */
+  /** Task updates are trusted only from the endpoint that started the task. */
   get #endpoint(): string {
     return `${this.#request.upstream.name}${this.#request.a2a.base}`;
   }
 
-  /** Whether the caller, or one that it works for, may have a limit that must hold without the control plane. */
+  /**
+   * Whether the caller or one of its payers may have a limit that fails closed when the control plane is unavailable.
+   */
   #failsClosed({ delegation }: Call): boolean {
     const { rules } = this.#context.governor.views;
     return (
@@ -131,7 +136,7 @@ class AgentRelay implements CallRelay {
     );
   }
 
-  /** The news is taken before the client gets it. */
+  /** Wraps the handler so that task updates are processed before the client receives them. */
   #watch(handler: ResponseHandler): ResponseHandler {
     let reader: NewsReader | undefined;
     return {
@@ -156,7 +161,7 @@ class AgentRelay implements CallRelay {
   #see(news: A2aNews): void {
     const { a2a, upstream } = this.#request;
     this.#isAnswered = true;
-    // Other services have tasks with a state, but no answers to messages.
+    // Non-A2A services also return tasks with a state, but not in response to a message.
     if (news.kind !== 'error' && this.#task === undefined && a2a.operation === 'send')
       ENDPOINTS.confirm(upstream, toEndpoint(a2a.base));
     if (news.kind !== 'task') return;
@@ -166,7 +171,8 @@ class AgentRelay implements CallRelay {
 }
 
 /**
- * A caller's model calls do not have the `contextId` of its messages. If they are in another session, that one pays too.
+ * A caller's model calls do not carry the `contextId` of its messages. If they belong to a different session, both
+ * sessions are charged.
  */
 function toDelegation(own: Call, ofMessage: Call): Delegation {
   const { delegation, subagent } = own;
@@ -181,7 +187,7 @@ function toPayer({ agent, agentAlias, agentListed, user, userVerified, session, 
   return { agent, agentAlias, agentListed, user, userVerified, session, keys, podSession: session === pod };
 }
 
-/** The member comes first and all share one header, because readers drop the last members of a long one. */
+/** Merges all baggage into one header with `member` first, because receivers drop the last members of a long header. */
 function withBaggage(request: OutgoingRequest, member: string): OutgoingRequest {
   const others = fieldValue(request.fields, 'baggage');
   const baggage = others === undefined ? member : `${member},${others}`;

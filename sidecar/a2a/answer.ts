@@ -1,4 +1,4 @@
-// Reads what an A2A answer, or one event of a stream, says about a task, while the response passes.
+// Extracts task updates from an A2A response or stream event while it is being forwarded.
 
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap } from '../../core/common/plain-value.ts';
@@ -9,7 +9,7 @@ import { MAX_RESULT_BYTES } from '../tasks/buffered-response.ts';
 import type { ResponseHead } from '../transport/http1/head.ts';
 import { toId } from './request.ts';
 
-/** The states in the spelling of 0.3. */
+/** Task states, as spelled in A2A 0.3. */
 const STATES = [
   'submitted',
   'working',
@@ -31,7 +31,10 @@ export type A2aNews =
 
 const TASK_NOT_FOUND = -32_001;
 
-/** Whether the agent is working on a task in this state. In all others it is done, or waits for its caller. */
+/**
+ * Whether the agent is working on a task in this state. In any other state, it has finished or is waiting for its
+ * caller.
+ */
 export function isActive(state: RemoteState): boolean {
   return state === 'submitted' || state === 'working';
 }
@@ -41,7 +44,7 @@ export function isTerminal(state: RemoteState): boolean {
   return !isActive(state) && state !== 'input-required' && state !== 'auth-required';
 }
 
-/** Undefined for an artifact, and for bytes that are not A2A. Never throws. */
+/** Parses a response or event. Returns undefined for artifacts and non-A2A data. Never throws. */
 export function readNews(bytes: Buffer): A2aNews | undefined {
   const value = parseJsonText(bytes.toString());
   if (!isMap(value)) return undefined;
@@ -61,7 +64,9 @@ function toNews(payload: Readonly<Record<string, unknown>>): A2aNews | undefined
   return id === undefined || state === undefined ? undefined : { kind: 'task', id, state };
 }
 
-/** Takes `input-required` and `TASK_STATE_INPUT_REQUIRED`. HTTP+JSON of 0.3 writes CANCELLED. */
+/**
+ * Accepts both `input-required` and `TASK_STATE_INPUT_REQUIRED`. The 0.3 HTTP+JSON binding uses the spelling CANCELLED.
+ */
 function toState(value: unknown): RemoteState | undefined {
   if (typeof value !== 'string') return undefined;
   const name = value.replace('TASK_STATE_', '').replace('LLED', 'LED').replace('_', '-').toLowerCase();
@@ -71,10 +76,10 @@ function toState(value: unknown): RemoteState | undefined {
 /** Most events of a long stream are pieces of an artifact. They have none of these keys, and are not parsed. */
 const TELLING = ['state', 'error', 'messageId', 'message_id'].map((key) => new KeySearch(key));
 
-/** A message above MAX_RESULT_BYTES says nothing. */
+/** Reads task updates from a response body. Messages larger than MAX_RESULT_BYTES are ignored. */
 export class NewsReader {
   readonly #seen: (news: A2aNews) => void;
-  /** Undefined if the whole body is one message. */
+  /** The SSE parser; undefined if the body is a single message. */
   readonly #events: SseEvents | undefined;
   /** The body so far, or the data of a long event. */
   #pieces: Buffer[] = [];
@@ -82,7 +87,7 @@ export class NewsReader {
 
   constructor({ fields }: ResponseHead, seen: (news: A2aNews) => void) {
     this.#seen = seen;
-    // A piece of an event may be overwritten after the call.
+    // The buffer behind an event chunk may be reused after the callback returns.
     this.#events = isEventStream(fields)
       ? new SseEvents((piece) => this.#keep(Buffer.from(piece)))
       : undefined;

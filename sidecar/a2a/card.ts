@@ -1,5 +1,5 @@
-// Rewrites an agent card, so that its URLs lead the client back through the sidecar. A URL is changed only if it leads to
-// the same server afterwards, so no message goes to another host than the card says.
+// Rewrites the URLs in an agent card to point at the sidecar. A URL is rewritten only if it still reaches the same
+// server, so messages never go to a host other than the one in the card.
 
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap } from '../../core/common/plain-value.ts';
@@ -15,19 +15,19 @@ import { ENDPOINTS, toEndpoint, toId } from './request.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Returns the URL at the sidecar for a URL of the card; undefined if the sidecar has no way there. */
+/** Maps a URL in the card to a sidecar URL. Returns undefined if the sidecar has no route to it. */
 type CardRoute = (url: string, tenant: string | undefined) => string | undefined;
 
 type RoutedCard =
   | { readonly kind: 'routed'; readonly bytes: Buffer }
-  /** It is a card, but none of its interfaces can be reached through the sidecar. */
+  /** `unrouted`: a valid card, but none of its interfaces is reachable through the sidecar. */
   | { readonly kind: 'unrouted' | 'no-card' };
 
 const BINDINGS: ReadonlySet<string> = new Set(['JSONRPC', 'HTTP+JSON']);
 
 /**
- * `bytes` is a card of 1.0 or 0.3, or a JSON-RPC response with one. The new card has only the interfaces that `route`
- * reaches, and no signatures, since they cover the URLs. Never throws.
+ * Rewrites a 1.0 or 0.3 agent card, or a JSON-RPC response that contains one. Keeps only the interfaces that `route`
+ * can map, and drops signatures because they cover the URLs. Never throws.
  */
 export function routeCard(bytes: Buffer, route: CardRoute): RoutedCard {
   const value = parseJsonText(bytes.toString());
@@ -42,7 +42,7 @@ export function routeCard(bytes: Buffer, route: CardRoute): RoutedCard {
     const text = JSON.stringify(card === value ? routed : { ...value, result: routed });
     return { kind: 'routed', bytes: Buffer.from(text) };
   } catch {
-    // JSON.parse takes deeper nesting than JSON.stringify does.
+    // JSON.parse accepts deeper nesting than JSON.stringify does.
     return { kind: 'unrouted' };
   }
 }
@@ -85,7 +85,7 @@ export type CardParts = {
 
 const WARNED = new WeakSet<Upstream>();
 
-/** The edit for the card that this request reads. Undefined if the client asks for the original. */
+/** Returns the edit to apply to the requested agent card, or undefined if the client asks for the original. */
 export function toCardEdit({ upstreams, log }: CardParts, head: ToolHead): MessageEdit | undefined {
   const { request, upstream, target } = head;
   const host = fieldValue(request.fields, 'host');
@@ -97,7 +97,8 @@ export function toCardEdit({ upstreams, log }: CardParts, head: ToolHead): Messa
       const path = pathTo(URL.parse(url), tenant, upstream, upstreams.values());
       return path && `http://${host}${caller}${path}`;
     });
-    // A client of the forward proxy reaches every URL through the sidecar. The card has only confirmed its endpoints.
+    // A forward proxy client already reaches every URL through the sidecar, so the card only serves to confirm
+    // endpoints.
     if (isAbsolute) return bytes;
     if (card.kind === 'unrouted' && !WARNED.has(upstream)) {
       WARNED.add(upstream);
@@ -107,12 +108,12 @@ export function toCardEdit({ upstreams, log }: CardParts, head: ToolHead): Messa
   };
 }
 
-/** The path at the sidecar. The upstream that served the card is tried first. */
+/** Returns the sidecar path for a URL. The upstream that served the card is tried first. */
 function pathTo(url: URL | null, tenant: string | undefined, served: Upstream, all: Iterable<Upstream>) {
   const upstream = url && [served, ...all].find((each) => isServedBy(url, each));
   if (!upstream) return undefined;
   const below = url.pathname.slice(upstream.paths.base.length);
-  // The card of one server is no evidence about another.
+  // Trust a card only for endpoints on the server that served it.
   if (upstream.origin === served.origin) {
     ENDPOINTS.confirm(upstream, toEndpoint(below + url.search));
     if (tenant !== undefined)
@@ -128,7 +129,7 @@ function isServedBy(url: URL, { service, origin, paths }: Upstream): boolean {
   return url.protocol === server.protocol && url.port === server.port && isHere(url) && isHere(server);
 }
 
-/** Servers write the address that they listen at into their cards. */
+/** Whether the URL has a local address. Servers often put their listen address in their card. */
 function isHere({ hostname }: URL): boolean {
   return hostname === '0.0.0.0' || isLoopback(hostname.replace(/^\[(.*)\]$/, '$1'));
 }

@@ -1,5 +1,5 @@
-// Tells the sidecar of a called agent for whom the agent works. The message carries a random id in its W3C baggage, and
-// the agent passes that on with its own calls. The id says nothing itself: it is looked up here (docs/adr/0060-a2a.md).
+// Propagates the caller's identity to the sidecar of a called agent. The message carries a random id in its W3C
+// baggage, which the agent forwards with its own calls. The id is opaque and is resolved here (docs/adr/0060-a2a.md).
 
 import { hash, randomUUID } from 'node:crypto';
 import { CLEAN_ID } from '../../core/call/call.ts';
@@ -20,13 +20,16 @@ import type { TaskStorage } from '../tasks/store/task-records.ts';
 export type OpenDelegation = {
   /** The member to add to the baggage of the message. */
   readonly member: string;
-  /** Resolves to whether other sidecars can find it. Undefined without a control plane. */
+  /** Resolves to true if the delegation was stored for other sidecars. Undefined without a control plane. */
   readonly stored: Promise<boolean> | undefined;
-  /** Call it once. `isOver`: the agent is known to have ended its work. Otherwise the id stays valid for a while. */
+  /**
+   * Closes the delegation; call once. Pass `isOver` if the agent is known to have finished. Otherwise the id stays
+   * valid for a while.
+   */
   close(isOver: boolean): void;
 };
 
-/** `unavailable`: the control plane cannot say whether the id is valid. */
+/** The result of a lookup. `unavailable` means that the id could not be checked with the control plane. */
 type FoundDelegation = Delegation | undefined | 'unavailable';
 
 type Known = { readonly delegation: Delegation | undefined; readonly untilMs: number };
@@ -34,13 +37,13 @@ type Known = { readonly delegation: Delegation | undefined; readonly untilMs: nu
 const KEY = 'flyball.delegation';
 const MEMBER = /(?:^|,)[ \t]*flyball\.delegation[ \t]*=[ \t]*([0-9a-f-]{36})/;
 
-/** How long an answer of the control plane is used. */
+/** How long a control plane lookup is cached. */
 const CACHE_MS = 2_000;
 
-/** At least this many closed delegations, and as many answers of the control plane, are remembered. */
+/** Minimum capacity of each cache: closed delegations, and control plane lookups. */
 const REMEMBERED = 2_000;
 
-/** The most closed delegations that this process leaves in the store, which its whole namespace shares. */
+/** Maximum number of closed delegations that this process leaves in the store, which is shared by the namespace. */
 const MAX_LEFT = 500;
 
 const UNKNOWN_PAYERS = 'The call is made for another agent, and the control plane cannot say for which.';
@@ -51,7 +54,7 @@ export class Delegations {
   readonly #clock: Clock;
   readonly #open = new Map<string, Delegation>();
   readonly #lingering = new RecentTable<Known, string>(REMEMBERED);
-  /** Separate, so that invented ids cannot evict a lingering delegation. */
+  /** A separate cache, so that forged ids cannot evict a closed delegation that is still valid. */
   readonly #read = new RecentTable<Known, string>(REMEMBERED);
   /** Oldest first. */
   readonly #left: StoredDelegation[] = [];
@@ -98,7 +101,10 @@ export class Delegations {
     else conclude(finding);
   }
 
-  /** The delegation that a baggage header names. Asynchronous only if the control plane must be asked. Never rejects. */
+  /**
+   * Looks up the delegation in a baggage header. Returns a promise only if it must query the control plane. Never
+   * rejects.
+   */
   find(baggage: string): FoundDelegation | Promise<FoundDelegation> {
     const id = MEMBER.exec(baggage)?.[1];
     if (id === undefined) return undefined;
@@ -129,24 +135,26 @@ export class Delegations {
   }
 }
 
-/** Names the policies of the payers of this process, for a sidecar that has other ones. */
+/**
+ * Attaches the policy names of this process's payers, because the called agent's sidecar may have different policies.
+ */
 function withPolicies({ payers: [first, ...others], depth }: Delegation, own: readonly string[]): Delegation {
   const named = (payer: typeof first): typeof first => ({ ...payer, policies: payer.policies ?? own });
   return { payers: [named(first), ...others.map(named)], depth };
 }
 
-/** How long a delegation stays valid if the end of the agent's work is not seen. */
+/** How long a delegation stays valid if the sidecar does not see the agent finish. */
 export const LINGER_MS = 600_000;
 
 /** Leaves time for two failed renewals. */
 const RENEW_MS = LINGER_MS / 4;
 
-/** Each caller pays with at most two sessions. */
+/** At most two sessions are charged per caller. */
 const MAX_PAYERS = 2 * MAX_DELEGATION_DEPTH;
 
 /**
- * A delegation in the task store of the control plane, where the other sidecars of its namespace find it. It is the
- * result of an ended task, so the store deletes it by itself.
+ * A delegation in the control plane's task store, where other sidecars in the namespace can look it up. It is stored as
+ * the result of a finished task, so it expires automatically.
  */
 class StoredDelegation {
   readonly #storage: TaskStorage;
@@ -160,12 +168,15 @@ class StoredDelegation {
   constructor(storage: TaskStorage, clock: Clock, id: string) {
     this.#storage = storage;
     this.#clock = clock;
-    // Only a holder of the id can compute the caller, so no list of tasks has the record.
+    // The caller key is derived from the id, so the record never appears in a task listing.
     const digest = hash('sha256', id);
     this.#key = { caller: digest.slice(0, 32), id: `fbt_${digest.slice(32)}` };
   }
 
-  /** Undefined if the namespace has no such delegation. Rejects if the store is unavailable. */
+  /**
+   * Reads the delegation, or returns undefined if the namespace has no such delegation. Rejects if the store is
+   * unavailable.
+   */
   async read(): Promise<Delegation | undefined> {
     const { store } = this.#storage;
     const [stored, body] = await Promise.all([store.get(this.#key), store.body(this.#key)]);
@@ -200,12 +211,12 @@ class StoredDelegation {
       state: 'succeeded',
       executed: true,
     };
-    // After a conflict: an earlier write has arrived although its reply was lost.
+    // A conflict means that an earlier write succeeded but its reply was lost.
     this.#revision = (await store.put(task, this.#revision, body)) ?? (await store.get(task))?.revision ?? 0;
   }
 }
 
-/** Undefined unless the text is a delegation as a sidecar stores it. */
+/** Parses a stored delegation. Returns undefined if it is invalid. */
 export function parseDelegation(text: string): Delegation | undefined {
   const value = parseJsonText(text);
   if (!isMap(value) || !Array.isArray(value.payers) || value.payers.length > MAX_PAYERS) return undefined;

@@ -1,5 +1,5 @@
-// A2A as a protocol of tool servers. A message stays the plain call of its path that it would be without A2A, so
-// policies on that path keep their meaning. Reads are free.
+// The A2A tool protocol. A message is still governed as a plain HTTP call to its path, so policies on that path keep
+// their meaning. Reads are not charged.
 
 import { type CallCost, STRENGTHS } from '../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../core/call/unit.ts';
@@ -40,8 +40,8 @@ const WORD = /(?<![a-z])a2a(?![a-z])/i;
 const PUBLIC_CARD = /\/\.well-known\/[^/]+$/;
 
 /**
- * The errors that say that the agent did not take a message. A2A adds an unknown task, and an unsupported notification,
- * operation, content type, extension or version.
+ * Error codes that mean that the agent did not accept a message. A2A adds codes for an unknown task, and for an
+ * unsupported notification, operation, content type, extension or version.
  */
 const A2A_UNRUN_CODES = [...RPC_UNRUN_CODES, -32_001, -32_003, -32_004, -32_005, -32_008, -32_009];
 
@@ -60,7 +60,7 @@ export function createA2a(parts: A2aParts): ToolProtocol {
   };
 }
 
-/** A POST to any path may be a message if the upstream's name or URL contains "a2a", or it has an endpoint. */
+/** A POST to any path may be a message if the upstream's name or URL contains "a2a", or it has a known A2A endpoint. */
 function mayBeMessage({ request, upstream, target, query }: ToolHead): boolean {
   if (request.method !== 'POST') return false;
   const head = toA2aHead(request, target.path, query);
@@ -68,14 +68,15 @@ function mayBeMessage({ request, upstream, target, query }: ToolHead): boolean {
   return isAgent || head.version !== undefined || readRestRequest(head)?.operation === 'send';
 }
 
-/** A call of the path that has a session, or a read that may be free. */
+/** Classifies the request as a call to its path with a session, or as a read that may be free. */
 function read(context: RelayContext & CardParts, head: ToolHead, body?: ToolBody): ToolRequest | undefined {
   const request = parse(head, body?.json);
   if (request === undefined) return undefined;
   const facts = head.toPlain(body);
   const id = request.id ?? undefined;
   const unrun = new UnrunRequests([id], A2A_UNRUN_CODES);
-  // Elsewhere the request may be a plain call in disguise, and the status the answer of a tool that ran.
+  // Outside a known A2A endpoint, the request may be a disguised plain call, and the status may come from a tool that
+  // did run.
   const isUnrun = (status: number): boolean =>
     request.operation === 'send' &&
     ENDPOINTS.has(head.upstream, toEndpoint(request.base)) &&
@@ -90,7 +91,10 @@ function read(context: RelayContext & CardParts, head: ToolHead, body?: ToolBody
   return { calls, message, edit: request.operation === 'card' ? toCardEdit(context, head) : undefined };
 }
 
-/** The request, if it is A2A. `json` is undefined if there is no body, or it was not read or cannot be parsed. */
+/**
+ * Parses the request as A2A, if possible. `json` is undefined if there is no body, or it was not read or cannot be
+ * parsed.
+ */
 function parse(
   { request, upstream, target: { path }, query }: ToolHead,
   json?: JsonBody,
@@ -114,9 +118,9 @@ function parse(
 }
 
 /**
- * Whether the request makes no call. That needs the server's word that it speaks A2A there, and no policy that names
- * the path or forbids it. A stop forbids no such read: the client must be able to see its task end. The public card is
- * free without that word, and so not under a stop: any server can be asked for one.
+ * Whether the request is exempt from limits. The server must have confirmed the A2A endpoint, and no policy may name or
+ * forbid the path. Stops do not block such reads, because the client must be able to see its task end. The public card
+ * is exempt without confirmation, but is blocked by stops, because it can be requested from any server.
  */
 function isFree(head: ToolHead, { operation, base, isOfEndpoint }: A2aRequest, facts: CallFacts): boolean {
   const isOwnCard = base === '' && head.query === '' && PUBLIC_CARD.test(head.target.path);
@@ -127,7 +131,7 @@ function isFree(head: ToolHead, { operation, base, isOfEndpoint }: A2aRequest, f
   return chain !== undefined && chain.forbiddenBy === undefined && chain.zeros.length === 0;
 }
 
-/** A read that counts as a call takes no slot, because the task that it reads may have the last one. */
+/** A read never uses a concurrency slot, because the task being read may occupy the last one. */
 function toCost({ isOfEndpoint, operation }: A2aRequest, cost: CallCost): CallCost {
   if (!isOfEndpoint || operation === 'send') return cost;
   const less = Array.from(cost);

@@ -1,5 +1,5 @@
-// A task of another agent that is still active when its message has been answered. The call of the message stays open
-// until the agent stops working, and one of our tasks shows it.
+// Tracks another agent's task that is still active after the response to its message. The message's call stays open
+// until the agent stops working, and is exposed as a local task.
 
 import { randomUUID } from 'node:crypto';
 import {
@@ -22,7 +22,7 @@ import { withoutFields } from '../transport/http1/fields.ts';
 import { type A2aNews, isTerminal, NewsReader, type RemoteState } from './answer.ts';
 import type { A2aRequest } from './request.ts';
 
-/** The call of the message. */
+/** The call that sent the message. */
 export type RemoteCall = Pick<TaskPlan, 'caller' | 'upstream' | 'tool'> & {
   readonly user: string;
   readonly remoteId: string;
@@ -35,10 +35,10 @@ export type RemoteCall = Pick<TaskPlan, 'caller' | 'upstream' | 'tool'> & {
 
 const TICK_MS = 1_000;
 
-/** A task counts as lost if its agent has not shown it for this long. */
+/** A task is considered lost if its agent has not reported it for this long. */
 const SILENCE_MS = 60_000;
 
-/** How long the ended task is listed. Its result stays at the agent. */
+/** How long a finished task is listed. Its result is stored only by the remote agent. */
 const TTL_MS = 600_000;
 
 const ENDINGS: Readonly<Partial<Record<RemoteState, TaskEnding>>> = {
@@ -54,8 +54,8 @@ const LOST: TaskEnding = { state: 'failed', executed: null, reason: 'REMOTE_LOST
 const TOO_OLD: TaskEnding = { state: 'failed', executed: null, reason: 'UPSTREAM_TIMEOUT' };
 
 /**
- * Our task may end before the call does. After a cancellation the call stays open until the agent has obeyed, so that
- * cancelling gains no slot.
+ * A local task that mirrors a remote one, and may end before its call does. After a cancellation, the call stays open
+ * until the agent has stopped, so that cancelling cannot free a slot early.
  */
 class RemoteTask implements OpenTask {
   readonly unstoredEnd = undefined;
@@ -64,7 +64,7 @@ class RemoteTask implements OpenTask {
   readonly #ended: (stored: StoredTask) => void;
   readonly #beganMs: number;
   #ticker: NodeJS.Timeout | undefined;
-  /** The callback from `Tasks.adopt`, from the start until the task is no longer followed. */
+  /** The callback returned by `Tasks.adopt`. Set while the task is being tracked. */
   #onEnd: (() => void) | undefined;
   /** The revision is 0 until the task is stored. */
   #stored: StoredTask;
@@ -72,12 +72,12 @@ class RemoteTask implements OpenTask {
   #isSettled = false;
   #isCancelled = false;
   #seenMs: number;
-  /** Infinity while the agent is being asked. */
+  /** When to poll the agent next; Infinity while a poll is in flight. */
   #askAtMs = 0;
   #saving: Promise<void> = Promise.resolve();
   #saves = 0;
 
-  /** `ended` gets the task when its end is stored. */
+  /** `ended` is called once the task's final state is stored. */
   constructor(tasks: Tasks, call: RemoteCall, ended: (stored: StoredTask) => void) {
     const { caller, upstream, tool, remoteId } = call;
     const plan = { id: `fbt_${randomUUID().replaceAll('-', '')}`, caller, upstream, tool, ttlMs: TTL_MS };
@@ -99,7 +99,7 @@ class RemoteTask implements OpenTask {
     return this.#stored.task;
   }
 
-  /** Begins to follow the task. False, and nothing happens, if this process can take no more tasks. */
+  /** Starts tracking the task. Returns false and does nothing if this process is at its task limit. */
   start(): boolean {
     this.#onEnd = this.#tasks.adopt(this);
     if (this.#onEnd === undefined) return false;
@@ -109,14 +109,14 @@ class RemoteTask implements OpenTask {
     return true;
   }
 
-  /** Takes a state of the task that the agent has reported, to the sidecar or to a client. */
+  /** Records a task state that the agent reported to the sidecar or to a client. */
   see(state: RemoteState): void {
     this.#seenMs = this.#tasks.clock.nowMs();
     const ending = ENDINGS[state];
     if (ending !== undefined) this.#settle(ending, isTerminal(state));
   }
 
-  /** The remote task is cancelled, unless this process is stopping: then it runs on, and its client can still read it. */
+  /** Cancels the remote task. During shutdown it is left running instead, so that its client can still read it. */
   abort(ending: Pick<TaskEnding, 'state' | 'reason'>): Promise<void> {
     if (ending.reason === WORKER_LOST.reason) this.#settle(WORKER_LOST, false);
     else this.#cancel({ ...ending, executed: null });
@@ -128,7 +128,7 @@ class RemoteTask implements OpenTask {
       void this.abort({ state: 'failed', reason: 'INTERRUPTED' });
   }
 
-  /** There is no further attempt to prevent. */
+  /** A no-op, because remote tasks are never retried. */
   drain(): void {}
 
   #tick(): void {
@@ -148,17 +148,17 @@ class RemoteTask implements OpenTask {
     void this.#ask();
   }
 
-  /** Reads the task. A cancellation is sent first, and is repeated until the agent has answered it. */
+  /** Polls the task. A pending cancellation is sent first, and is retried until the agent responds. */
   async #ask(): Promise<void> {
     const { agent, remoteId } = this.#call;
     const { clock } = this.#tasks;
     const verb = this.#ending !== undefined && !this.#isCancelled ? 'cancel' : 'get';
     this.#askAtMs = Number.POSITIVE_INFINITY;
     const answer = await agent.ask(verb, remoteId);
-    // An answer about another task is no answer: it must neither free the slot nor keep it.
+    // Ignore a response about a different task: it must neither release nor extend the slot.
     const news = answer?.kind === 'task' && answer.id !== remoteId ? undefined : answer;
     this.#isCancelled ||= verb === 'cancel' && news !== undefined;
-    // Half a tick less, or the next tick but one would be the first that is late enough.
+    // Subtract half a tick, or the poll would run one tick late.
     this.#askAtMs = clock.nowMs() + pollIntervalMs(this.task, clock.wallMs()) - TICK_MS / 2;
     this.#take(news, verb);
   }
@@ -177,7 +177,7 @@ class RemoteTask implements OpenTask {
     void this.#save();
   }
 
-  /** Stores any changes. Never rejects: the records log a failure, and the next tick tries again. */
+  /** Stores any changes. Never rejects: failures are logged, and the next tick tries again. */
   #save(): Promise<void> {
     this.#saves += 1;
     this.#saving = this.#saving
@@ -185,7 +185,7 @@ class RemoteTask implements OpenTask {
       .catch(() => undefined)
       .finally(() => {
         this.#saves -= 1;
-        // A task that could not be stored while it ran is not worth waiting for the store.
+        // Do not wait for the store if the task could never be stored while it was running.
         if (this.#isSettled && (this.#stored.revision === 0 || !isOpen(this.task))) this.#finish();
       });
     return this.#saving;
@@ -195,7 +195,7 @@ class RemoteTask implements OpenTask {
     const { records } = this.#tasks;
     if (this.#onEnd === undefined) return;
     if (this.#stored.revision === 0) {
-      // After a conflict: an earlier write has arrived although its reply was lost.
+      // A conflict means that an earlier write succeeded but its reply was lost.
       const created =
         (await records.write('create', this.#stored)) ?? (await records.storage.store.get(this.task));
       if (created === undefined) return;
@@ -206,7 +206,7 @@ class RemoteTask implements OpenTask {
       ending ? end(task, ending, nowMs) : renew(task, 'running', nowMs),
     );
     this.#stored = stored ?? { ...this.#stored, revision: 0 };
-    // Another sidecar has cancelled the task. If it has only given it up as lost, the agent may finish.
+    // Another sidecar cancelled the task. If it only marked the task as lost, let the agent finish.
     if (this.task.state === 'cancelled') this.#cancel({ state: 'cancelled', executed: null });
   }
 
@@ -219,13 +219,16 @@ class RemoteTask implements OpenTask {
   }
 }
 
-/** The most ended tasks that this process leaves in the store. No caller has asked for them, and others need the room. */
+/**
+ * Maximum number of finished tasks that this process leaves in the store. No caller requested them, and other tasks
+ * need the space.
+ */
 const MAX_ENDED = 250;
 
-/** The tasks of other agents that this process follows. */
+/** The remote tasks that this process is tracking. */
 export class RemoteTasks {
   readonly #tasks: Tasks;
-  /** By endpoint and remote id. Each message to a task is a call of its own. */
+  /** Keyed by endpoint and remote id. Each message to a task is a separate call. */
   readonly #followed = new Map<string, Set<RemoteTask>>();
   /** Oldest first. */
   readonly #ended: StoredTask[] = [];
@@ -234,7 +237,10 @@ export class RemoteTasks {
     this.#tasks = tasks;
   }
 
-  /** Keeps the call open while the task is active. If this process can take no more tasks, it is settled at once. */
+  /**
+   * Keeps the call open while the task is active. If this process is at its task limit, the call is settled
+   * immediately.
+   */
   follow(endpoint: string, call: RemoteCall): void {
     const key = `${endpoint}\n${call.remoteId}`;
     const same = this.#followed.get(key) ?? new Set();
@@ -248,14 +254,17 @@ export class RemoteTasks {
     if (!task.start()) settle(false);
   }
 
-  /** Takes a state that an agent reports to a client. So the slot is free when the client learns of the end. */
+  /**
+   * Records a state that an agent reports to a client, so that the slot is already free when the client sees the task
+   * finish.
+   */
   see(endpoint: string, remoteId: string, state: RemoteState): void {
     for (const task of [...(this.#followed.get(`${endpoint}\n${remoteId}`) ?? [])]) task.see(state);
   }
 
   #keep(ended: StoredTask): void {
     const oldest = this.#ended.push(ended) > MAX_ENDED ? this.#ended.shift() : undefined;
-    // A record that cannot be removed expires.
+    // If removal fails, the record expires anyway.
     if (oldest !== undefined) this.#tasks.records.write('remove', oldest).catch(() => undefined);
   }
 }
@@ -274,8 +283,8 @@ const METHODS = {
 } as const;
 
 /**
- * The sidecar as the client of an agent: it reads and cancels a task, in the binding and with the credentials of the
- * message that began it. These requests are under no limit.
+ * An A2A client that polls and cancels a task, using the binding and credentials of the message that started it. Its
+ * requests are exempt from limits.
  */
 export class RemoteAgent {
   readonly #dispatcher: Dispatcher;
@@ -283,7 +292,7 @@ export class RemoteAgent {
   readonly #target: string;
   readonly #fields: readonly string[];
 
-  /** `sent` is the message as the agent got it. Its body is not kept. */
+  /** `sent` is the message as it was sent to the agent. Its body is not kept. */
   constructor(dispatcher: Dispatcher, message: A2aRequest, sent: Pick<OutgoingRequest, 'target' | 'fields'>) {
     this.#dispatcher = dispatcher;
     this.#message = message;
@@ -292,7 +301,7 @@ export class RemoteAgent {
     this.#fields = [...withoutFields(sent.fields, OF_MESSAGE), ...json];
   }
 
-  /** Resolves to what the agent says; undefined if it gives no answer that can be read. Never rejects. */
+  /** Resolves to the agent's response, or to undefined if there is none or it cannot be parsed. Never rejects. */
   ask(verb: keyof typeof METHODS, taskId: string): Promise<A2aNews | undefined> {
     const request = { fields: this.#fields, headMs: TIMEOUT_MS, idleTimeoutMs: TIMEOUT_MS };
     return new Promise((resolve) => {
@@ -302,7 +311,7 @@ export class RemoteAgent {
         resolve(news);
         transfer.abort();
       };
-      // The timeouts of a transfer do not end an answer that trickles.
+      // The transfer's own timeouts do not catch a response that arrives very slowly.
       const deadline = setTimeout(end, 2 * TIMEOUT_MS).unref();
       const later = (news?: A2aNews): void => queueMicrotask(() => end(news));
       const transfer = this.#dispatcher.dispatch(

@@ -1,4 +1,5 @@
-// Reads an A2A request and denies it: protocol 1.0 and 0.3, in the bindings JSON-RPC and HTTP+JSON.
+// Parses A2A requests and renders their denials. Supports versions 1.0 and 0.3, with the JSON-RPC and HTTP+JSON
+// bindings.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import { toBackpressure } from '../../core/denial/backpressure.ts';
@@ -24,11 +25,14 @@ type A2aOperation = 'send' | 'task' | 'card' | 'list';
 export type A2aRequest = {
   readonly operation: A2aOperation;
   readonly binding: 'JSONRPC' | 'HTTP+JSON';
-  /** Protocol 0.3. */
+  /** Whether the request uses A2A 0.3. */
   readonly isLegacy: boolean;
-  /** The URL of the interface as a path below the upstream: with its query in JSON-RPC, without the operation else. */
+  /**
+   * The interface URL as a path relative to the upstream. It includes the query for JSON-RPC, and excludes the
+   * operation otherwise.
+   */
   readonly base: string;
-  /** For a read: the server is known to speak A2A at `base`. */
+  /** For reads: whether the server is known to speak A2A at `base`. */
   readonly isOfEndpoint?: boolean;
   /** The id of a JSON-RPC request. */
   readonly id: RpcId | null;
@@ -44,7 +48,7 @@ type A2aHead = {
   readonly version: string | undefined;
 };
 
-/** By operation: its methods in 1.0, and in 0.3. Only the latter have a slash. */
+/** The 1.0 and 0.3 method names of each operation. Only 0.3 names contain a slash. */
 const METHODS: Readonly<Record<A2aOperation, readonly string[]>> = {
   send: ['SendMessage', 'SendStreamingMessage', 'message/send', 'message/stream'],
   task: ['GetTask', 'CancelTask', 'SubscribeToTask', 'tasks/get', 'tasks/cancel', 'tasks/resubscribe'],
@@ -66,7 +70,7 @@ const OPERATIONS = new Map(
   ),
 );
 
-/** The ends of paths, by HTTP method. A message is matched as leniently as servers route it. */
+/** Path suffixes, by HTTP method. A message is matched as leniently as servers route it. */
 const ROUTES: readonly (readonly [method: string, end: RegExp, operation: A2aOperation])[] = [
   ['POST', /\/message(?::|%3a)(?:send|stream)\/?$/i, 'send'],
   ['POST', /\/tasks\/[^/]+:(?:cancel|subscribe)$/, 'task'],
@@ -76,14 +80,17 @@ const ROUTES: readonly (readonly [method: string, end: RegExp, operation: A2aOpe
   ['DELETE', /\/tasks\/[^/]+\/pushNotificationConfigs\/[^/]+$/, 'list'],
 ];
 
-/** Short, and without control characters or half of a surrogate pair. */
+/** A valid id is short and has no control characters or lone surrogates. */
 const ID = /^[^\p{Cc}\p{Cs}]{1,256}$/u;
 
 export function toA2aHead({ method, fields }: RequestHead, path: string, query: string): A2aHead {
   return { method, path, query, version: fieldValue(fields, 'a2a-version') };
 }
 
-/** The request in the binding HTTP+JSON; undefined if its path is none of A2A. Other services have such paths too. */
+/**
+ * Parses an HTTP+JSON request. Returns undefined if the path is not an A2A path. Non-A2A services may use the same
+ * paths.
+ */
 export function readRestRequest({ method, path, version }: A2aHead): A2aRequest | undefined {
   for (const [routed, end, operation] of ROUTES) {
     const at = routed === method ? path.search(end) : -1;
@@ -99,7 +106,7 @@ export function readRestRequest({ method, path, version }: A2aHead): A2aRequest 
   return undefined;
 }
 
-/** The request in the binding JSON-RPC; undefined if the body is not one of A2A. */
+/** Parses a JSON-RPC request. Returns undefined if the body is not an A2A request. */
 export function readRpcRequest({ path, query }: A2aHead, json: JsonBody): A2aRequest | undefined {
   const { value } = json;
   if (!isMap(value)) return undefined;
@@ -111,12 +118,12 @@ export function readRpcRequest({ path, query }: A2aHead, json: JsonBody): A2aReq
   return withParams({ operation, binding: 'JSONRPC', isLegacy, base: path + query, id }, value.params);
 }
 
-/** A POST whose body cannot be read, so that a server may find a message in it. */
+/** Treats a POST with an unparseable body as a message, because the server might still accept it as one. */
 export function toUnreadMessage({ path, query, version }: A2aHead): A2aRequest {
   return { operation: 'send', binding: 'JSONRPC', isLegacy: isLegacy(version), base: path + query, id: null };
 }
 
-/** The request with what its parameters say. Servers that parse protobuf JSON take both spellings of a field. */
+/** Adds the values from `params` to the request. Servers that parse protobuf JSON accept both spellings of a field. */
 export function withParams(request: A2aRequest, params: unknown): A2aRequest {
   if (!isMap(params)) return request;
   const message = params.message ?? params.request;
@@ -128,20 +135,20 @@ export function withParams(request: A2aRequest, params: unknown): A2aRequest {
   };
 }
 
-/** Undefined unless the value is a text that can be an id, in a URL too. */
+/** Returns the value if it is a valid id that can also be used in a URL, otherwise undefined. */
 export function toId(value: unknown): string | undefined {
   return typeof value === 'string' && ID.test(value) ? value : undefined;
 }
 
-/** A request without a version is one of 0.3. */
+/** A request without a version defaults to 0.3. */
 function isLegacy(version: string | undefined): boolean {
   return !version || version.startsWith('0');
 }
 
-/** Where servers have listed an endpoint in their card, or have responded in A2A. */
+/** Known A2A endpoints: those listed in a server's card, and those that returned an A2A response. */
 export const ENDPOINTS = new ToolEndpoints();
 
-/** The endpoint of a `base`. Clients of 0.3 add `/v1` to the URL in the card. */
+/** Returns the endpoint for `base`. 0.3 clients append `/v1` to the URL in the card. */
 export function toEndpoint(base: string): string {
   return base.replace(/(?:\/v1)?\/?$/, '');
 }
@@ -150,9 +157,9 @@ const INTERNAL_ERROR = -32_603;
 const TYPE = 'type.googleapis.com/google.rpc.';
 
 /**
- * A2A has no error for limits, and counts them among its internal errors. The Python SDK drops the message and the data
- * of any error that A2A does not name. The status is that of the deny class. The body is JSON of at most 2 KiB, and
- * quotes only the request's id.
+ * Renders a denial as an A2A internal error, because A2A defines no rate limit error and the Python SDK drops the
+ * message and data of unknown errors. The HTTP status depends on the denial class. The body is JSON of at most 2 KiB,
+ * and echoes only the request id.
  */
 export function toA2aDenialResponse(
   request: A2aRequest,

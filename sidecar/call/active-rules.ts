@@ -1,4 +1,4 @@
-// The rules that are active in this process: one immutable value for the policies, and the stops beside it.
+// The active rules of this process: an immutable snapshot of the policies, plus the stops.
 
 import { type ApprovalRule, approvalRulesOf } from '../../core/approvals/approval-rules.ts';
 import type { Call, CustomPart } from '../../core/call/call.ts';
@@ -15,30 +15,30 @@ import { activeAt } from '../../core/stops/stop-action.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { type ClaimListener, createKeyReader, type KeyReader } from '../identity/key-reader.ts';
 
-/** What the policies of one revision say about the agents of this process. */
+/** One revision of the policies, compiled for the agents of this process. */
 export type PlannedPolicies = PolicySet & {
   readonly stops?: readonly Stop[];
   /** True if no policy selects the agents. */
   readonly isUnselected?: boolean;
-  /** The custom parts that the policies name, and the labels that give some their values. */
+  /** The custom key parts that the policies use, and the labels that supply values for some of them. */
   readonly custom?: { readonly parts: readonly CustomPart[]; readonly labels: Selectable } | undefined;
-  /** Undefined unless a policy detects runaways. */
+  /** The runaway detection plan; undefined unless a policy enables it. */
   readonly anomaly?: AnomalyPlan | undefined;
   /** The policies of agents that may call this one. */
   readonly payerPolicies?: PayerPolicies | undefined;
 };
 
-/** The planned policies, with the answers that calls need from them. Built once for each activation. */
+/** The planned policies, plus values precomputed for the request path. Built once per activation. */
 export type ActivePolicies = PlannedPolicies & {
   readonly generation: number;
   readonly priorities: Priorities;
   readonly toolPolicies: ToolPolicies;
   readonly approvals: readonly ApprovalRule[];
-  /** Some enforced budget asks a person when it is used up. */
+  /** Whether any enforced budget requests approval when it is exhausted. */
   readonly asksForBudgets: boolean;
-  /** Some budget, enforced or Shadow, names cheaper models. */
+  /** Whether any budget, enforced or Shadow, lists cheaper models. */
   readonly hasCheaperModels: boolean;
-  /** Some budget, enforced or Shadow, has `tellModelAtPercent`. */
+  /** Whether any budget, enforced or Shadow, has `tellModelAtPercent`. */
   readonly tellsModels: boolean;
 };
 
@@ -61,11 +61,14 @@ function toActivePolicies(planned: PlannedPolicies): ActivePolicies {
  * - machine: `flyball stop`, run by this user.
  * - control: `flyball stop` at the control plane.
  * - runaways: quarantines of this process that neither `machine` nor `control` has yet.
- * - unsaved: quarantines, and stops from the page, of a process that saves nothing.
+ * - unsaved: quarantines, and stops from the web UI, of a process that saves nothing.
  */
 export type StopSource = 'machine' | 'control' | 'runaways' | 'unsaved';
 
-/** It is a stop, so that it reaches all that a stop does: held and open calls, sockets, tunnels and tools. */
+/**
+ * Denies agents that no policy selects. Modeled as a stop, so that it also covers held and open calls, sockets, tunnels
+ * and tools.
+ */
 const UNSELECTED: Stop = {
   target: {},
   untilMs: Number.POSITIVE_INFINITY,
@@ -73,11 +76,11 @@ const UNSELECTED: Stop = {
   reason: 'no policy selects this agent. Apply a RateLimitPolicy that selects its pod',
 };
 
-/** Answers what applies now. Before the first policies, the revision is 0 and there are no rules. */
+/** The rules currently in effect. Until the first policies are loaded, the revision is 0 and there are no rules. */
 export class ActiveRules {
-  /** An admission step judges tools whatever the rules say. Set before the first call. */
+  /** Whether an admission step inspects tool calls regardless of the rules. Set before the first call. */
   hasToolStep = false;
-  /** Whether some conversation has a budget note, which its requests must repeat whatever the rules say. */
+  /** Whether some conversation has a budget note, which its requests must repeat regardless of the rules. */
   hasKeptNotes = (): boolean => false;
   /** Set before the first call. */
   onClaimProblem: ClaimListener | undefined;
@@ -103,22 +106,22 @@ export class ActiveRules {
     return this.#stops.length === 0 ? this.#stops : activeAt(this.#stops, this.#clock.wallMs());
   }
 
-  /** Reads the custom parts that policies and stops name; undefined if they name none. */
+  /** The reader for the custom key parts that policies and stops use; undefined if they use none. */
   get readKeys(): KeyReader | undefined {
     return this.#readKeys;
   }
 
-  /** Changes whenever the rules change by which front ends read and rewrite requests: those on tools and models. */
+  /** A fingerprint of the tool and model rules, which determine how front ends parse and rewrite requests. */
   get readingFingerprint(): string {
     return this.#readingFingerprint;
   }
 
-  /** A model request may get a budget note, or need an earlier one repeated. */
+  /** Whether a model request may get a budget note, or need an earlier one repeated. */
   get writesBudgetNotes(): boolean {
     return this.#policies.tellsModels || this.hasKeptNotes();
   }
 
-  /** Some rule, enforced or Shadow, or a stop can apply to a tool call in a model's response. */
+  /** Whether any rule, enforced or Shadow, or a stop can apply to a tool call in a model's response. */
   get readsToolCallsInAnswers(): boolean {
     return this.#policies.toolPolicies.readsToolCallsInAnswers || this.#judgesTools();
   }
@@ -128,7 +131,7 @@ export class ActiveRules {
     return this.#policies.toolPolicies.enforcesToolCallsInAnswers || this.#judgesTools();
   }
 
-  /** Some rule, enforced or Shadow, or a stop distinguishes tools from each other or from other calls. */
+  /** Whether any rule, enforced or Shadow, or a stop distinguishes tools from each other or from other calls. */
   get hasToolRules(): boolean {
     return this.#policies.toolPolicies.hasToolRules || this.#judgesTools();
   }
@@ -150,7 +153,7 @@ export class ActiveRules {
     return this.#stops.length === 0 ? undefined : findStop(this.#stops, call, this.#clock.wallMs(), runaways);
   }
 
-  /** The denial of a call that has not been sent, if a stop applies to it now. */
+  /** Returns the denial for an unsent call if a stop currently applies to it. */
   stopDenialOf(call: Call, runaways?: readonly string[]): Denial | undefined {
     const stop = this.stopOf(call, runaways);
     return stop && denyStopped(stop, 'STOPPED');
@@ -201,7 +204,7 @@ export class ActiveRules {
       this.stops.filter(({ target }) => target.tool !== undefined),
     ];
     const key = JSON.stringify(read, (name, value) => (name === 'revision' ? undefined : value));
-    // An equal key keeps its identity, so that a call compares it in constant time.
+    // Keep the same string instance if unchanged, so that calls can compare it in constant time.
     if (key !== this.#readingFingerprint) this.#readingFingerprint = key;
     for (const listener of this.#listeners) listener();
   }

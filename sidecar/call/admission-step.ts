@@ -69,18 +69,21 @@ export interface StepRun {
   /** Called when a wait that this step requested ends, for any reason. */
   cancel?(): void;
   /**
-   * Returns what the step has acquired for the calls, except `kept`, because they are not sent now. It must be
+   * Releases what the step has acquired for the calls, except `kept`, because they are not sent now. It must be
    * idempotent: it may be called repeatedly, before anything was acquired, and after a denial. It is not called for a
    * `lookup` wait.
    */
   release?(kept: Kept): void;
-  /** Called when the calls are denied, or with undefined when they are allowed. Not if they are abandoned or read again. */
+  /**
+   * Called when the calls are denied, or with undefined when they are allowed. Not called if they are abandoned or
+   * parsed again.
+   */
   decided?(denial: Denial | undefined): void;
   /** Receives the status and headers of the upstream's response. Returns the headers for the client. */
   answered?(status: number, fields: Fields): Fields;
 }
 
-/** What the calls keep when the steps release them. */
+/** The resources that calls retain when the steps release them. */
 export type Kept = 'reservations' | 'nothing';
 
 export type DenyObjection = {
@@ -115,11 +118,11 @@ export interface OpenAdmission {
   wake(): void;
 }
 
-/** A call until it is decided. Steps write its mutable fields. */
+/** A call that is awaiting a decision. Steps update its mutable fields. */
 export type PendingCall = {
   request: CallRequest;
   readonly caller: ReturningCaller;
-  /** Under the agent's own limits, then under those of each payer. Only the limit steps change it. */
+  /** Reservations under the agent's own limits, followed by those of each payer. Only the limit steps modify this. */
   readonly reservations: CallReservation[];
   waited: Waited;
   /** The denial that a Shadow rule other than a limit would have caused. */
@@ -130,7 +133,9 @@ export type PendingCall = {
   onEnd: ((end: CallEnd) => void) | undefined;
 };
 
-/** What an allowed call used, or 'abandoned' if it was never made and its caller never learned that it was allowed. */
+/**
+ * The usage of an allowed call, or 'abandoned' if it was never made and its caller never learned that it was allowed.
+ */
 export type CallEnd =
   | 'abandoned'
   | ({ readonly actual: CostVector | undefined } & Partial<
@@ -152,7 +157,7 @@ export function onCallEnd(call: PendingCall, listener: (end: CallEnd) => void): 
         };
 }
 
-/** What the governor has allowed, and for which request under which generation of the policies. */
+/** A reservation granted by the governor, with the request and the policy generation that it was granted for. */
 type CallReservation = {
   readonly decision: Extract<FinalDecision, { kind: 'allow' }>;
   readonly request: DecideRequest;
@@ -161,12 +166,12 @@ type CallReservation = {
   readonly group: ModelGroup | undefined;
 };
 
-/** The parts of a request that steps may read or change, as far as its front end has them. */
+/** The parts of a request that steps may read or change, where the front end provides them. */
 export type AdmittedContent = {
   /** Distinguishes a retry of the request's only call from a different call. */
   readonly sent?: { readonly target: string; readonly body: Buffer | undefined } | undefined;
   readonly model?: EditableModelCall | undefined;
-  /** Set if the calls are the models of one batch. It is the step that only batches pass (steps/batches.ts). */
+  /** The batch-only admission step (steps/batches.ts). Set if the calls represent the models of a batch. */
   readonly batch?: AdmissionStep | undefined;
 };
 

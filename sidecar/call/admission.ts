@@ -1,8 +1,8 @@
-// The driver that takes the calls of one request through the admission steps: all of them are allowed, or none.
+// The driver that runs the calls of one request through the admission steps: all of them are allowed, or none.
 //
 // Invariant: calls are allowed only by a pass in which every step agreed without waiting. After any wait, and after any
-// change of the rules, a new pass starts at the first step. So a call is judged by the rules that are active when it
-// leaves, and no step needs to know what another one waits for.
+// change of the rules, a new pass starts at the first step. So a call is checked against the rules that are active when
+// it is sent, and no step needs to know what another one waits for.
 
 import type { Preview } from '../../core/decide/decision.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -31,26 +31,32 @@ import { AT_ONCE, addWaits, type Waited } from './waited.ts';
 export type AdmissionContext = CallContext & { readonly admissions: Admissions };
 
 export type CallsResult =
-  /** In the order of the calls. Each must be settled. `decisionId` is the first call's, and identifies the request. */
+  /**
+   * `allowed` is in submission order, and each call must be settled. `decisionId` is the first call's, and identifies
+   * the request.
+   */
   | { readonly kind: 'allowed'; readonly allowed: readonly AllowedCall[]; readonly decisionId: string }
   | { readonly kind: 'denied'; readonly recorded: RecordedDenial };
 
-/** The calls of a request, as its front end has read them. One of the two callbacks is called, unless it is abandoned. */
+/**
+ * The calls that a front end parsed from a request. Exactly one of the two callbacks is called, unless the request is
+ * abandoned.
+ */
 export type SubmittedCalls = AdmittedContent & {
   readonly requests: readonly CallRequest[];
   decided(result: CallsResult): void;
-  /** The request must be read and submitted again. Left out if reading does not depend on the rules. */
+  /** Called when the request must be parsed and submitted again. Omit it if parsing does not depend on the rules. */
   readonly readAgain?: (() => void) | undefined;
 };
 
-/** The one open wait of a request. */
+/** A request's current wait. There is at most one at a time. */
 type Wait = Extract<Objection, { kind: 'wait' }> & {
   readonly run: StepRun;
   readonly timer: Timer | undefined;
   sinceMs: number;
 };
 
-/** What the calls keep during each kind of wait. */
+/** The resources that calls retain during each kind of wait. */
 const KEPT_DURING: Readonly<Record<WaitKind, Kept | 'everything'>> = {
   lookup: 'everything',
   limit: 'reservations',
@@ -60,11 +66,11 @@ const KEPT_DURING: Readonly<Record<WaitKind, Kept | 'everything'>> = {
 
 const NO_CALLS: readonly PendingCall[] = [];
 
-/** The requests of one front end, which numbers its own connections. */
+/** Admits the requests of one front end. Connection ids are unique only within a front end. */
 export class Admissions {
   readonly steps: readonly AdmissionStep[];
   readonly deniedCallers = new DeniedCallers();
-  /** The requests that wait, oldest first. */
+  /** The waiting requests, oldest first. */
   readonly held = new Set<Admission>();
   isDraining = false;
   readonly #governor: Governor;
@@ -81,32 +87,32 @@ export class Admissions {
     });
   }
 
-  /** A dry run of all steps: charges nothing, holds nothing and asks nobody. */
+  /** A dry run of all steps. It does not charge, hold or send any request. */
   preview(request: UnqueuedRequest): Preview {
     const byLimits = this.#governor.check(request);
     return this.steps.reduceRight((later, step) => step.preview?.(request, later) ?? later, byLimits);
   }
 
-  /** Denies the requests that wait, because the process is shutting down. Later ones are not held. */
+  /** Denies all waiting requests for a graceful shutdown. Later requests are never held. */
   drain(): void {
     this.isDraining = true;
     for (const admission of [...this.held].toReversed()) admission.deny(toShutdownDenial);
   }
 }
 
-/** One request. It may submit calls several times, one submission after the other, and they share its deadline. */
+/** The admission of one request. It may submit calls several times in sequence; all submissions share one deadline. */
 export class Admission implements OpenAdmission {
   calls = NO_CALLS;
   readonly deadline: Deadline;
   readonly #context: AdmissionContext;
-  /** By the position of their steps. */
+  /** Indexed by step position. */
   readonly #runs: (StepRun | undefined)[] = [];
   #submission: SubmittedCalls | undefined;
   #wait: Wait | undefined;
   #passState: 'idle' | 'passing' | 'due' = 'idle';
   /** The rules under which the front end began to read the request. */
   #readingFingerprint: string;
-  /** The waits of a submission that is being read again. */
+  /** Wait time carried over from a submission that is being parsed again. */
   #carried = AT_ONCE;
   #startedMs = 0;
   #isAbandoned = false;
@@ -145,27 +151,27 @@ export class Admission implements OpenAdmission {
     ended?.();
   }
 
-  /** Lets the steps see the head of the upstream's response. Returns the fields for the client. */
+  /** Passes the upstream's status and headers to the steps. Returns the headers to send to the client. */
   answered(status: number, given: Fields): Fields {
     let fields = given;
     for (const run of this.#runs) fields = run?.answered?.(status, fields) ?? fields;
     return fields;
   }
 
-  /** Denies the request if it waits. */
+  /** Denies the request if it is waiting. */
   deny(toDenial: (request: CallRequest) => Denial): void {
     const call = this.#wait?.call;
     if (call !== undefined && this.#submission !== undefined)
       this.#deny(this.#submission, call, toDenial(call.request))();
   }
 
-  /** The caller has gone. Undecided calls give back what they have taken, and get no decision. */
+  /** Call when the caller disconnects. Undecided calls release their resources and get no decision. */
   abandon(): void {
     this.#isAbandoned = true;
     this.wake();
   }
 
-  /** Ends the wait of a request that was read under other rules. `wake` then has it read again. */
+  /** Cancels the wait of a request that was parsed under outdated rules. `wake` then has it parsed again. */
   withdrawIfOutdated(): void {
     if (this.#isOutdated()) this.#endWait();
   }
@@ -175,7 +181,7 @@ export class Admission implements OpenAdmission {
     return this.#readingFingerprint !== readingFingerprint && this.#submission?.readAgain !== undefined;
   }
 
-  /** Asks the steps once. If that ends the submission, returns the function that tells the front end. */
+  /** Runs one pass over the steps. If that concludes the submission, returns a function that notifies the front end. */
   #pass(submission: SubmittedCalls): (() => void) | undefined {
     this.#passState = 'passing';
     this.#countWait();
@@ -222,7 +228,7 @@ export class Admission implements OpenAdmission {
     return undefined;
   }
 
-  /** While the process drains, a call that might have been held is denied like the held ones: it may be sent again. */
+  /** While draining, a call that could have been held gets the same retryable denial as the held calls. */
   #denialOf({ call: { request }, denial }: DenyObjection): Denial {
     const mightWait = denial.waitMs > 0 && denial.waitMs <= request.hold.maxHoldMs;
     return mightWait && this.#context.admissions.isDraining ? toShutdownDenial(request) : denial;
@@ -321,7 +327,7 @@ export class Admission implements OpenAdmission {
     observer.abandoned({ id: nextDecisionId(), call, revision: governor.active.policies.revision, waited });
   }
 
-  /** The calls refer to the request's body, which must not stay in memory while its answer streams. */
+  /** The calls refer to the request's body, which must not stay in memory while its response streams. */
   #close(): void {
     this.#submission = undefined;
     this.calls = NO_CALLS;

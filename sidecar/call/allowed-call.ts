@@ -1,4 +1,4 @@
-// An allowed call until it is settled: recorded once, topped up while it runs, settled once.
+// Tracks an allowed call until settlement. It is recorded once, topped up while it runs, and settled once.
 
 import type { TargetEnding, WatchedCall } from '../../core/adaptive/watched-call.ts';
 import type { Call } from '../../core/call/call.ts';
@@ -17,9 +17,11 @@ import type { CallOutcome, DecidedCall, SettledCall } from './call-observer.ts';
 
 /** How a call ended, and what it used. */
 export type CallSettlement = Omit<SettledCall, 'id' | 'call' | 'chain' | 'durationMs'> & {
-  /** By unit. A NaN counts as the reserved amount. Undefined: everything as reserved. */
+  /**
+   * Actual usage by unit. NaN means the reserved amount for that unit; undefined means the reserved amounts for all.
+   */
   readonly actual: CostVector | undefined;
-  /** The sidecar did not see how the target answered, so adaptive limits learn nothing from the call. */
+  /** True if the sidecar did not see the target's response, so adaptive limits ignore the call. */
   readonly isUnseen?: boolean;
 };
 
@@ -31,15 +33,15 @@ const TARGET_ENDINGS: Readonly<Record<CallOutcome, TargetEnding>> = {
   shutdown: 'left',
 };
 
-/** The reservations of one call. It refers to neither request nor response, so it may live longer than they do. */
+/** The reservations of one call. It holds no reference to the request or response, so it can outlive them. */
 export class AllowedCall {
   /** The decision id. */
   readonly id: string;
-  /** Without its arguments, because a call may stay open for a day. */
+  /** The call without its arguments, because it may stay open for a day. */
   readonly call: Call;
   /** The limits of the agent that the call was charged to. */
   readonly chain: Chain;
-  /** Set if a limit of the call adapts to its target. `settle` and `abandon` end it. */
+  /** Set if an adaptive limit observes the call. `settle` and `abandon` end the observation. */
   readonly watched: WatchedCall | undefined;
   /** The decision, as it is recorded. */
   readonly decided: DecidedCall;
@@ -56,7 +58,7 @@ export class AllowedCall {
     if (own === undefined) throw new Error('a call was allowed without a reservation');
     const { governor, clock } = context;
     const chain = own.group === undefined ? own.decision.chain : joinOwnChains(reservations);
-    // Each cap is at most the one before it.
+    // Caps only decrease, so the last one is the lowest.
     const cap = reservations.findLast(({ decision }) => decision.cap !== undefined)?.decision.cap;
     const cost = cap?.cost ?? request.cost;
     this.id = context.nextDecisionId();
@@ -82,7 +84,7 @@ export class AllowedCall {
         group,
         chain: decision.chain,
         call: reserved.call.args === undefined ? reserved.call : this.call,
-        // A payer may have lowered the cap after this reservation. Each of several models has a cost of its own.
+        // A payer may have lowered the cap after this reservation. In a multi-model call, each model has its own cost.
         cost: own.group === undefined ? cost : (decision.cap ?? reserved).cost,
         rules: decision.chain.rules,
       });
@@ -94,12 +96,12 @@ export class AllowedCall {
     this.watched = governor.adaptive.watch(this.call, watchedChain, cost, this.#allowedAtMs);
   }
 
-  /** Its limits differ by model, so settling it needs the response's report of which models ran. */
+  /** Whether the call's limits differ by model, so that settlement depends on which models the response reports. */
   get isChargedByModel(): boolean {
     return this.#reservations.some((each) => !countsRequestedModel(each));
   }
 
-  /** An enforced limit on tokens or dollars, its own or a payer's, has `reserve: Strict`. */
+  /** Whether an enforced token or dollar limit of the agent or a payer has `reserve: Strict`. */
   get isReservedStrictly(): boolean {
     return this.#reservations.some(({ chain }) =>
       (chain.whole ?? chain).rules.some(
@@ -120,7 +122,7 @@ export class AllowedCall {
     this.#context.observer.decided(this.decided);
   }
 
-  /** Reports the use so far, and the amounts to hold under learned limits. Renews the reservation. */
+  /** Reports the usage so far, and the amounts to reserve under learned limits. Renews the reservation. */
   topUp(usedSoFar: CostVector, held?: CostVector): void {
     const { governor } = this.#context;
     for (const each of this.#reservations) {
@@ -135,7 +137,7 @@ export class AllowedCall {
     this.topUp(actualOf({ kind: 'counted' }));
   }
 
-  /** Settles the reservation as reserved after `ttlMs`, unless it is topped up or renewed before. */
+  /** Settles at the reserved amount after `ttlMs`, unless the reservation is topped up or renewed first. */
   expireAfter(ttlMs: number): void {
     for (const { id } of this.#reservations) this.#context.governor.renew(id, ttlMs);
   }
@@ -163,7 +165,7 @@ export class AllowedCall {
   /** Ends the call at the estimate of `toLateCall`. Its usage is reported when its job is settled. */
   defer(estimate: CostVector, status: number): void {
     this.settle({
-      // No correction replaces compute time, so the time that was charged so far must stay.
+      // Compute time is never corrected later, so keep the amount charged so far.
       actual: estimate.with(UNIT_INDEX.ComputeSeconds, Number.NaN),
       outcome: 'complete',
       status,

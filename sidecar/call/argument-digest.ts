@@ -19,7 +19,7 @@ export function digestArguments(args: object): string {
   return hash('sha256', text, 'base64');
 }
 
-/** Each name, followed by its value. */
+/** Returns alternating field names and values, sorted by name. */
 function sortedFields(map: object): unknown[] {
   return Object.entries(map)
     .sort(([a], [b]) => (a < b ? -1 : 1))

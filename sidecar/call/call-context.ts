@@ -10,7 +10,7 @@ import type { Governor } from './governor.ts';
 export type CallContext = {
   readonly governor: Governor;
   readonly observer: CallObserver;
-  /** Undefined unless spans are exported. */
+  /** The tracer; undefined unless spans are exported. */
   readonly tracing?: CallTracing | undefined;
   readonly clock: Clock;
   readonly workload: Workload;

@@ -16,7 +16,7 @@ export type DecidedCall = {
   readonly id: string;
   readonly call: Call;
   readonly revision: number;
-  /** Undefined if the call is allowed. */
+  /** The denial, or undefined if the call is allowed. */
   readonly denial: Denial | undefined;
   /** The limits that an allowed call was charged to, and its cost; undefined for a denial. */
   readonly charged: { readonly chain: Chain; readonly cost: CallCost } | undefined;
@@ -25,14 +25,17 @@ export type DecidedCall = {
   readonly waited: Waited;
   /** The output cap in tokens that a strict limit set; undefined if the call keeps its own cap, or is denied. */
   readonly outputCap?: number | undefined;
-  /** Undefined if no policy, enforced or Shadow, changes the model. */
+  /** The model substitution; undefined if no policy, enforced or Shadow, changes the model. */
   readonly modelChange?: ModelChange | undefined;
   readonly budgetNote?: BudgetNote | undefined;
-  /** The time from the request's last needed byte to the decision, without holds, in fractional milliseconds. */
+  /** The time from the request's last needed byte to the decision, excluding holds, in fractional milliseconds. */
   readonly decidingMs: number;
 };
 
-/** A call that was neither allowed nor denied: its caller left while it was held. Reported instead of a decision. */
+/**
+ * A call that was neither allowed nor denied: its caller disconnected while it was held. Reported instead of a
+ * decision.
+ */
 export type AbandonedCall = Pick<DecidedCall, 'id' | 'call' | 'revision' | 'waited'>;
 
 /** A decided call, or an abandoned one, which lacks the fields of a decision. */
@@ -61,9 +64,12 @@ export type SettledCall = {
   readonly failure: Reason | undefined;
   /** Tokens charged; undefined for calls that were charged none. */
   readonly usage: Usage | undefined;
-  /** Undefined if the model has no price. */
+  /** The cost in millionths of a dollar; undefined if the model has no price. */
   readonly spendMicros: number | undefined;
-  /** `spendMicros` comes from a guessed price. The answer decides, so this may differ from the mark of `call`. */
+  /**
+   * Whether `spendMicros` is based on a guessed price. This depends on the response, so it may differ from the flag on
+   * `call`.
+   */
   readonly isPriceGuessed?: boolean | undefined;
   /** `usage` and `spendMicros` by model, if the call could run several and the response reports which did. */
   readonly byModel?: readonly ModelUsage[] | undefined;
@@ -71,11 +77,11 @@ export type SettledCall = {
   readonly estimated: boolean;
   /** How far the estimate was off; undefined if no usage was reported. */
   readonly estimateError: EstimateError | undefined;
-  /** The response was cut off at the cap that a strict limit set. */
+  /** Whether the response was truncated at the output cap set by a strict limit. */
   readonly isCut?: boolean;
-  /** Its usage is not known yet. It is reported later as an addition, perhaps by another process. */
+  /** True if the usage is not known yet. It is reported later as an addition, perhaps by another process. */
   readonly isDeferred?: boolean;
-  /** More use of a call whose end was already reported. */
+  /** True if this is additional usage for a call that was already reported as finished. */
   readonly isAddition?: boolean;
   /** The time from the decision to the end of the call. */
   readonly durationMs: number;
@@ -86,7 +92,22 @@ export function guessedMicrosOf({ isPriceGuessed, spendMicros = 0 }: SettledCall
   return isPriceGuessed ? spendMicros : 0;
 }
 
-/** Called synchronously on the request path. Methods must not throw, and should defer all work that can wait. */
+/**
+ * Observes calls. Methods run synchronously on the request path, so they must not throw and should defer any work that
+ * can wait.
+ *
+ * @example Add up the spend of settled calls.
+ * ```ts
+ * let totalMicros = 0;
+ * const observer: CallObserver = {
+ *   decided: () => {},
+ *   abandoned: () => {},
+ *   settled: ({ spendMicros = 0 }) => {
+ *     totalMicros += spendMicros;
+ *   },
+ * };
+ * ```
+ */
 export interface CallObserver {
   decided(call: DecidedCall): void;
   abandoned(call: AbandonedCall): void;

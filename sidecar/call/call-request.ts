@@ -4,7 +4,7 @@ import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { ModelGroup, ModelRequest } from '../../core/decide/model-groups.ts';
 import type { RepeatableCall } from './denied-callers.ts';
 
-/** A call that takes no place in the retry queue, so its caller need not be known. */
+/** A request that never enters the retry queue, so it needs no caller hash. */
 export type UnqueuedRequest = Omit<DecideRequest, 'callerHash'> & Partial<Pick<DecideRequest, 'callerHash'>>;
 
 /** A call to decide. */

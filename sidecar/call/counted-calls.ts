@@ -44,7 +44,7 @@ export class CountedCalls {
     this.#clock = clock;
   }
 
-  /** Remembers a call that was allowed under these rules. Undefined if the call need not be remembered. */
+  /** Remembers a call that was allowed under these rules. Returns undefined if the call need not be remembered. */
   remember(call: Call, charged: readonly CountingRule[]): UndoMatch | undefined {
     if (call.isFromModel !== true || call.args === undefined || call.args === UNREADABLE_ARGS)
       return undefined;
@@ -64,7 +64,10 @@ export class CountedCalls {
     return () => this.#remove(counted);
   }
 
-  /** The ids of the rules that already counted an arriving call. No other call gets this match, unless it is undone. */
+  /**
+   * Consumes the match for an incoming call, and returns the ids of the rules that already counted it. No other call
+   * can use the match unless it is undone.
+   */
   take(call: Call): { readonly rules: readonly string[]; readonly undo: UndoMatch } | undefined {
     const counted = this.#find(call);
     if (counted === undefined) return undefined;
@@ -118,8 +121,8 @@ export class CountedCalls {
 }
 
 /**
- * A rule per user, session or custom part has not counted a call that names another one than its model call did. A sum
- * has not counted a call that arrives without arguments, because its amount may differ.
+ * Returns the rules that already counted the call. Excludes rules keyed by a user, session or custom part that differs
+ * from the model call's. Also excludes argument sums if the call has no arguments, because its amount may differ.
  */
 function rulesThatCounted({ rules, caller }: CountedCall, call: Call): string[] {
   const isOtherUser =

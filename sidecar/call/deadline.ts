@@ -2,7 +2,7 @@
 
 import { type HoldPolicy, longestHoldMs } from '../../core/chain/hold-policy.ts';
 
-/** The longest hold. It also applies if the client's timeout is unknown. */
+/** The maximum hold time. It also applies if the client's timeout is unknown. */
 export const MAX_HOLD_MS = 60_000;
 
 /** The policy for a client whose timeout is unknown. */
@@ -11,7 +11,7 @@ export const DEFAULT_HOLD: HoldPolicy = { maxHoldMs: MAX_HOLD_MS };
 /** A hold may take this fraction of the client's timeout. */
 const DEADLINE_SHARE = 0.25;
 
-/** The part of the timeout that is kept for the call itself after a late approval, unless a hold would leave less. */
+/** Time reserved for the call itself after a late approval, unless a regular hold would already leave less. */
 const LEAST_LEFT_MS = 60_000;
 
 const MAX_APPROVAL_WAIT_MS = 600_000;
@@ -34,10 +34,10 @@ export const ASSUMED_TIMEOUT_MS = 20_000;
 
 /**
  * What a request waits for:
- * - limit: room under a limit, or the reply of its owner
+ * - limit: capacity under a limit, or the reply of its owner
  * - lookup: one reply from a store
  * - person: a person's verdict
- * - rule: a time to pass
+ * - rule: a delay imposed by a rule
  */
 export type WaitKind = 'limit' | 'lookup' | 'person' | 'rule';
 
@@ -58,18 +58,18 @@ export function toToolCallHold(hold: HoldPolicy): HoldPolicy {
 }
 
 /**
- * The one account of a request's waits.
+ * Tracks the total wait time of a request.
  *
  * Invariant: the waits for anything but a person add up to at most `maxHoldMs`. With those for a person, they add up to
- * at most the larger of `maxHoldMs` and `maxApprovalWaitMs`. Only a reply that is already in flight is
- * awaited beyond that.
+ * at most the larger of `maxHoldMs` and `maxApprovalWaitMs`. Only a reply that is already in flight is awaited beyond
+ * that.
  */
 export class Deadline {
   readonly #process: { readonly isDraining: boolean };
   #heldMs = 0;
   #personMs = 0;
 
-  /** Nothing is held once the process drains. */
+  /** No request is held once the process starts draining. */
   constructor(process: { readonly isDraining: boolean }) {
     this.#process = process;
   }
@@ -101,7 +101,7 @@ export class Deadline {
     return this.#left(longestApprovalWaitMs(hold) - this.#personMs);
   }
 
-  /** What is left of one of the policy's bounds on holds. */
+  /** The time remaining under one of the policy's hold limits. */
   #leftOf(boundMs: number, { maxApprovalWaitMs = 0 }: HoldPolicy): number {
     return this.#left(Math.min(boundMs, Math.max(boundMs, maxApprovalWaitMs) - this.#personMs));
   }

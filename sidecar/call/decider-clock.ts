@@ -1,4 +1,4 @@
-// The decider's time. Budgets reset by the wall clock, which the decider cannot read itself.
+// The clock for the decider. Budgets reset by the wall clock, which the decider cannot read itself.
 
 import { JUMP_MS } from '../../core/bucket/wall-clock.ts';
 import type { Decider } from '../../core/decide/decider.ts';
@@ -26,7 +26,7 @@ export class DeciderClock {
   }
 }
 
-/** A decider and its clocks, as the governor's helpers share them. `clock` resets no budgets. */
+/** A decider and its clocks, shared by the governor's helpers. Reading `clock` does not reset budgets. */
 export type ClockedDecider = {
   readonly decider: Decider;
   readonly clock: Clock;

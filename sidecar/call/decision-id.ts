@@ -11,13 +11,13 @@ const ID_LENGTH = TIME_LENGTH + PROCESS_LENGTH + COUNT_LENGTH;
 const ID = new RegExp(`^[${ALPHABET}]{${ID_LENGTH}}$`);
 
 export interface DecisionIds {
-  /** An id that no earlier call returned and that sorts after all of them. Good for 32^8 decisions. */
+  /** Returns a unique id that sorts after all earlier ones. Supports 32^8 decisions. */
   next(): string;
 }
 
 /**
- * `wallMs`: when this process started. `processPart`: a whole number below 2^40, random except in tests. It keeps
- * processes apart and is no secret, so it is not worth the memory of node:crypto.
+ * `wallMs` is the process start time. `processPart` is an integer below 2^40, random except in tests. It only
+ * distinguishes processes and is not secret, so it does not justify the memory cost of loading node:crypto.
  */
 export function createDecisionIds(
   wallMs: number,
@@ -36,7 +36,7 @@ export function createDecisionIds(
   };
 }
 
-/** Whether a text could be a decision id. */
+/** Whether a string has the format of a decision id. */
 export function isDecisionId(text: string): boolean {
   return ID.test(text);
 }

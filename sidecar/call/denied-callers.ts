@@ -5,14 +5,17 @@
 import { hashString } from '../../core/common/hash-string.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 
-/** Most calls that are remembered. Beyond it all are dropped, and their retries count as new calls. */
+/**
+ * Maximum number of calls tracked. When it is exceeded, all entries are dropped and their retries count as new calls.
+ */
 const MAX_REMEMBERED = 4_096;
 
-/** A caller that has not retried this long after its wait is no longer expected. */
+/** An entry expires if the caller has not retried this long after its retry delay. */
 const EXPIRY_MS = 5_000;
 
 /**
- * Callers that start together are denied in quick succession. Within this time, an equal call may be another caller's.
+ * Callers that start together are denied in quick succession. Within this time, an identical call may come from a
+ * different caller.
  */
 const TOGETHER_MS = 1_000;
 
@@ -21,7 +24,7 @@ export type CallerConnection = { readonly id: number; readonly isOpen: boolean }
 
 /** The attributes by which a retry is recognized. */
 export type RepeatableCall = {
-  /** The same for the same call of the same agent, user and session. */
+  /** A hash of the call and its agent, user and session. */
   readonly digest: number;
   readonly connection: CallerConnection;
   /** The client's own retry count; undefined if it sends none. Some clients always send 0. */
@@ -42,14 +45,14 @@ export class DeniedCallers {
   #remembered = 0;
   #callers = 0;
 
-  /** Calls that are remembered. */
+  /** The number of calls being tracked. */
   get size(): number {
     return this.#remembered;
   }
 
   /**
-   * A 32-bit number for the caller: for a retry the number under which the call was denied, otherwise a new one. Call
-   * it once per call, because it consumes the match.
+   * Returns a 32-bit caller id: the original id for a retry, otherwise a new one. Call it once per call, because it
+   * consumes the match.
    */
   numberOf(call: RepeatableCall, nowMs: number): number {
     this.#dropExpired(call.digest, nowMs);

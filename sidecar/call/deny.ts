@@ -20,7 +20,7 @@ export type DenialToRecord = {
   readonly budgetNote?: BudgetNote | undefined;
 };
 
-/** What the caller receives. */
+/** The denial and decision id returned to the caller. */
 export type RecordedDenial = { readonly denial: Denial; readonly decisionId: string };
 
 const UNCHARGED = { charged: undefined, shadow: undefined };
@@ -36,7 +36,7 @@ export function deny(
   return { denial: withGuessSaid(denial, call), decisionId: id };
 }
 
-/** Says so if the denial names dollars that the call requested at a guessed price. */
+/** Adds a note to the denial if the requested dollar amount is based on a guessed price. */
 function withGuessSaid(denial: Denial, call: Call): Denial {
   if (!call.isPriceGuessed || countedViolations(denial)[0]?.unit !== 'USD') return denial;
   return { ...denial, detail: `The price of this call is a guess: ${GUESS_FIX}. ${denial.detail}`.trimEnd() };

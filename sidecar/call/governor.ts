@@ -1,7 +1,7 @@
-// The limits of a sidecar: `decide` reserves a call's cost under them, or holds or denies it, and `settle` ends it.
+// Enforces a sidecar's limits: `decide` reserves a call's cost under them, or holds or denies it, and `settle` ends it.
 //
-// The governor adds to core/decide/decider.ts what that lacks: a clock, timers and I/O. Holds and reserve requests are
-// in waiting-calls.ts, saving in use-persistence.ts. Stops and all other rules are steps before it: see admission.ts.
+// The governor wraps core/decide/decider.ts with a clock, timers and I/O. Holds and reserve requests are in
+// waiting-calls.ts, persistence in use-persistence.ts. Stops and all other rules are steps before it: see admission.ts.
 
 import { AdaptiveLimits, STEP_MS } from '../../core/adaptive/adaptive-limits.ts';
 import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets/budget-action.ts';
@@ -31,7 +31,7 @@ import { pastOf, UsePersistence, type UseStorage } from './use-persistence.ts';
 import { toTerms, type WaitingCall } from './waiting-call.ts';
 import { type Hold, WaitingCalls } from './waiting-calls.ts';
 
-/** What a governor is connected to. */
+/** The governor's dependencies. */
 type GovernorPorts = UseStorage & {
   /** Required if a policy has limits that several sidecars share. */
   readonly shared?: SharedLimits | undefined;
@@ -57,7 +57,7 @@ export class Governor {
   readonly adaptive: Omit<AdaptiveLimits, 'apply' | 'step'>;
   readonly active: ActiveRules;
   readonly views: LimitViews;
-  /** For everything that waits on the way to a decision. */
+  /** The timers for all waits during admission. */
   readonly timers: Timers;
 
   readonly #clock: Clock;
@@ -124,7 +124,7 @@ export class Governor {
   /** Returns the rules that apply. */
   #chargeOne(request: UnqueuedRequest, calls: number): readonly LimitRule[] {
     const actual = Array.from(request.cost, (units) => units * calls).slice(LEARNED, LEARNED + VECTOR_LENGTH);
-    // A call that reserves nothing is allowed at every level. Settling it then charges the whole use.
+    // A zero-cost reservation is allowed at any bucket level. Settling it then charges the full usage.
     const free = { ...request, cost: NO_COST, hold: NO_HOLD, callerHash: () => 0 };
     const chargeHere = (terms?: SharedTerms): void => {
       const { reservation } = this.#persistence.locked(() =>
@@ -152,7 +152,10 @@ export class Governor {
 
   // Open calls
 
-  /** Ends a reservation and charges the actual use; undefined means as reserved. False if it had already ended. */
+  /**
+   * Ends a reservation and charges `actual`, or the reserved amount if that is undefined. Returns false if it had
+   * already ended.
+   */
   settle(reservation: ReservationId, actual: CostVector | undefined): boolean {
     if (reservation === NOT_RESERVED) return false;
     const settled = this.#persistence.locked(() => this.#decider.settle(reservation, actual, this.#now()));
@@ -162,7 +165,9 @@ export class Governor {
     return settled;
   }
 
-  /** Reports what an open call has used so far, and the amounts to hold under learned limits. Both are cumulative. */
+  /**
+   * Reports what an open call has used so far, and the amounts to reserve under learned limits. Both are cumulative.
+   */
   topUp(reservation: ReservationId, usedSoFar: CostVector, held = usedSoFar): void {
     this.#persistence.locked(() => this.#decider.topUp(reservation, usedSoFar, this.#now(), held));
     this.#waiting.topUpGrants(reservation, usedSoFar, held);
@@ -176,13 +181,13 @@ export class Governor {
 
   // Changing policies and budgets
 
-  /** Activates the policies in one step, for held calls too. */
+  /** Activates the policies atomically, including for held calls. */
   apply(planned: PlannedPolicies): void {
     const generation = this.active.policies.generation + 1;
     this.#activate(this.#delegatedPolicies.apply({ ...planned, generation }));
   }
 
-  /** Activates the limits of these payers. Call it before a call that is made for them is read. */
+  /** Activates the limits of these payers. Call before parsing a call made on their behalf. */
   activatePayers(delegation: Delegation): void {
     const grown = this.#delegatedPolicies.add(delegation);
     if (grown !== undefined) this.#activate(grown);
@@ -222,7 +227,7 @@ export class Governor {
 
   // Time
 
-  /** Stops the timers and saves the exact use. Give up all held calls first. */
+  /** Stops the timers and saves the exact usage. Cancel all held calls first. */
   close(): void {
     this.#persistence.saveExactly();
     this.#sweepTimer.cancel();
@@ -269,15 +274,15 @@ function remainingAfter(
 }
 
 /**
- * Adds the limits of calling agents to the policies of this process. A policy is active from the first call that is
- * made for an agent that it selects, and stays so while it exists.
+ * Adds the limits of calling agents to the policies of this process. A policy is activated by the first call on behalf
+ * of an agent that it selects, and stays active until it is deleted.
  */
 class DelegatedPolicies {
   #own: PlannedPolicies | undefined;
-  /** By label. */
+  /** The labels of the active policies. */
   #active: ReadonlySet<string> = new Set();
 
-  /** Takes new policies, and returns those to enforce. */
+  /** Applies new policies and returns the full set to enforce. */
   apply(own: PlannedPolicies): PlannedPolicies {
     this.#own = own;
     this.#active = new Set([...this.#active].filter((label) => own.payerPolicies?.has(label)));

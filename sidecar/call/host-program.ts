@@ -1,4 +1,4 @@
-// The program that starts a sidecar: what it gives to every part, and the events that it receives.
+// The interface to the program that hosts a sidecar: the dependencies it provides and the events it receives.
 
 import type { Approval, Question } from '../../core/approvals/approval.ts';
 import type { BudgetNote } from '../../core/budget-notes/budget-note.ts';
@@ -23,14 +23,17 @@ export type HostProgram = {
   readonly workload: Workload;
   readonly log: Log;
   readonly providers: readonly Provider[];
-  /** The user's state folder, to which `flyball stop` writes. Undefined: no stops are read from disk. */
+  /** The user's state folder, to which `flyball stop` writes. If undefined, no stops are read from disk. */
   readonly stopFolder?: string | undefined;
   /**
-   * The same folder, if this process may add to it: quarantines, stops from its page, answers to approval requests,
-   * changes of budgets, and which notices were sent. Undefined: these end with the process.
+   * The state folder, if this process may write to it: quarantines, stops from the web UI, approval verdicts, budget
+   * changes and sent notices. If undefined, these are lost when the process exits.
    */
   readonly recordFolder?: string | undefined;
-  /** How a person proves their presence to lift a stop or allow more. Undefined: those routes are not served. */
+  /**
+   * Verifies that a person is present before lifting a stop or allowing more. If undefined, those routes are not
+   * served.
+   */
   readonly confirmation?: Confirmation | undefined;
   readonly onEvent: OnEvent;
 };
@@ -38,7 +41,9 @@ export type HostProgram = {
 /** The limit that decided a call, or only the policy if no limit did. */
 export type Binding = { readonly policy: PolicyName; readonly limit?: string };
 
-/** A call that was held, denied, or given another model or a budget note, or that a Shadow policy would have treated so. */
+/**
+ * A call that was held, denied, or given another model or a budget note, or that would have been under a Shadow policy.
+ */
 export type LimitedCall = {
   /** The id of the decision. */
   readonly id: string;
@@ -46,42 +51,45 @@ export type LimitedCall = {
   readonly agent: string;
   readonly tool: string;
   readonly outcome: DecisionOutcome;
-  /** Undefined if the call was allowed. */
+  /** The denial reason; undefined if the call was allowed. */
   readonly reason: Reason | undefined;
   /** The limit or policy that decided. Undefined if no policy did. */
   readonly binding: Binding | undefined;
-  /** The wait that the denial asked of the caller; 0 = none. */
+  /** The denial's retry delay, or 0 if it has none. */
   readonly waitMs: number;
   readonly heldMs: number;
   readonly modelChange?: ModelChange | undefined;
   readonly budgetNote?: BudgetNote | undefined;
-  /** Set if a top-up of the binding budget would help: the values of the call's key in it. */
+  /** The call's key values in the binding budget. Set only if a top-up would help. */
   readonly budgetKey?: Readonly<Record<string, string>> | undefined;
 };
 
 export type SidecarEvent =
-  /** After every change of policies, including a rejected one. `agent` has the labels that selectors tested. */
+  /**
+   * Emitted after every policy change, including a rejected one. `agent` has the labels that selectors were matched
+   * against.
+   */
   | {
       readonly kind: 'policies-changed';
       readonly load: PolicyLoad;
       readonly revision: number;
       readonly agent: Selectable;
     }
-  /** A bucket has reached a band of `warnAt`. Once per band. */
+  /** A bucket reached a `warnAt` threshold. Emitted once per threshold. */
   | { readonly kind: 'limit-warning'; readonly warning: Warning; readonly call: Call }
-  /** A call was not allowed at once, or a Shadow policy would have limited it. */
+  /** A call was not allowed immediately, or a Shadow policy would have limited it. */
   | { readonly kind: 'call-limited'; readonly call: LimitedCall }
-  /** A file cannot be written any more, or budgets are saved again. */
+  /** Writing a file started to fail, or saving budgets recovered. */
   | { readonly kind: 'saving-changed'; readonly sentence: string; readonly level: LogLevel }
-  /** A command has made or lifted a stop. Also at startup, for each active stop. */
+  /** A command created or lifted a stop. Also emitted at startup for each active stop. */
   | { readonly kind: 'stop-changed'; readonly stop: StopAction; readonly isLifted: boolean }
   /** This process has applied a top-up, a reset or an undo. */
   | { readonly kind: 'budget-changed'; readonly act: BudgetAction; readonly done: BudgetDone }
-  /** At shutdown, if jobs that have started since this process did are still open in its state folder. */
+  /** Emitted at shutdown if the state folder still has open jobs that started during this process's lifetime. */
   | { readonly kind: 'jobs-left-open'; readonly jobs: readonly OpenJob[] }
-  /** Once for each runaway, and again when it is stopped. */
+  /** Emitted once for each runaway, and again when it is stopped. */
   | { readonly kind: 'runaway'; readonly sentences: string }
-  /** Once for each approval request that a call waits for. The call's arguments are left out. */
+  /** Emitted once for each approval request that a call waits for. The call's arguments are omitted. */
   | { readonly kind: 'approval-asked'; readonly asked: Question & { readonly id: string } }
   | { readonly kind: 'approval-answered'; readonly approval: Approval };
 

@@ -22,12 +22,12 @@ export class LimitViews {
     return this.#decider.policySet?.revision ?? 0;
   }
 
-  /** The limits of this process's agents as they are enforced, with those that adaptive limits add. */
+  /** The enforced limits of this process's agents, including those added by adaptive limits. */
   get rules(): readonly LimitRule[] {
     return this.#decider.policySet?.rules.filter(({ isDelegated }) => isDelegated !== true) ?? [];
   }
 
-  /** The active policies by label, each with the revision since which it is active. */
+  /** The active policies by label, each with the revision at which it became active. */
   get revisions(): ReadonlyMap<string, number> {
     const { tools = [], sessions = [] } = this.#decider.policySet ?? {};
     const names = [...[...this.rules, ...tools].map(policyOf), ...sessions.map(({ policy }) => policy)];
@@ -59,7 +59,7 @@ export class LimitViews {
     return this.#decider.standings.balance(chain, at, granted);
   }
 
-  /** The limits of an allowed call that have just reached a band of their `warnAt`. */
+  /** The limits of an allowed call that have just reached a `warnAt` threshold. */
   warnings(chain: Chain): Warning[] {
     return this.#decider.standings.warnings(chain, this.#clock.nowMs());
   }
@@ -69,7 +69,7 @@ export class LimitViews {
     return this.#decider.standingsByKey(rule, this.#clock.nowMs(), call);
   }
 
-  /** The keys that have a bucket of their own under this rule. */
+  /** The keys that have their own bucket under this rule. */
   bucketNamesOf(ruleId: string): Iterable<BucketName> {
     return this.#decider.budgets.namesOf(ruleId);
   }

@@ -347,7 +347,7 @@ export const METRICS = {
   ...PROCESS_METRICS,
 } as const satisfies MetricsTable;
 
-/** An instrument for each row of the table, under the name of its row. */
+/** One instrument per row of the table, keyed by row name. */
 export type Metrics = Instruments<typeof METRICS>;
 
 /** Defines every metric of the table. Call it once per Telemetry. */

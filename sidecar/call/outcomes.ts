@@ -12,7 +12,7 @@ export const RESERVE_OUTCOMES = ['granted', 'alone', 'refused', 'unavailable', '
 
 /**
  * The outcomes of a decision.
- * - allow: allowed at once.
+ * - allow: allowed immediately.
  * - hold: allowed after it was held.
  * - deny: denied.
  * - shadow: allowed, but a Shadow policy would have denied it.

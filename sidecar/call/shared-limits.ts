@@ -5,11 +5,14 @@ import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 
-/** What owners have reserved for one call. */
+/** The reservations that owners granted for one call. */
 export interface SharedGrant {
-  /** Reports the actual use when the call ends or is not sent; undefined means as reserved. Call it exactly once. */
+  /**
+   * Reports the actual usage when the call ends or is not sent; undefined means the reserved amount. Call it exactly
+   * once.
+   */
   settle(actual: CostVector | undefined): void;
-  /** Reports the use so far, and the amounts to hold under learned limits. Both are cumulative. */
+  /** Reports the usage so far, and the amounts to reserve under learned limits. Both are cumulative. */
   topUp(usedSoFar: CostVector, held: CostVector): void;
 }
 
@@ -21,13 +24,13 @@ export type SharedAnswer = {
   | {
       readonly kind: 'granted';
       readonly grant: SharedGrant;
-      /** The remaining units by `memberIdOf`, as far as owners reported them. */
+      /** The remaining units by `memberIdOf`, where owners reported them. */
       readonly remaining: ReadonlyMap<string, number>;
       /** The output cap in tokens that the owners set; Infinity if they did not lower it. */
       readonly outputCap: number;
       /** The denial that Shadow rules would have caused at an owner, if any. */
       readonly shadow?: Denial | undefined;
-      /** The rules that have no owner at the moment. This process decides on them. */
+      /** The rules whose owner is currently unavailable. They are enforced locally. */
       readonly alone: readonly LimitRule[];
       /** The rules in `alone` whose whole limit this process may use. Under the others it uses only its own share. */
       readonly whole: readonly LimitRule[];
@@ -35,11 +38,21 @@ export type SharedAnswer = {
   | { readonly kind: 'denied'; readonly denial: Denial }
 );
 
-/** Sends reserve requests to owners. */
+/**
+ * Sends reserve requests to owners.
+ *
+ * @example
+ * ```ts
+ * const cancel = shared.reserve(request, rules, (reply) => {
+ *   if (reply.kind === 'denied') reject(reply.denial);
+ *   else sendUpstream().finally(() => reply.grant.settle(undefined));
+ * });
+ * ```
+ */
 export interface SharedLimits {
   /**
-   * Reserves the call's cost at the owners of these rules: at all or at none. Owners may hold the call as long as the
-   * request allows. Returns a function that cancels. `answered` is called once, never synchronously, and never after a
+   * Reserves the call's cost at the owners of these rules, all or nothing. Owners may hold the call as long as the
+   * request allows. Returns a cancel function. `answered` is called once, never synchronously, and never after a
    * cancellation.
    */
   reserve(

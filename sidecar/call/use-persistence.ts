@@ -1,4 +1,4 @@
-// Saves a decider's use of budgets and slow buckets, and shares budgets with other processes on this machine.
+// Saves a decider's usage of budgets and slow buckets, and shares budgets with other processes on this machine.
 //
 // core/key/durable-use.ts computes what is due to be saved. `sidecar/state/` implements the two ports.
 
@@ -11,23 +11,23 @@ import type { Past } from '../../core/key/key-table.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
 
-/** Storage in which the use of budgets and slow buckets persists across restarts. */
+/** Storage in which the usage of budgets and slow buckets persists across restarts. */
 export type Saving = {
-  /** The use that the previous run saved. */
+  /** The usage saved by the previous run. */
   readonly saved: readonly UseRecord[];
-  /** Saves atomically, and durably before it returns. False on failure. */
+  /** Saves atomically and durably before returning. Returns false on failure. */
   save(due: DueUse): boolean;
 };
 
-/** Storage for budgets that other processes on this machine spend too. Only one may decide or settle at a time. */
+/** Storage for budgets shared with other processes on this machine. Only one process may decide or settle at a time. */
 export interface SharedSpending {
-  /** True if there are such budgets. */
+  /** Whether any active budget is shared with other processes. */
   readonly isOn: boolean;
-  /** All saved use. */
+  /** Returns all saved usage. */
   load(): readonly UseRecord[];
   /**
-   * Takes the lock until `end`, and lets `adopt` read what other processes have used. `isAll`: any budget may have
-   * changed. False if that fails: do not call `end` then.
+   * Acquires the lock until `end`, and calls `adopt` to load other processes' usage. `isAll` means that any budget may
+   * have changed. Returns false on failure, in which case `end` must not be called.
    */
   begin(adopt: (find: FindUse, isAll: boolean) => void): boolean;
   /** Saves atomically and releases the lock. False if saving fails. */
@@ -40,13 +40,16 @@ export type UseStorage = {
   readonly spending?: SharedSpending | undefined;
 };
 
-/** What a new decider starts with. Shared budgets are loaded later, by `UsePersistence.loadShared`. */
+/** The initial state of a new decider. Shared budgets are loaded later, by `UsePersistence.loadShared`. */
 export function pastOf({ saving, spending }: UseStorage): Past {
   const isShared = spending !== undefined;
   return { saved: isShared ? [] : saving?.saved, isShared };
 }
 
-/** Run each step that changes budgets in `locked`, and call `save` after it. Without storage, it just runs. */
+/**
+ * Persists usage. Wrap each step that changes budgets in `locked`, then call `save`. Without storage, the step simply
+ * runs.
+ */
 export class UsePersistence {
   readonly #decider: Decider;
   readonly #clock: Clock;
@@ -67,7 +70,7 @@ export class UsePersistence {
     return this.#spending?.isOn === true;
   }
 
-  /** Loads the saved use of shared budgets. Call it before new policies are applied. */
+  /** Loads the saved usage of shared budgets. Call it before new policies are applied. */
   loadShared(): void {
     if (this.#spending?.isOn) this.#decider.remember(this.#spending.load());
   }
@@ -90,9 +93,9 @@ export class UsePersistence {
     }
   }
 
-  /** Saves the use that is due. False if some of it stays unsaved. */
+  /** Saves pending usage. Returns false if any of it could not be saved. */
   save(): boolean {
-    // `locked` has saved each step. Use that was charged without the lock must not be saved later.
+    // `locked` has saved each step. Usage that was charged without the lock must not be saved later.
     if (this.#spending?.isOn) return this.#decider.durable?.due(this.#clock.nowMs()) === undefined;
     const due = this.#saving && this.#decider.durable?.due(this.#clock.nowMs());
     if (due === undefined) return true;
@@ -101,7 +104,10 @@ export class UsePersistence {
     return true;
   }
 
-  /** Saves an allowed call's use. Denies the call if its use of a budget cannot be saved; other limits go on unsaved. */
+  /**
+   * Saves an allowed call's usage. Denies the call if its budget usage cannot be saved; other limits continue without
+   * saving.
+   */
   onceSaved(decision: FinalDecision, callerHash: () => number): FinalDecision {
     if (decision.kind !== 'allow' || this.save()) return decision;
     if (!this.#decider.durable?.isBudgetUnsaved(decision.chain.slots)) return decision;
@@ -109,7 +115,7 @@ export class UsePersistence {
     return { kind: 'deny', denial: denyUnsaved(callerHash()) };
   }
 
-  /** Saves the exact use, without a chunk ahead, for a graceful shutdown. */
+  /** Saves the exact usage for a graceful shutdown, without the step that is normally saved in advance. */
   saveExactly(): void {
     const exact = this.#saving && this.#decider.durable?.exact(this.#deciderClock.nowMs());
     if (exact !== undefined) this.#saving?.save(exact);

@@ -6,11 +6,11 @@ import type { LimitRule } from '../../core/policy/plan.ts';
 /** A policy that held a call without using a limit, and why. */
 export type HoldCause = { readonly policy: PolicyName; readonly detail: string };
 
-/** In whole milliseconds. */
+/** A call's wait times, in whole milliseconds. */
 export type Waited = {
   /** The wait for capacity under limits, here or at their owners. */
   readonly heldMs: number;
-  /** The wait for replies from the owners of shared limits, without their holds. */
+  /** The wait for replies from the owners of shared limits, excluding time held there. */
   readonly askedMs: number;
   /** The limit that first held the call, if it was held in this process. */
   readonly heldBy?: LimitRule | undefined;
@@ -21,7 +21,7 @@ export type Waited = {
 /** The call did not wait. */
 export const AT_ONCE: Waited = { heldMs: 0, askedMs: 0 };
 
-/** Both waits together. The causes of the first one stay. */
+/** Adds two waits, keeping the causes of the first. */
 export function addWaits(first: Waited, second: Waited): Waited {
   return {
     ...second,

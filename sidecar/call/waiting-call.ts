@@ -12,7 +12,7 @@ import type { LimitRule } from '../../core/policy/plan.ts';
 import type { SharedAnswer, SharedGrant } from './shared-limits.ts';
 import type { Waited } from './waited.ts';
 
-/** Times are whole monotonic milliseconds. */
+/** A call that is waiting for a decision. Times are whole milliseconds on the monotonic clock. */
 export class WaitingCall {
   readonly decided: (decision: FinalDecision, waited: Waited) => void;
   /** The ids of all rules under which the call has sent a reserve request. */
@@ -44,12 +44,12 @@ export class WaitingCall {
     return this.#request;
   }
 
-  /** What owners have reserved for the call. */
+  /** The reservations that owners granted for the call. */
   get grants(): readonly SharedGrant[] {
     return this.#grants;
   }
 
-  /** The decision, with the denial that Shadow rules would have caused at an owner unless it has one of its own. */
+  /** Adds an owner's Shadow denial to the decision, unless it already has one. */
   withShadow(decision: FinalDecision): FinalDecision {
     if (decision.kind === 'deny' || this.#shadow === undefined) return decision;
     return { ...decision, shadow: decision.shadow ?? this.#shadow };
@@ -65,13 +65,13 @@ export class WaitingCall {
     this.#request = lowerOutput(this.#request, tokens);
   }
 
-  /** A reserve request was sent to the owners of these rules. */
+  /** Records that a reserve request was sent to the owners of these rules. */
   sentToOwners(rules: readonly LimitRule[], nowMs: number): void {
     for (const { id } of rules) this.sharedRules.add(id);
     this.#sentAtMs = nowMs;
   }
 
-  /** The owners of these rules have replied. */
+  /** Records the reply from the owners of these rules. */
   answered(answer: SharedAnswer, rules: readonly LimitRule[], nowMs: number): void {
     const tookMs = nowMs - (this.#sentAtMs ?? nowMs);
     this.#sentAtMs = undefined;
@@ -93,8 +93,8 @@ export class WaitingCall {
   }
 
   /**
-   * The call is held here under this limit, so its grants are returned. Owners count a grant as used at once: sending
-   * the call later would add it to the units that have refilled since.
+   * Releases the call's grants because it is held locally under this limit. Owners count a grant as used immediately,
+   * so using it later would come on top of the units that have refilled since.
    */
   giveBack(heldBy: LimitRule | undefined, nowMs: number): void {
     this.#heldBy ??= heldBy;
@@ -106,7 +106,7 @@ export class WaitingCall {
     this.#heldSinceMs = nowMs;
   }
 
-  /** After a hold: the rules under which the call must reserve at owners again. Returns each rule once. */
+  /** Returns and clears the rules whose grants were released during a hold and must be reserved again. */
   takeGivenBack(nowMs: number): readonly LimitRule[] {
     const rules = this.#givenBack;
     if (rules.length === 0) return rules;
@@ -122,7 +122,7 @@ export class WaitingCall {
     this.decided(decision, this.waited(nowMs));
   }
 
-  /** Cancels the wait, unless it has ended. Returns how long it was. */
+  /** Cancels the wait if it is still pending, and returns its duration. */
   giveUp(nowMs: number): Waited {
     const stop = this.#stop;
     this.#stop = undefined;

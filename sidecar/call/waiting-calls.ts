@@ -1,6 +1,6 @@
 // The calls whose decision must wait: for capacity in the admission queue, or for the owners of shared limits.
 //
-// A call may need both. While it is held here it returns what owners had granted, and it reserves again after the hold.
+// A call may need both. While it is held locally it releases the owners' grants, and it reserves again after the hold.
 
 import type { CostVector } from '../../core/call/unit.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
@@ -23,7 +23,7 @@ import { WaitingCall } from './waiting-call.ts';
 export type Hold = {
   /** The ids of the rules whose owners the call waits for, or has reserved at. */
   readonly sharedRules: ReadonlySet<string>;
-  /** Cancels the wait unless it has ended, and returns how long it was. */
+  /** Cancels the wait if it is still pending, and returns its duration. */
   giveUp(): Waited;
 };
 
@@ -36,7 +36,7 @@ type LocalReservation = Extract<FinalDecision, { kind: 'allow' }>;
 /** How often held calls poll for refunds from calls of other processes. */
 const POLL_INTERVAL_MS = 250;
 
-/** Takes each waiting call to its final decision, and keeps the owners' grants until the call is settled. */
+/** Drives each waiting call to its final decision, and keeps the owners' grants until the call is settled. */
 export class WaitingCalls {
   readonly #decider: Decider;
   readonly #clock: Clock;
@@ -45,7 +45,7 @@ export class WaitingCalls {
   readonly #persistence: UsePersistence;
   readonly #owners: SharedLimits | undefined;
   readonly #held = new Map<HeldCall, WaitingCall>();
-  /** What owners have reserved for open calls. */
+  /** The owners' grants for open calls. */
   readonly #grants = new Map<ReservationId, readonly SharedGrant[]>();
   #wakeTimer: Timer | undefined;
   #wakeState: 'idle' | 'waking' | 'due' = 'idle';
@@ -64,7 +64,7 @@ export class WaitingCalls {
     this.#owners = owners;
   }
 
-  /** Starts the wait that `decision` requires. Calls `decided` once, later, unless the hold is given up. */
+  /** Starts the wait that `decision` requires. Calls `decided` once, later, unless the hold is cancelled. */
   add(request: DecideRequest, decision: WaitDecision, decided: WaitingCall['decided'], nowMs: number): Hold {
     const waiting = new WaitingCall(request, decided, nowMs);
     this.#wait(waiting, decision, nowMs);
@@ -75,7 +75,8 @@ export class WaitingCalls {
   wake(): void {
     const isWaking = this.#wakeState !== 'idle';
     this.#wakeState = 'due';
-    // A woken call may give its units back at once. A loop, because recursion could be as deep as the queue is long.
+    // A woken call may release its units immediately. Use a loop, because recursion could be as deep as the queue is
+    // long.
     if (isWaking) return;
     try {
       while (this.#wakeState === 'due') this.#wakeDue();
@@ -100,7 +101,7 @@ export class WaitingCalls {
     }
   }
 
-  /** Like `wake`, but free if no call is held. Call it after anything that may have freed units. */
+  /** Like `wake`, but a no-op if no call is held. Call it after anything that may have freed units. */
   wakeIfHeld(): void {
     if (this.#held.size > 0) this.wake();
   }
@@ -110,7 +111,7 @@ export class WaitingCalls {
     for (const grant of this.#grants.get(reservation) ?? []) grant.topUp(usedSoFar, held);
   }
 
-  /** Reports the actual use of a call to the owners that granted it, if any. */
+  /** Reports the actual usage of a call to the owners that granted it, if any. */
   settleGrants(reservation: ReservationId, actual: CostVector | undefined): void {
     const grants = this.#grants.get(reservation);
     if (grants === undefined) return;
@@ -123,7 +124,7 @@ export class WaitingCalls {
     this.#wakeTimer?.cancel();
   }
 
-  /** Concludes a waiting call with this decision, or lets it wait for the next thing. */
+  /** Concludes a waiting call with this decision, or starts its next wait. */
   #advance(waiting: WaitingCall, decision: Decision, nowMs: number): void {
     if (!isFinal(decision)) {
       this.#wait(waiting, decision, nowMs);
@@ -162,7 +163,9 @@ export class WaitingCalls {
     this.#scheduleWake();
   }
 
-  /** Sends a reserve request. `local`: the reservation that a held call has got here, which it keeps meanwhile. */
+  /**
+   * Sends a reserve request. `local` is a held call's local reservation, which it keeps while waiting for the reply.
+   */
   #reserveAtOwners(waiting: WaitingCall, rules: readonly LimitRule[], local?: LocalReservation): void {
     if (this.#owners === undefined)
       throw new Error('a limit is shared, but the governor has no client for its owner');

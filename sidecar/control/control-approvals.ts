@@ -18,7 +18,7 @@ const KINDS: readonly ApprovalVerdict['kind'][] = ['open', 'yes', 'no', 'full'];
 export class ControlApprovals implements ApprovalService {
   readonly #streams: () => readonly Stream[];
   readonly #sent = new Map<number, (reply: ApprovalReply | undefined) => void>();
-  /** By subject, the latest claim that got no verdict. It may still have consumed an approval. */
+  /** The latest claim without a verdict, keyed by subject. It may still have consumed an approval. */
   readonly #unanswered = new BoundedMap<string>(2 * MAX_OPEN);
   #number = 0;
   /** Selects the stream to use. A failure moves it to the next one. */
@@ -29,7 +29,10 @@ export class ControlApprovals implements ApprovalService {
     this.#streams = streams;
   }
 
-  /** Call it once at a time per question. A new claim means that no call waits for the previous one any more. */
+  /**
+   * Must not be called concurrently for the same approval request. A new claim means that no call is waiting for the
+   * previous one.
+   */
   async consult(question: Question, claim: string): Promise<ApprovalVerdict> {
     const subject = subjectOf(question);
     const earlier = this.#unanswered.get(subject) ?? claim;

@@ -1,4 +1,4 @@
-// The checks about the control plane that `/readyz` shows. Their texts are written for people.
+// The control plane checks that `/readyz` reports. Their details are human-readable.
 
 import { abbreviateList } from '../../core/common/abbreviate-list.ts';
 import { type LimitRule, ruleLabel } from '../../core/policy/plan.ts';
@@ -11,8 +11,8 @@ import type { effectWithoutOwner } from './reserve/owner-unavailable.ts';
 export type SavedStart = { readonly file: string; readonly revision: number };
 
 /**
- * Checks the connections to the replicas. `revision` is that of the active policies, or 0 before the first. `saved` is
- * undefined if policies do not persist across restarts.
+ * Checks the connections to the replicas. `revision` is the active policy revision, or 0 if there is none yet. `saved`
+ * is undefined if policies do not persist across restarts.
  */
 export function checkReplicas(
   { connected, lost, foreign }: ReplicaCounts,
@@ -39,7 +39,7 @@ function effectOf(revision: number, saved: SavedStart | undefined): string {
     : 'policies stay as they are';
 }
 
-/** Checks that the newest policies are active. `active` is the revision that is enforced, whole or in part. */
+/** Checks that the newest policies are active. `active` is the revision that is enforced, fully or partially. */
 export function checkNewest({ revision, problem }: AppliedPolicies, active: number): ReadinessCheck {
   const state =
     active === revision ? 'is active without the policies that cannot be read' : 'is not active here';
@@ -64,7 +64,8 @@ const EFFECTS: readonly (readonly [OwnerlessLimit['effect'], string])[] = [
 ];
 
 /**
- * Checks that every active shared limit has an owner. `revision` is that of the active policies, or 0 before the first.
+ * Checks that every active shared limit has an owner. `revision` is the active policy revision, or 0 if there is none
+ * yet.
  */
 export function checkOwners(revision: number, ownerless: readonly OwnerlessLimit[]): ReadinessCheck {
   const name = 'shared limits';
@@ -74,7 +75,7 @@ export function checkOwners(revision: number, ownerless: readonly OwnerlessLimit
     const rules = ownerless.filter((limit) => limit.effect === effect).map(({ rule }) => rule);
     if (rules.length > 0) return report(name, false, `No owner answers for ${namesOf(rules)}: ${words}.`);
   }
-  // A replica that has lost etcd stays connected but does not answer.
+  // A replica that has lost etcd stays connected but does not reply.
   return report(
     name,
     true,
@@ -82,7 +83,7 @@ export function checkOwners(revision: number, ownerless: readonly OwnerlessLimit
   );
 }
 
-/** These checks never make a pod unready, because its agent can do much without the control plane. */
+/** These checks never make a pod unready, because its agent can still do useful work without the control plane. */
 function report(name: string, ok: boolean, detail: string): ReadinessCheck {
   return { name, ok, detail, advisory: true };
 }

@@ -1,7 +1,7 @@
-// The labels of the sidecar's pod and namespace, as the control plane sends them. They replace those of the injection.
+// The pod and namespace labels received from the control plane. They replace the labels set at injection.
 //
-// Invariant: neither set goes back to an older resource version, even across restarts. Each replica has its own
-// watches, and one that lags must not lift a stop that a newer label has brought.
+// Invariant: neither set reverts to an older resource version, even across restarts. Each replica has its own watches,
+// and a lagging replica must not lift a stop that a newer label triggered.
 
 import { join } from 'node:path';
 import { isMap, mapOf } from '../../core/common/plain-value.ts';
@@ -20,7 +20,7 @@ import {
 import type { Labels } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 
 export type ControlLabelsOptions = {
-  /** Undefined if nothing persists across restarts. */
+  /** The state folder; undefined if nothing is persisted. */
   readonly folder: string | undefined;
   readonly clock: Pick<Clock, 'wallMs'>;
   readonly log: Log;
@@ -28,7 +28,7 @@ export type ControlLabelsOptions = {
   changed(): Promise<void>;
 };
 
-/** The last change of labels, and the end of its activation. */
+/** The latest label change, with a promise that resolves once it is active. */
 type LabelChange = AppliedLabels & { readonly activated: Promise<void> };
 
 const FORMAT = 1;
@@ -47,12 +47,15 @@ export class ControlLabels {
       folder === undefined ? undefined : new SavedFile(join(folder, 'control-labels.json'), 'labels', log);
   }
 
-  /** Undefined until labels are received or resumed. */
+  /** The current labels; undefined until they are received or restored. */
   get current(): Selectable | undefined {
     return this.#newest && toSelectable(this.#newest);
   }
 
-  /** Reads the labels of an earlier process; call it before any policies. Logs an unusable file. Never rejects. */
+  /**
+   * Restores the labels saved by a previous process; call it before applying policies. Logs an unusable file. Never
+   * rejects.
+   */
   async resume(): Promise<void> {
     await this.#file?.resume((text) => {
       this.#newest = parse(text);
@@ -61,8 +64,8 @@ export class ControlLabels {
   }
 
   /**
-   * Applies what a replica has sent, as far as it is newer. Resolves once the labels are active and saved. Rejects with
-   * a Problem (INVALID) for an incomplete message.
+   * Applies each label set from a replica if it is newer than the current one. Resolves once the labels are active and
+   * saved. Rejects with a Problem (INVALID) for an incomplete message.
    */
   async take({ pod, namespace }: Labels): Promise<AppliedLabels> {
     if (pod === undefined || namespace === undefined)
@@ -77,7 +80,7 @@ export class ControlLabels {
     return applied;
   }
 
-  /** Resolves once nothing is left to write. Never rejects. */
+  /** Resolves once all pending writes have finished. Never rejects. */
   async saved(): Promise<void> {
     await this.#file?.close();
   }
@@ -97,7 +100,7 @@ function newer(known: VersionedLabels | undefined, received: VersionedLabels): V
   return known !== undefined && known.version > received.version ? known : received;
 }
 
-/** A version is a string, because it may exceed the integers of JSON. */
+/** Versions are written as strings, because they may exceed JSON's safe integer range. */
 function format({ pod, namespace }: PodLabels): string {
   const toData = ({ labels, version }: VersionedLabels) => ({ labels, version: String(version) });
   return JSON.stringify({ format: FORMAT, pod: toData(pod), namespace: toData(namespace) });

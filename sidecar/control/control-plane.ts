@@ -1,4 +1,4 @@
-// The sidecar's client of the control plane. Policies come from there, and shared limits are reserved there.
+// The sidecar's control plane client, which receives policies and reserves shared limits.
 
 import { randomUUID } from 'node:crypto';
 import { policyLabel } from '../../core/denial/denial.ts';
@@ -60,12 +60,12 @@ export type ControlPlaneOptions = {
 /** What this client needs from the governor. */
 type PolicyConsumer = Pick<Governor, 'active' | 'views' | 'sharesOf'>;
 
-/** How long a start waits for the first policies if none were saved. Until they arrive, every call is denied. */
+/** How long startup waits for the first policies if none were saved. Until they arrive, every call is denied. */
 const START_TIMEOUT_MS = 5_000;
 
 /** Connects only on `start`. */
 export class ControlPlane {
-  /** For the governor. */
+  /** The share implementation to pass to the governor. */
   readonly Shares = SidecarShares;
   /** Stores approval requests in the control plane. */
   readonly approvals = new ControlApprovals(
@@ -75,7 +75,7 @@ export class ControlPlane {
   readonly late = new ControlLateStore(
     () => this.#link?.streams.filter(({ storesOpenJobs }) => storesOpenJobs) ?? [],
   );
-  /** Reports usage, for the history and the page. */
+  /** Reports usage, for the history and the web UI. */
   readonly usage: UsageReporter;
   /** Reports connections that bypass the sidecar. */
   readonly traffic = new TrafficReporter(() => this.#link?.streams ?? []);
@@ -89,10 +89,10 @@ export class ControlPlane {
   readonly #owners: OwnerClient;
   readonly #instance = randomUUID();
   readonly #tasks = new ControlTaskStore(() => this.#link?.taskStreams ?? []);
-  /** Undefined before `start`. */
+  /** Set by `start`. */
   #governor: PolicyConsumer | undefined;
   #policies: ControlPolicies | undefined;
-  /** Undefined if nothing persists across restarts. */
+  /** The saved policies file; undefined if nothing is persisted. */
   readonly #saved: SavedPolicies | undefined;
   readonly #savedShares: SavedShareFile | undefined;
   readonly #stops: ControlStops;
@@ -101,7 +101,7 @@ export class ControlPlane {
   #link: ControlLink | undefined;
   #startTimer: NodeJS.Timeout | undefined;
   #lock: InstanceLock | undefined;
-  /** True from logging that owners are unavailable until logging that they are back. */
+  /** Whether an owner outage has been logged and its recovery has not. */
   #isWithoutOwners = false;
 
   constructor(options: ControlPlaneOptions) {
@@ -193,8 +193,8 @@ export class ControlPlane {
   }
 
   /**
-   * The command that lifts the stop with these flags, to run on a replica's machine. `URL` stands for an unknown
-   * address.
+   * The command that lifts the stop with these flags, to run on a replica's machine. `URL` is a placeholder for an
+   * unknown address.
    */
   toResume(flags: string): string {
     const { healthPort = 0, isOnCluster = false } = this.#link?.anyStream?.resumeAt ?? {};
@@ -235,8 +235,8 @@ export class ControlPlane {
   }
 
   /**
-   * The revision to tell replicas: 0 if one of its policies cannot be read. An owner then denies calls under limits that
-   * it no longer has, and a replica sends the policies again, so that it learns of the problem.
+   * The revision to report to replicas, or 0 if one of its policies cannot be read. An owner then denies calls under
+   * limits that it no longer has, and a replica sends the policies again, so that it learns of the problem.
    */
   get #fullyAppliedRevision(): number {
     return this.#policies?.isPartial === true ? 0 : this.#revision;

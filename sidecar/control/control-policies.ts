@@ -1,4 +1,4 @@
-// Parses and applies the policies that the control plane sends. The revision never goes back.
+// Parses and applies the policies that the control plane sends. The revision never decreases.
 
 import { LastGoodPolicies } from '../../core/policy/last-good-policies.ts';
 import type { PolicyLoad, SourceProblem } from '../../core/policy/policy-source.ts';
@@ -9,7 +9,7 @@ import type { PolicyRevision } from '../../lib/wire/policies-message.ts';
 /** The result of applying the newest policies. `problem` explains why they are not all active, or is '' if they are. */
 export type AppliedPolicies = { readonly revision: number; readonly problem: string };
 
-/** Its last step must activate the policies, unless they are broken. */
+/** Receives new policies. Its last step must activate them, unless they are invalid. */
 export type PolicyListener = (load: PolicyLoad, revision: number) => Steps;
 
 /** Tracks the newest policies that any replica has sent. */
@@ -22,7 +22,7 @@ export class ControlPolicies {
   #active: { readonly load: PolicyLoad & { readonly kind: 'loaded' }; readonly revision: number } | undefined;
   #isPartial = false;
 
-  /** `changed` is called once for each newer revision, unless a newer one overtakes it, and for `reapply`. */
+  /** `changed` is called once for each newer revision, unless it is superseded first, and for `reapply`. */
   constructor(changed: PolicyListener) {
     this.#changed = changed;
   }
@@ -37,7 +37,10 @@ export class ControlPolicies {
     return this.#isPartial;
   }
 
-  /** The documents to save for a later start: those received, then the last good versions that stand in for some. */
+  /**
+   * The documents to save for the next start: those received, followed by the last valid versions of any unreadable
+   * ones.
+   */
   toKept({ documents }: PolicyRevision): readonly string[] {
     return this.#isPartial
       ? [...new Set([...documents, ...(this.#active?.load.documents ?? [])])]
@@ -55,8 +58,8 @@ export class ControlPolicies {
   }
 
   /**
-   * Applies what a replica has sent, if it is newer. All replicas send the same policies, some earlier than others. A
-   * large revision is applied in steps, between which calls are decided. `activated` is called in the last one.
+   * Applies a revision from a replica, if it is newer. All replicas send the same policies, some earlier than others. A
+   * large revision is applied in steps, between which calls are decided. `activated` is called in the last step.
    */
   async take(received: PolicyRevision, activated?: () => void): Promise<AppliedPolicies> {
     this.#newestRevision = Math.max(this.#newestRevision, received.revision);

@@ -7,7 +7,7 @@ import { SavedFile } from '../../lib/state-file/saved-file.ts';
 
 export class ControlPrices {
   readonly #log: Log;
-  /** Undefined if there is no state directory. */
+  /** The saved prices file; undefined if there is no state folder. */
   readonly #file: SavedFile | undefined;
   #activate: (update: PriceUpdate) => void = () => undefined;
   #digest = '';
@@ -33,7 +33,7 @@ export class ControlPrices {
     await this.#file?.resume((text) => this.#apply(parsePriceUpdate(text)));
   }
 
-  /** Takes what a replica has sent. If that cannot be used, it is logged and changes nothing. */
+  /** Applies a price update from a replica. An invalid update is logged and ignored. */
   take(compressed: Uint8Array): void {
     try {
       const update = decompressPrices(compressed);
@@ -45,7 +45,7 @@ export class ControlPrices {
     }
   }
 
-  /** Resolves once nothing is left to write. Never rejects. */
+  /** Resolves once all pending writes have finished. Never rejects. */
   async close(): Promise<void> {
     await this.#file?.close();
   }

@@ -1,4 +1,4 @@
-// The stops that the control plane sends to a sidecar. Their revision never goes back, and they persist across
+// The stops that the control plane sends to a sidecar. Their revision never decreases, and they persist across
 // restarts. The sidecar reports them when it connects, so that a restored control plane can recover them.
 
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ const MAX_REPORT_BYTES = 2 ** 18;
 
 export class ControlStops {
   readonly #changed: (stops: readonly StopAction[]) => void;
-  /** Undefined if nothing persists across restarts. */
+  /** The saved stops file; undefined if nothing is persisted. */
   readonly #file: SavedFile | undefined;
   #revision = -1;
   #text = '';
@@ -41,7 +41,7 @@ export class ControlStops {
     if (this.#apply(text)) this.#file?.keep(text);
   }
 
-  /** Resolves once nothing is left to write. Never rejects. */
+  /** Resolves once all pending writes have finished. Never rejects. */
   async close(): Promise<void> {
     await this.#file?.close();
   }

@@ -5,7 +5,7 @@ import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Stream = Pick<ReplicaStream, 'isFull' | 'send'>;
 
-/** Each stream gets each change once. Replicas of earlier versions ignore it. */
+/** Sends each change once per stream. Older replicas ignore these reports. */
 export class TrafficReporter {
   readonly #streams: () => readonly Stream[];
   /** For each stream, `changedAtMs` of the last report sent on it. */
@@ -22,7 +22,7 @@ export class TrafficReporter {
     this.connect();
   }
 
-  /** Call this when the streams may have changed. A new stream gets the report at once. */
+  /** Call this when the streams may have changed. A new stream gets the report immediately. */
   connect(): void {
     const traffic = this.#traffic;
     if (traffic === undefined) return;

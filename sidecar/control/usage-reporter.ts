@@ -12,7 +12,7 @@ import type { ReplicaStream } from './link/replica-stream.ts';
 /** The source of the reports. */
 export type UsageSource = {
   readonly sums: { take(): readonly HourSum[] };
-  /** Also brings the sums up to date. */
+  /** Returns the activity of each agent, and also updates the usage sums. */
   activity(): readonly AgentActivity[];
 };
 
@@ -26,8 +26,8 @@ const LONGEST_MS = 60_000;
 const REPEAT_MS = 10_000;
 
 /**
- * Decisions per report times the interval. Replicas with many sidecars set a long interval and keep fewer decisions of
- * each.
+ * The product of decisions per report and the report interval. Replicas with many sidecars request a longer interval,
+ * and so get fewer decisions from each.
  */
 const DECISIONS_TIMES_MS = 150_000;
 
@@ -55,7 +55,7 @@ export class UsageReporter {
     this.#report();
   }
 
-  /** Call this when the streams may have changed. A new stream gets a report at once. */
+  /** Call this when the streams may have changed. A new stream gets a report immediately. */
   connect(): void {
     if (this.#streams().some((stream) => !this.#sentActivity.has(stream))) this.#report();
   }

@@ -1,10 +1,10 @@
 // Which agents a sidecar governs. Each name has its own buckets, so a caller with unlimited names would have unlimited
 // quota. Names are therefore listed, or their number is bounded.
-// An idle name is never forgotten, or a caller would get new ones all the time.
+// Idle names are never evicted, because a caller could then keep registering new ones.
 
 import { SharedCapacity } from '../../core/common/member-share.ts';
 
-/** The most unlisted names that one process accepts in its lifetime. */
+/** Maximum number of unlisted names that one process accepts in its lifetime. */
 export const MAX_UNLISTED_AGENTS = 256;
 
 const UNLISTED = 'This agent is not governed here; name further agents with --agents.';
@@ -18,25 +18,27 @@ export class AgentRoster {
   readonly #taken = new Set<string>();
   readonly #names = new SharedCapacity(MAX_UNLISTED_AGENTS);
 
-  /** `listed`: the only names that are governed; undefined = any, up to MAX_UNLISTED_AGENTS. */
+  /** `listed` is the set of allowed names. If undefined, any name is allowed, up to MAX_UNLISTED_AGENTS. */
   constructor(listed: ReadonlySet<string> | undefined) {
     this.#listed = listed;
   }
 
-  /** Why this name may not call, as a sentence for the caller; undefined if it may. It does not register the name. */
+  /**
+   * Returns a message that explains why this agent may not call, or undefined if it may. Does not register the name.
+   */
   problemOf(agent: string): string | undefined {
     if (this.#listed !== undefined) return this.#listed.has(agent) ? undefined : UNLISTED;
     return this.#taken.has(agent) || this.#names.used < MAX_UNLISTED_AGENTS ? undefined : FULL;
   }
 
-  /** Registers the name of a calling agent. Call it only for a name without a problem. */
+  /** Registers the name of a calling agent. Call it only if `problemOf` accepted the name. */
   take(agent: string): void {
     if (this.#isNew(agent)) this.#add(agent, undefined);
   }
 
   /**
-   * Registers a name for the member of a team who uses it first. Returns a sentence for the caller instead, if that
-   * member's share of the names is used up. It says nothing of what `problemOf` reports.
+   * Registers a name to the team member who uses it first. Returns an error message instead if that member's quota of
+   * names is exhausted. Does not repeat the checks of `problemOf`.
    */
   takeFor(member: string, agent: string): string | undefined {
     if (!this.#isNew(agent) || this.problemOf(agent) !== undefined) return undefined;

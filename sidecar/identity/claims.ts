@@ -11,7 +11,7 @@ export type Claims = Readonly<Record<string, unknown>>;
 export type ClaimValue = { readonly members: readonly string[]; readonly gap: ClaimGap | undefined };
 
 /**
- * The values of a claim, as strings. A dot in `name` leads into an object, or into each object of a list, unless the
+ * The values of a claim, as strings. A dot in `name` descends into an object, or into each object of a list, unless the
  * token has a claim with exactly that name.
  */
 export function readClaim(claims: Claims, name: string): ClaimValue {
@@ -25,7 +25,7 @@ export function readClaim(claims: Claims, name: string): ClaimValue {
   };
 }
 
-/** The claim as the token has it; undefined if it is missing. See `readClaim` for `name`. */
+/** The raw value of the claim; undefined if it is missing. See `readClaim` for `name`. */
 export function findClaim(claims: Claims, name: string): unknown {
   // Names contain dots too, as in `kubernetes.io.namespace`. The longest name that leads to a value is used.
   for (let end = name.length; end > 0; end = name.lastIndexOf('.', end - 1)) {
@@ -43,7 +43,10 @@ function findBelow(value: unknown, name: string): unknown {
   return found.length === 0 ? undefined : found;
 }
 
-/** A value as an id; undefined if it would have to be truncated, cleaned or rounded, and could then equal another. */
+/**
+ * Converts a value to an id. Returns undefined if it would need truncating, sanitizing or rounding, because it could
+ * then collide with another id.
+ */
 export function toMember(value: unknown): string | undefined {
   if (typeof value === 'string') return CLEAN_ID.test(value) ? value : undefined;
   if (typeof value === 'number')

@@ -1,5 +1,6 @@
-// The confirmation code, which distinguishes a person from an agent that runs as the same user. The code is in no file
-// or variable: either this process creates it and shows it on its terminal, or the process knows only its hash.
+// The confirmation code, which distinguishes a person from an agent that runs as the same user. The code is never
+// stored in a file or environment variable: either this process creates it and shows it on its terminal, or the process
+// knows only its hash.
 
 import { hash, randomInt, timingSafeEqual } from 'node:crypto';
 import { ALPHABET } from '../../core/common/base32.ts';
@@ -27,12 +28,12 @@ export function createCode(): string {
 }
 
 /**
- * A code that the user chose must match exactly. In a created code, letter case, spaces and dashes do not count, and O,
- * I and L are read as the digits that they look like. `typed` is the value of `CODE_HEADER`: one character for each
+ * A code that the user chose must match exactly. In a generated code, letter case, spaces and dashes are ignored, and
+ * O, I and L are read as the digits that they look like. `typed` is the value of `CODE_HEADER`: one character for each
  * byte of its UTF-8.
  */
 export function isConfirmed(confirmation: Confirmation, typed: string): boolean {
-  // The hash is no secret, so the comparison need not take constant time. `echo CODE | sha256sum` adds a newline.
+  // The hash is not secret, so the comparison need not take constant time. `echo CODE | sha256sum` adds a newline.
   if (confirmation.kind === 'hash')
     return [typed, `${typed}\n`].some(
       (each) => hash('sha256', Buffer.from(each, 'latin1')) === confirmation.sha256,

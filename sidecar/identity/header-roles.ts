@@ -1,4 +1,4 @@
-// The request headers that have a meaning for the sidecar.
+// The request headers that the sidecar interprets.
 
 import type { Service } from '../protocol/protocol.ts';
 import { IN_BODY } from '../protocol/providers.ts';
@@ -6,8 +6,8 @@ import { TAG_HEADER } from './key-reader.ts';
 import { SUBAGENT_HEADERS } from './subagent-tree.ts';
 
 /**
- * What happens to a header by its name; all others are forwarded.
- * - hop: belongs to one connection (RFC 9110, 7.6.1), or is set again for the upstream. The sidecar answers `expect`.
+ * How the sidecar treats a header. Headers without a role are forwarded.
+ * - hop: belongs to one connection (RFC 9110, 7.6.1), or is set again for the upstream. The sidecar handles `expect`.
  * - identity: names the caller.
  * - reading: determines how the request is parsed.
  * - client: names the calling program, its subagent, and what it displays.

@@ -6,11 +6,11 @@ import { type Call, MAX_ID_LENGTH, UNKNOWN } from '../../core/call/call.ts';
 export type Workload = {
   readonly tenant: string;
   readonly agent: string;
-  /** See `Call.agentAlias`. It belongs to `agent` alone. */
+  /** See `Call.agentAlias`. It applies only to `agent`. */
   readonly agentAlias?: string | undefined;
   /**
-   * The agent names that a base URL may contain; undefined = any, in bounded number (agent-roster.ts). Each name has
-   * its own buckets, so unlimited names would mean unlimited quota.
+   * The agent names that a base URL may contain. If undefined, any name is allowed, up to a maximum count
+   * (agent-roster.ts). Each name has its own buckets, so unlimited names would mean unlimited quota.
    */
   readonly agents: ReadonlySet<string> | undefined;
   /**
@@ -18,7 +18,7 @@ export type Workload = {
    * different buckets, so processes that share budgets must agree on this.
    */
   readonly listsAllAgents?: boolean;
-  /** The user for calls that name none; undefined = unknown. */
+  /** The default user for calls that specify none. If undefined, the user is `unknown`. */
   readonly user: string | undefined;
   readonly pod: string;
 };

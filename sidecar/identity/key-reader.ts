@@ -13,20 +13,23 @@ export const TAG_HEADER = 'flyball-tag-';
 
 type TextsByName = Readonly<Record<string, string>>;
 
-/** What a caller brings along. */
+/** The request data from which custom key parts are read. */
 export type KeySources = {
-  /** Those of a verified token. */
+  /** The claims of a verified token. */
   readonly claims?: Claims | undefined;
-  /** By lower-case name. */
+  /** Request headers, by lower-case name. */
   readonly headers?: { get(name: string): string | undefined };
-  /** By their names alone, for an API without headers. */
+  /** Tags by unprefixed name, for APIs that have no headers. */
   readonly tags?: TextsByName;
 };
 
-/** Gives every part a value, UNKNOWN if there is none. Consecutive calls with equal values share one object. */
+/**
+ * Returns a value for every key part, or UNKNOWN if there is none. Consecutive calls with equal values share one
+ * object.
+ */
 export type KeyReader = (sources: KeySources) => CallKeys;
 
-/** Called if a verified token does not give all values of a claim that a policy or stop names. */
+/** Called if a claim that a policy or stop uses is missing or incomplete in a verified token. */
 export type ClaimListener = (part: CustomPart, problem: ClaimGap | 'missing') => void;
 
 export type KeyContext = {
@@ -38,7 +41,7 @@ export type KeyContext = {
 
 type PartReader = (sources: KeySources) => string | ClaimList;
 
-/** Undefined without parts. */
+/** Creates a reader for these key parts. Returns undefined if there are none. */
 export function createKeyReader(parts: readonly CustomPart[], context: KeyContext): KeyReader | undefined {
   if (parts.length === 0) return undefined;
   const readers = [...new Set(parts)].sort().map((part) => ({ part, read: readerOf(part, context) }));
@@ -59,7 +62,7 @@ function readerOf(part: CustomPart, context: KeyContext): PartReader {
   if (part.startsWith('tag:'))
     return ({ headers, tags }) => cleanId(headers?.get(header) ?? textIn(tags, name));
   const { labels } = context;
-  // An empty label of the namespace wins too: its pods must not choose.
+  // A namespace label takes precedence even if it is empty, so that pods cannot override it.
   const label = cleanId(textIn(labels?.namespaceLabels, name) ?? textIn(labels?.labels, name));
   return () => label;
 }
@@ -72,12 +75,15 @@ function claimReaderOf(part: CustomPart, name: string, { rules, onClaimProblem }
     if (gap === undefined && members.length < 2) return members[0] ?? UNKNOWN;
     return new ClaimList(members, gap, toRecorded(members, globs));
   };
-  // A cached token gives the same object for each of its calls.
+  // A cached token returns the same object for each of its calls.
   const known = new WeakMap<Claims, string | ClaimList>();
   return ({ claims }) => (claims === undefined ? UNKNOWN : known.getOrInsertComputed(claims, read));
 }
 
-/** The members that match one of the globs, with commas between them. OTHERS if they are none, or too long for an id. */
+/**
+ * Joins the members that match any of the globs with commas. Returns OTHERS if none match or the result is too long for
+ * an id.
+ */
 function toRecorded(members: readonly string[], globs: readonly string[]): string {
   if (members.length === 0) return UNKNOWN;
   const selected = members.filter((member) => globs.some((glob) => matchesValue(glob, member))).join();

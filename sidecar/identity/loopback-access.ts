@@ -1,5 +1,5 @@
-// Access to the page of `run` and `serve`: anyone on this machine may read, and only a person who has the
-// confirmation code may act.
+// Access control for the web UI of `run` and `serve`: anyone on this machine may read, and only a person who has the
+// confirmation code may make changes.
 
 import type { IncomingMessage } from 'node:http';
 import { isLoopback } from '../../lib/runtime/loopback.ts';

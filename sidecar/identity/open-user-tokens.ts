@@ -1,4 +1,4 @@
-// Chooses how a process verifies user tokens by its own flags. The code for that is loaded only if it has keys.
+// Sets up user token verification from the process's flags. The verifier is loaded only if keys are configured.
 
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { ProviderContext } from './provider-tokens.ts';
@@ -10,7 +10,10 @@ const REJECTED = {
     'User tokens cannot be verified here: set --user-keys. In a cluster that is the value sidecar.userKeys of the chart.',
 } as const;
 
-/** Reads a file of keys, or begins to fetch them. Throws a Problem (INVALID) that says what is wrong. */
+/**
+ * Reads the key file, or starts fetching keys from a URL. Throws a Problem (INVALID) if the settings or keys are
+ * invalid.
+ */
 export async function openUserTokens(
   settings: TokenSettings & { readonly userKeys: string | undefined },
   context: ProviderContext,

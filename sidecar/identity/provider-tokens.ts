@@ -11,12 +11,12 @@ import { parsePublishedKeys } from './user-keys.ts';
 import { createUserTokens, type TokenCheck, type TokenSettings, type UserTokens } from './user-tokens.ts';
 
 const REFRESH_MS = 300_000;
-/** Anybody can send a token with an unknown key, so such tokens cause at most one request in this time. */
+/** Anybody can send a token with an unknown key, so such tokens cause at most one fetch per cooldown. */
 const COOLDOWN_MS = 30_000;
 const TIMEOUT_MS = 5_000;
 const MAX_BYTES = 2 ** 20;
 
-/** For every token, until the keys have been fetched once. */
+/** The result for every token until the first successful key fetch. */
 const NO_KEYS: TokenCheck = {
   kind: 'refused',
   detail:
@@ -25,19 +25,22 @@ const NO_KEYS: TokenCheck = {
   lacksKey: true,
 };
 
-/** Replaces Node's message, which recommends a flag of Node. */
+/** Replaces Node's message, which recommends a Node.js flag. */
 const UNTRUSTED =
   'its certificate is not trusted; name its CA with --upstream-ca, in a pod with the annotation flyball.dev/upstream-ca';
 
 export type ProviderContext = {
   readonly egress: Egress;
   readonly clock: Clock;
-  /** Ends the fetching. */
+  /** Stops fetching keys when aborted. */
   readonly signal: AbortSignal;
   readonly log: Pick<Log, 'warn'>;
 };
 
-/** The last good keys stay while the provider fails. Only a token that they cannot verify waits for a request. */
+/**
+ * Keeps using the last valid keys while the provider is failing. Only tokens that those keys cannot verify wait for a
+ * fetch.
+ */
 export class ProviderTokens implements UserTokens {
   readonly header: string;
   readonly #url: URL;
@@ -110,7 +113,7 @@ export class ProviderTokens implements UserTokens {
 
   async #fetch(): Promise<void> {
     const { egress, clock, signal } = this.#context;
-    // A query may hold a secret.
+    // Omit the query string, which may contain a secret.
     const source = this.#url.origin + this.#url.pathname;
     const text = await read(egress, this.#url, signal).catch((error: NodeJS.ErrnoException) => {
       const cause = isUntrustedCertificate(error) ? UNTRUSTED : error.message;

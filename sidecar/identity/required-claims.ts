@@ -1,10 +1,10 @@
-// The claims that a user token must have, such as the organization of an issuer that signs for many.
+// The claims that a user token must have, such as the organization for a multi-tenant issuer.
 
 import { matchesAny } from '../../core/policy/value/glob.ts';
 import type { SettingParser } from '../../lib/runtime/setting-parsers.ts';
 import { type Claims, readClaim } from './claims.ts';
 
-/** For each claim, globs of which one must match one of its values. */
+/** Glob patterns by claim name. At least one pattern must match one of the claim's values. */
 export type RequiredClaims = ReadonlyMap<string, readonly string[]>;
 
 const EXAMPLE = 'hd=example.com';
@@ -37,8 +37,8 @@ export function requiredClaims(): SettingParser<RequiredClaims> {
 }
 
 /**
- * Why these claims do not meet the requirements, as a clause after "The user token"; undefined if they do. It contains
- * no value, required or given. A value that is unreadable or omitted meets no requirement.
+ * Why these claims do not meet the requirements, as a clause after "The user token"; undefined if they do. It never
+ * includes claim values, expected or actual. A value that is unreadable or omitted meets no requirement.
  */
 export function findUnmetClaim(claims: Claims, required: RequiredClaims | undefined): string | undefined {
   for (const [name, globs] of required ?? []) {

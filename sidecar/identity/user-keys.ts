@@ -11,7 +11,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { jsonHint } from '../../lib/runtime/syntax-hint.ts';
 import { readTextFile } from '../../lib/runtime/text-file.ts';
 
-/** Signatures that only the holder of a private key can make: neither shared secrets nor `none`. */
+/** Asymmetric algorithms only: shared secrets and `none` are not accepted. */
 const ALGORITHMS = {
   rsa: ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512'],
   ec: ['ES256', 'ES384', 'ES512'],
@@ -40,8 +40,9 @@ export async function readUserKeys(file: string): Promise<UserKeys> {
 }
 
 /**
- * The URL of an identity provider's keys. `names` are those of the two settings. Throws a Problem (INVALID) if others
- * could replace the keys on their way, or without an audience: the provider signs tokens for other programs too.
+ * Parses the URL of an identity provider's keys. `names` are the names of the two settings, for error messages. Throws
+ * a Problem (INVALID) if the keys could be tampered with in transit, or if there is no audience, because the provider
+ * also signs tokens for other applications.
  */
 export function toKeysUrl(text: string, audience: string | undefined, names: readonly [string, string]): URL {
   const url = URL.parse(text);
@@ -66,7 +67,10 @@ export function ownKeysUrl(
     : undefined;
 }
 
-/** Like `parseUserKeys`, but skips unusable keys beside usable ones (RFC 7517, 5): nobody here can remove them. */
+/**
+ * Like `parseUserKeys`, but skips unusable keys if usable ones remain (RFC 7517, 5), because the user cannot edit a
+ * provider's key set.
+ */
 export function parsePublishedKeys(text: string, source: string): UserKeys {
   const usable = listOf(mapOf(parseJsonText(text)).keys).filter((key) => {
     try {

@@ -11,12 +11,12 @@ import { type Claims, findClaim, toMember } from './claims.ts';
 import { findUnmetClaim, type RequiredClaims } from './required-claims.ts';
 import type { UserKeys } from './user-keys.ts';
 
-/** What a token proves. */
+/** The identity established by a verified token. */
 export type VerifiedUser = { readonly kind: 'verified'; readonly user: string; readonly claims: Claims };
 
 /**
- * The user that a token proves, or why it is rejected (`refused`). `detail` holds no text of the token.
- * `lacksKey`: other keys might verify it.
+ * The verified user, or the reason for rejection (`refused`). `detail` never quotes the token. `lacksKey` means that
+ * other keys might verify it.
  */
 export type TokenCheck =
   | VerifiedUser
@@ -27,7 +27,15 @@ export interface UserTokens {
   readonly header: string;
   /** The advisory check for `/readyz`; undefined unless the keys are fetched from a URL. */
   readonly readiness?: ReadinessCheck | undefined;
-  /** Synchronous for a cached token, asynchronous for a new one. Never rejects. */
+  /**
+   * Verifies a token: synchronously if it is cached, otherwise asynchronously. Never rejects.
+   *
+   * @example
+   * ```ts
+   * const result = await tokens.check(token);
+   * const user = result.kind === 'verified' ? result.user : undefined;
+   * ```
+   */
   check(token: string): TokenCheck | Promise<TokenCheck>;
 }
 
@@ -56,7 +64,7 @@ const GOOGLE_ISSUERS = ['https://accounts.google.com', 'accounts.google.com'];
 
 type KnownToken = { readonly verified: VerifiedUser; readonly endsMs: number; readonly weight: number };
 
-/** The errors of jose that a change of keys may cause. */
+/** jose error codes that a key rotation can cause. */
 const OF_OTHER_KEY: readonly unknown[] = [
   'ERR_JWKS_NO_MATCHING_KEY',
   'ERR_JWS_SIGNATURE_VERIFICATION_FAILED',
@@ -76,7 +84,7 @@ class VerifiedTokens implements UserTokens {
   readonly #keys: UserKeys;
   readonly #options: JWTVerifyOptions;
   readonly #clock: Clock;
-  /** By digest, so that no token stays in memory. */
+  /** Keyed by digest, so that no token stays in memory. */
   readonly #known = new BoundedMap<KnownToken>(MAX_REMEMBERED, ({ weight }) => weight);
 
   constructor(

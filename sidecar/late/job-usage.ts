@@ -9,7 +9,7 @@ import { type LateCaller, type LateJob, toCorrections } from '../../core/late/la
 import type { CallObserver } from '../call/call-observer.ts';
 import type { MeteredUse } from '../protocol/meter/meter.ts';
 
-/** What each call of a job has used, in the order of its calls. A call without an entry keeps its estimate. */
+/** The usage of each call in a job, in call order. A call without an entry keeps its estimate. */
 export type JobUsage = readonly (MeteredUse | undefined)[];
 
 const NO_LIMITS = createChain([], []);

@@ -33,36 +33,36 @@ export type LiveCall = {
   defer(): void;
 };
 
-/** The end of a job, as this process has seen it. */
+/** A job's completion, as observed by this process. */
 type Ending = {
   readonly claim: string;
   toUsage(job: LateJob): JobUsage;
   live: LiveCall | undefined;
-  /** Set once a claim was sent. If that has closed the job, the store no longer has it. */
+  /** Set once a claim has been sent, because the store no longer has the job if that claim closed it. */
   job?: LateJob;
 };
 
-/** What remains to be written for one key. */
+/** The pending writes for one key. */
 type Work = {
   readonly key: string;
-  /** A job of this process, until it is known to be stored. */
+  /** A job started by this process, kept until the store confirms it. */
   unsaved: LateJob | undefined;
-  /** A write of `unsaved` got no reply. */
+  /** Whether a write of `unsaved` got no reply, and so may have succeeded. */
   mayBeSaved: boolean;
   ending: Ending | undefined;
   /** The last attempt. Attempts for one key run one after another. */
   attempt: Promise<boolean>;
 };
 
-/** The reason for denying a call at the bound. */
+/** The denial detail when the maximum number of open jobs is reached. */
 export const TOO_MANY_JOBS = `Too many background responses and batches are open (the limit is ${MAX_OPEN_JOBS}): fetch their results through Flyball. \`flyball usage --since 1d\` lists them.`;
 
 const RETRY_MS = 5_000;
 
-/** The longest that a request waits for the store. */
+/** Maximum time that a request waits for the store. */
 const LOOKUP_MS = 1_000;
 
-/** The key of a job or a note. An id is valid only at the server that issued it, under whatever name that is reached. */
+/** The store key of a job or note. Ids are scoped to the server that issued them, regardless of its upstream name. */
 export function toLateKey({ origin, paths }: Pick<Upstream, 'origin' | 'paths'>, id: string): string {
   return digestOf([origin, paths.root, id]).slice(0, 32);
 }
@@ -92,7 +92,10 @@ export class LateSettlements {
     return this.#unsavedJobs < MAX_OPEN_JOBS && (capacity?.hasRoom !== false || expired.length > 0);
   }
 
-  /** A job that never existed counts as closed. Resolves to undefined if the store does not reply. */
+  /**
+   * Returns a job's state. A job that never existed counts as closed. Resolves to undefined if the store does not
+   * reply.
+   */
   async stateOf(key: string): Promise<'open' | 'closed' | undefined> {
     if (this.#byKey.get(key)?.unsaved !== undefined) return 'open';
     return this.#lookUp(this.#options.store.get(key).then((job) => (job === undefined ? 'closed' : 'open')));
@@ -121,7 +124,7 @@ export class LateSettlements {
    */
   settle(key: string, toUsage: Ending['toUsage'], live?: LiveCall): void {
     const known = this.#byKey.get(key);
-    // Any finished response may be fetched, so an outage must not let them pile up.
+    // Clients can fetch any finished response, so bound the backlog during an outage.
     const isFull = known === undefined && this.#work.size - this.#unsavedJobs >= MAX_OPEN_JOBS;
     if (known?.ending !== undefined || isFull) {
       live?.defer();
@@ -132,7 +135,7 @@ export class LateSettlements {
     this.#start(work);
   }
 
-  /** Stores a note of JSON data for later requests, also of other processes. */
+  /** Stores a note of JSON data for later requests, including those in other processes. */
   remember(key: string, data: unknown): void {
     const note = JSON.stringify(data);
     this.#notes.set(key, note);
@@ -192,7 +195,7 @@ export class LateSettlements {
     this.#isRetrying = true;
     for (const work of [...this.#work]) {
       if (await this.#attempt(work)) continue;
-      // The others would probably fail too. This one goes last, so that it cannot block them.
+      // The remaining writes would probably fail too. Move this one to the end, so that it cannot block them.
       if (this.#work.delete(work)) this.#work.add(work);
       break;
     }

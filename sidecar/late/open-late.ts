@@ -28,7 +28,10 @@ export type OpenedLate = {
 /** How often a process looks for corrections that other processes have queued. */
 const CORRECTIONS_MS = 5_000;
 
-/** `place` is the control plane's store or the state folder. If it is undefined, open jobs end with this process. */
+/**
+ * `place` is the control plane's store or the state folder. If it is undefined, open jobs are lost when this process
+ * exits.
+ */
 export function openLate(place: LateStore | string | undefined, context: LateContext): OpenedLate {
   const store = typeof place === 'object' ? place : openOwnStore(place, context);
   const late = new LateSettlements({ ...context, store, timers: context.governor.timers });

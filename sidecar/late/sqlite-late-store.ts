@@ -100,7 +100,7 @@ export class SqliteLateStore implements LateStore {
         decision,
       );
       if (deleted.length === 0) return false;
-      // Their policy has been removed, or some process would have applied them.
+      // Corrections this old belong to a removed policy; otherwise some process would have applied them.
       this.#run('DELETE FROM correction WHERE wall_ms < ?', nowMs - ABANDONED_MS);
       for (const each of corrections)
         this.#run('INSERT INTO correction VALUES (?, ?, ?)', each.bucket.ruleId, nowMs, JSON.stringify(each));
@@ -132,7 +132,7 @@ export class SqliteLateStore implements LateStore {
 
   /** Removes and returns the queued corrections of these limits. No other process gets them. */
   takeCorrections(ruleIds: readonly string[]): Correction[] {
-    // Looking first needs no write lock.
+    // Check with a read first, to avoid taking the write lock.
     if (this.#run('SELECT 1 FROM correction LIMIT 1').length === 0) return [];
     const rows = this.#run(
       `DELETE FROM correction WHERE ${OF_RULES} RETURNING json`,

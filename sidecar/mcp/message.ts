@@ -1,5 +1,5 @@
 // The JSON-RPC messages that an MCP client sends, in any revision and over any transport, and the headers of Streamable
-// HTTP. The decision to allow a call never relies on those.
+// HTTP. The decision to allow a call never relies on those headers.
 
 import { UNREADABLE_ARGS } from '../../core/call/call.ts';
 import { isMap } from '../../core/common/plain-value.ts';
@@ -15,11 +15,11 @@ export type McpMessage = {
   readonly id: RpcId | undefined;
   /** The id of the request that a `notifications/cancelled` names. */
   readonly cancels?: RpcId | undefined;
-  /** '' for a response. */
+  /** The method name; '' for a response. */
   readonly method: string;
-  /** Empty if the message has none. */
+  /** The parameters; empty if the message has none. */
   readonly params: JsonMap;
-  /** Both undefined unless it calls a tool. */
+  /** The tool and its arguments. Both are undefined unless the message is a tool call. */
   readonly tool: string | undefined;
   readonly args: JsonMap | undefined;
 };
@@ -29,9 +29,9 @@ export type McpBody = { readonly isBatch: boolean; readonly messages: readonly M
 
 export type ReadMcp =
   | { readonly kind: 'mcp'; readonly body: McpBody }
-  /** JSON in which no server finds a message. */
+  /** JSON that no server would interpret as an MCP message. */
   | { readonly kind: 'other' }
-  /** A server might parse other messages from it than the sidecar does. */
+  /** A body that a server might parse differently from the sidecar. */
   | { readonly kind: 'unreadable' };
 
 /** Each message in a batch costs a decision, and may get a reply of several kilobytes. */
@@ -76,7 +76,7 @@ export function readMcp(json: JsonBody | undefined): ReadMcp {
     : { kind: 'unreadable' };
 }
 
-/** Whether the message counts against no limit. */
+/** Whether the message is exempt from all limits. */
 export function isFree({ method }: McpMessage): boolean {
   return FREE_METHOD.test(method);
 }
@@ -160,9 +160,7 @@ export function resumesStream(fields: Fields): boolean {
   return fieldValue(fields, 'last-event-id') !== undefined;
 }
 
-/**
- * Whether Mcp-Method or Mcp-Name names something else than the body. A gateway upstream might route by the headers.
- */
+/** Whether Mcp-Method or Mcp-Name contradicts the body. A gateway upstream might route by the headers. */
 export function contradictsBody(fields: Fields, { messages }: McpBody): boolean {
   const method = fieldValue(fields, 'mcp-method');
   const name = fieldValue(fields, 'mcp-name')?.replace(/^=\?base64\?(.*)\?=$/, (_, encoded: string) =>
@@ -171,7 +169,7 @@ export function contradictsBody(fields: Fields, { messages }: McpBody): boolean 
   return messages.some((message) => differs(method, message.method) || differs(name, nameOf(message)));
 }
 
-/** What Mcp-Name repeats. */
+/** The body value that the Mcp-Name header must match. */
 function nameOf({ method, params, tool }: McpMessage): unknown {
   if (method.startsWith('tasks/')) return params.taskId;
   if (method === 'resources/read') return params.uri;
@@ -190,7 +188,10 @@ const ExactJson = JSON as unknown as {
   isRawJSON(value: unknown): boolean;
 };
 
-/** Undefined unless the bytes are a JSON object within the bounds of `readJson`. */
+/**
+ * Parses JSON without losing numeric precision. Returns undefined unless the bytes are a JSON object within the bounds
+ * of `readJson`.
+ */
 export function parseExact(bytes: Buffer): JsonMap | undefined {
   // A reviver overflows the stack on deeply nested lists.
   if (readJson(bytes) === undefined) return undefined;

@@ -1,6 +1,6 @@
 // The responses that the sidecar writes to MCP clients, and its edits of their servers' lists. Those clients throw on
 // any status but 2xx, and show only results to the model.
-// The `resources` capability is never added to a server: the sidecar would have to answer all of its methods.
+// The `resources` capability is never added to a server: the sidecar would have to implement all of its methods.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import { toBackpressure } from '../../core/denial/backpressure.ts';
@@ -24,8 +24,8 @@ export const DENIED = 42_901;
 const HEADER_MISMATCH = -32_020;
 
 /**
- * The errors that say that no tool ran. MCP adds a wrong header, a missing capability and an unknown revision to those of
- * JSON-RPC.
+ * Error codes that mean that the tool did not run: those of JSON-RPC, plus MCP's header mismatch, missing capability
+ * and unknown revision.
  */
 export const MCP_UNRUN_CODES = [...RPC_UNRUN_CODES, HEADER_MISMATCH, -32_021, -32_022, DENIED];
 
@@ -38,7 +38,7 @@ export const HEADERS_DIFFER = malformed(
   'The headers Mcp-Method and Mcp-Name must name the method of the body, and its tool, task, prompt or resource.',
 );
 
-/** Replaces a stream that only listens. It ends at once, and the client reconnects a second later. */
+/** Sent instead of a listen-only stream. It ends immediately, and the client reconnects a second later. */
 export const LISTEN_LATER: HttpResponse = {
   status: 200,
   headers: [['content-type', 'text/event-stream']],
@@ -78,7 +78,10 @@ export function toMcpDenialResponse(
   };
 }
 
-/** False for a tool call that asks for a task (revision 2025-11-25). Its client accepts only a task or an error. */
+/**
+ * Whether the client accepts a tool result. False for a call that requests a task (revision 2025-11-25), which accepts
+ * only a task or an error.
+ */
 export function takesToolResult(params: unknown): boolean {
   return !(isMap(params) && isMap(params.task));
 }
@@ -127,7 +130,7 @@ type Item = {
   readonly value: Readonly<Record<string, unknown>>;
 };
 
-/** `end` is the offset of its closing bracket. */
+/** A JSON array. `end` is the offset of its closing bracket. */
 type List = { readonly items: readonly Item[]; readonly end: number };
 
 /** Whether only an MCP server would send this. False for a service that echoes a request. */
@@ -144,8 +147,8 @@ export function isMcpResult(bytes: Buffer): boolean {
 }
 
 /**
- * Removes hidden tools from a message or batch, and adds the limits to the last page of resources. All other bytes
- * stay. Returns the same buffer if nothing changes or it cannot be parsed.
+ * Removes hidden tools from a message or batch, and adds the limits to the last page of resources. All other bytes are
+ * preserved. Returns the same buffer if nothing changes or it cannot be parsed.
  */
 export function editLists(bytes: Buffer, isHidden: (tool: string) => boolean): Buffer {
   const scan = new JsonScan(bytes);

@@ -1,5 +1,5 @@
-// MCP as a protocol of tool servers: finds the calls in the messages of a request. Each round of a call that asks for
-// input counts, because a caller can mark any call as a later round.
+// The MCP tool protocol: extracts the calls from a request's messages. Every round of a call that requests input is
+// counted, because a caller could mark any call as a follow-up round.
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
@@ -57,12 +57,15 @@ export const MCP_HOLD: HoldPolicy = {
   maxApprovalWaitMs: approvalWaitBoundMs(60_000),
 };
 
-/** An endpoint is a path below the upstream's URL, with its query: some servers route by that. */
+/**
+ * Known MCP endpoints. Each is a path relative to the upstream's URL, including the query, because some servers route
+ * by it.
+ */
 const ENDPOINTS = new ToolEndpoints();
 
 const WORD = /(?<![a-z])mcp(?![a-z])/i;
 
-/** The paths at which MCP is spoken by convention. */
+/** The conventional paths of MCP endpoints. */
 const USUAL_PATH = /^(?:\/api)?(?:\/v\d+)?\/mcp\/?$/;
 
 const CONNECT_AGAIN =
@@ -81,7 +84,7 @@ export function createMcp(parts: McpParts): ToolProtocol {
   };
 }
 
-/** Whether the configured name or URL says so, or the server has responded in MCP here. */
+/** Whether this is an MCP endpoint, judging by the upstream's name or URL, or by an earlier MCP response from it. */
 function isEndpoint({ upstream, target: { path }, query }: ToolHead): boolean {
   const isNamed = (path === '/' || USUAL_PATH.test(path)) && WORD.test(upstream.description);
   return isNamed || ENDPOINTS.has(upstream, path + query);
@@ -174,7 +177,7 @@ function toMessage({ request: { method, fields } }: ToolHead, mcp: McpBody): Too
   const { isBatch, messages } = mcp;
   const only = messages.length === 1 ? messages[0] : undefined;
   const session = fieldValue(fields, 'mcp-session-id');
-  // Outside a session a request has no name, because all clients use the same ids.
+  // Requests cannot be identified outside a session, because all clients use the same ids.
   const nameOf = (id: RpcId | undefined): string | undefined =>
     id === undefined || session === undefined ? undefined : `${exactKeyOf(id)} ${session}`;
   return {
@@ -206,12 +209,14 @@ function callsOf(head: ToolHead, { messages }: McpBody, unrun: UnrunRequests): C
     );
 }
 
-/** Without policies the list of tools cannot be filtered. So a free request is decided, and denied. */
+/**
+ * Without policies the tool list cannot be filtered, so even an exempt request goes through admission and is denied.
+ */
 function confirmedCallsOf(head: ToolHead, calls: CallFacts[]): CallFacts[] {
   return calls.length === 0 && head.governor.active.policies.revision === 0 ? [NO_FACTS] : calls;
 }
 
-/** Until the server has responded in MCP, the request may be a call of a plain HTTP tool. So it is never free. */
+/** Until the server has returned an MCP response, the request may be a plain HTTP tool call, so it is never exempt. */
 function unconfirmedCallsOf(head: ToolHead, mcp: McpBody, calls: CallFacts[], body?: ToolBody): CallFacts[] {
   const isUsual = isUsualRequest(head, body);
   const isRefunded = (): boolean => isEndpoint(head);
@@ -229,7 +234,7 @@ function isUsualRequest({ request: { method, fields }, target }: ToolHead, body?
   return method === 'POST' && isOnlyRpc(body.json?.value);
 }
 
-/** Whether a request that only listens would, as a plain call, be denied or block its session's calls while it is open. */
+/** Whether a listen-only request would, as a plain call, be denied or block its session's calls while it is open. */
 function mustListenLater(head: ToolHead): boolean {
   if (!hasMcpHeader(head.request.fields)) return false;
   const rules = head.chainOf(head.identify(head.plain))?.rules ?? [];
@@ -243,7 +248,8 @@ function countsRunning({ unit, shadow }: LimitRule): boolean {
 function factsOf({ upstream, plain }: ToolHead, tool: string, args?: McpMessage['args']): CallFacts {
   const tools = namesOfTool(tool, upstream.name);
   if (upstream.isStdio) return { ...NO_FACTS, kind: 'Tool', tools, args };
-  // Many servers also respond below their URL, so a client could append the name of an allowed tool to the path.
+  // Many servers also respond at subpaths of their URL, so a client could append the name of an allowed tool to the
+  // path.
   const pathTool = USUAL_PATH.test(upstream.path) ? UNKNOWN : plain.tools[0];
   return { ...NO_FACTS, tools: [...tools, ...plain.tools], pathTool, args };
 }

@@ -1,6 +1,6 @@
 // In a task Flyball is the MCP server's client, and handles its event stream as a client must (Streamable HTTP,
 // revision 2025-11-25). It resumes a stream that ends before the result, replies to the server's requests, and closes a
-// stream that stays open. Only the message that answers the call is kept.
+// stream that stays open. Only the response to the call is kept.
 
 import { decodeAnswer, toCoding } from '../protocol/content-encoding.ts';
 import { eventEnds } from '../protocol/event-ends.ts';
@@ -26,21 +26,21 @@ const LINGER_MS = 500;
 
 const MIN_RETRY_MS = 100;
 
-/** The most replies to server requests. It is bounded because each reply is an HTTP request. */
+/** Maximum number of replies to server requests. It is bounded because each reply is an HTTP request. */
 const MAX_REPLIES = 1_000;
 
 const NO_CLIENT = { code: -32_601, message: 'the tool runs as a task, which cannot ask its client' };
 
-/** Ends an event that was cut off. */
+/** Terminates a truncated event. */
 const EVENT_END = Buffer.from('\n\n');
 
-/** Takes the response to a call and then each response that resumes it. `kept` receives them as one response. */
+/** Receives a call's response and each resumed response, and writes them to `kept` as a single response. */
 export class ResumableResponse implements ResponseWriter {
   keepsAlive = true;
   hasBegun = false;
   readonly #call: ResumableCall;
   readonly #kept: BufferedResponse;
-  /** Undefined unless the response is a stream of events. */
+  /** The position in the stream; undefined unless the response is an event stream. */
   #cursor: EventCursor | undefined;
   #onClose: (() => void) | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -146,13 +146,13 @@ export class EventCursor {
   #from = 0;
   #searched = 0;
 
-  /** `asked` gets each request of the server. */
+  /** `asked` is called for each request from the server. */
   constructor(callId: RpcId, asked: (id: RpcId, method: string) => void) {
     this.#callId = callId;
     this.#asked = asked;
   }
 
-  /** `body` is all of the stream so far. Reads the events that are whole by now, and returns `hasResult`. Never throws. */
+  /** `body` is the entire stream so far. Reads any complete events and returns `hasResult`. Never throws. */
   advance(body: Buffer): boolean {
     const start = Math.max(this.#from, this.#searched - 1);
     const end = eventEnds(body.toString('latin1', start), '').at(-1);
@@ -180,7 +180,7 @@ export class EventCursor {
   }
 }
 
-/** Whether it is the result of the request with this id, or its error. */
+/** Whether the message is the result or error for the request with this id. */
 function isResponseTo(id: RpcId, message: JsonMap): boolean {
   return answersTo(id, message) && (mapAt(message, 'result') ?? message.error) !== undefined;
 }
@@ -224,7 +224,7 @@ function ofMessage(message: JsonMap, response: WholeResponse): TaskOutcome {
   const result = mapAt(message, 'result');
   if (readJson(response.body) === undefined)
     return { state: 'failed', executed: true, reason: 'RESULT_TOO_LARGE' };
-  // The client is to send the call again with that input, under the same idempotency key.
+  // The client must send the call again with that input, under the same idempotency key.
   if (result?.resultType === 'input_required')
     return { state: 'failed', executed: false, reason: 'INPUT_REQUIRED' };
   return {

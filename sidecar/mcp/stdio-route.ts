@@ -1,10 +1,10 @@
 // The routes for `flyball mcp`, which wraps a stdio server and has its messages decided here. The messages are handled
 // like MCP over HTTP, with a stand-in upstream for the server.
 //
-// - POST /v1/mcp/NAME/request takes a client message. 202 allows it, and its calls run until the wrapper closes the
+// - POST /v1/mcp/NAME/request accepts a client message. 202 allows it, and its calls run until the wrapper closes the
 //   response. Any other response is the reply for the client.
-// - POST /v1/mcp/NAME/response takes a server message, and returns it as the client should get it.
-// - POST /v1/mcp/NAME/response/ID takes the errors of calls that did not run, and ends the 202 that has this
+// - POST /v1/mcp/NAME/response accepts a server message, and returns it as the client should get it.
+// - POST /v1/mcp/NAME/response/ID accepts the errors of calls that did not run, and ends the 202 that has this
 //   `reservation-id` with them.
 
 import { NAME } from '../../lib/runtime/name-parsers.ts';
@@ -17,7 +17,7 @@ import type { Upstream } from '../upstream/upstream.ts';
 
 const ROUTE = /^\/v1\/mcp\/([^/]+)\/(request|response)(?:\/([\w-]+))?$/;
 
-/** The open 202s. Their ids are random, so only its wrapper can end one. */
+/** The open 202 responses. Their ids are random, so only the wrapper that opened one can end it. */
 const OPEN = new Map<string, ResponseHandler>();
 
 function keepOpen(): Dispatcher {

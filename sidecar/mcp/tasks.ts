@@ -1,5 +1,5 @@
-// Tasks as MCP shows them: calls of long tools, the methods `tasks/...`, and how clients and servers declare support.
-// Flyball declares it for the server, which never sees the task.
+// Exposes tasks over MCP: calls to long-running tools, the `tasks/...` methods, and capability negotiation. Flyball
+// declares task support on behalf of the server, which never sees the task.
 
 import { namesOfTool } from '../../core/call/tool-name.ts';
 import { listOf } from '../../core/common/plain-value.ts';
@@ -44,7 +44,7 @@ const WORDS = ['task', 'initialize', 'discover', '/list'];
 /** Clients give up after a minute. */
 const MAX_WAIT_MS = 30_000;
 
-/** A request with a header of MCP is never left to `others`. `initialize` has no such header yet. */
+/** A request with an MCP header is never passed to `others`. `initialize` has no such header yet. */
 export function withMcpTasks(others: TaskProtocol): TaskProtocol {
   return (call) => {
     const { method, fields, framing } = call.messages.request;
@@ -83,7 +83,10 @@ function toIntent(call: IncomingCall, request: McpRequest): TaskIntent | undefin
   );
 }
 
-/** Undefined unless the request is about a task. The id of a task tells whether it is Flyball's. */
+/**
+ * Returns the intent of a request about a task, or undefined for other requests. The task id shows whether Flyball owns
+ * the task.
+ */
 function toQueryIntent(context: MethodContext, request: McpRequest, revision = ''): TaskIntent | undefined {
   const { id, method, params } = request;
   const { taskId } = params;
@@ -99,13 +102,13 @@ function toQueryIntent(context: MethodContext, request: McpRequest, revision = '
     return toQuery(isOffered || context.dialect === 'core' ? 200 : 404, (caller) =>
       callMethod(context, method, { caller, id: taskId }),
     );
-  // Only the server knows whether it has tasks of its own. Revision 2026-07-28 sends an unknown method with a 404.
+  // Only the server knows whether it has tasks of its own. Revision 2026-07-28 returns 404 for an unknown method.
   return isOffered && revision >= CORE_REVISION
     ? { kind: 'edit', edit: toUnknownTask, mends: 404 }
     : undefined;
 }
 
-/** The client was offered the methods of tasks. So a server that lacks them lacks only the task. */
+/** Flyball advertised the task methods, so translate the server's "method not found" into "task not found". */
 function toUnknownTask(response: Buffer): Buffer {
   return editJson(response, (message) => {
     if (mapAt(message.error)?.code === METHOD_NOT_FOUND)
@@ -126,7 +129,7 @@ function toTaskRequest(
   const isCore = context.dialect === 'core';
   const head = toCallHead(messages.request);
   const cancelled = { jsonrpc: '2.0', method: 'notifications/cancelled', params: { requestId: id } };
-  // A repeat has another id, and may have another progress token.
+  // A retry has a different request id, and may have a different progress token.
   const toContent = (): string =>
     JSON.stringify([target.pathAndQuery, tool, mapAt(parseExact(body), 'params', 'arguments')]);
   return {
@@ -170,7 +173,7 @@ const NO_METHOD = {
 };
 
 /**
- * The result of a `tools/call` that became this task. Its status is always `working`, even for a repeat; `tasks/get`
+ * The result of a `tools/call` that became this task. Its status is always `working`, even for a retry; `tasks/get`
  * returns the real one.
  */
 function toCreated(context: MethodContext, task: Task): JsonRpcReply {
@@ -223,7 +226,7 @@ async function describe(context: MethodContext, task: Task): Promise<JsonRpcRepl
   return { result: { ...COMPLETE, ...view, ...(task.state !== 'cancelled' && reply) } };
 }
 
-/** The JSON-RPC reply to the call of an ended task. */
+/** The JSON-RPC response to the original call of a finished task. */
 async function replyOf({ records }: Tasks, task: Task): Promise<JsonRpcReply> {
   const { reason, executed, result: head } = task;
   const toError = (message: string): JsonRpcReply => ({
@@ -241,7 +244,7 @@ async function replyOf({ records }: Tasks, task: Task): Promise<JsonRpcReply> {
 
 function toView({ tasks, dialect }: MethodContext, task: Task, reply: JsonRpcReply | undefined): JsonMap {
   const nowMs = tasks.clock.wallMs();
-  // MCP counts from the creation.
+  // MCP measures the TTL from the task's creation.
   const ttl = Math.max(0, (isOpen(task) ? nowMs : task.updatedMs) - task.createdMs) + task.ttlMs;
   const pollInterval = pollIntervalMs(task, nowMs);
   return {
@@ -255,8 +258,8 @@ function toView({ tasks, dialect }: MethodContext, task: Task, reply: JsonRpcRep
 }
 
 /**
- * A result with `isError` is `completed` in both dialects, because the official SDK fetches no result of a `failed`
- * task.
+ * A result with `isError` is `completed` in both dialects, because the official SDK does not fetch the result of a
+ * `failed` task.
  */
 function statusOf({ state }: Task, reply: JsonRpcReply | undefined): string {
   if (reply === undefined) return 'working';
@@ -310,7 +313,7 @@ export function withoutTask(request: Buffer): Buffer {
   });
 }
 
-/** Adds tasks to the result of `initialize` or `server/discover`. */
+/** Adds the tasks capability to the result of `initialize` or `server/discover`. */
 export function offerTasks(response: Buffer): Buffer {
   return editJson(response, ({ result }) => {
     const capabilities = mapAt(result, 'capabilities');
@@ -323,7 +326,7 @@ export function offerTasks(response: Buffer): Buffer {
   });
 }
 
-/** Marks the long tools in the result of `tools/list`. */
+/** Marks the long-running tools in the result of `tools/list`. */
 export function markLongTools(response: Buffer, isLong: (tool: string) => boolean): Buffer {
   return editJson(response, ({ result }) => {
     const tools = mapAt(result)?.tools;

@@ -1,4 +1,4 @@
-// Logs why a claim that a policy or stop names has no usable value. No line contains a value of a token.
+// Logs why a claim that a policy or stop names has no usable value. Token contents are never logged.
 
 import type { Log } from '../../lib/runtime/log.ts';
 import type { ClaimListener } from '../identity/key-reader.ts';
@@ -19,7 +19,7 @@ export function reportClaimProblems(log: Pick<Log, 'info' | 'warn'>): ClaimListe
     const id = `${problem} ${part}`;
     if (reported.has(id)) return;
     reported.add(id);
-    // Many providers leave out the groups of a user who has none.
+    // Many providers omit the groups claim for a user who has none.
     if (problem === 'missing') log.info(MISSING, { name: part });
     else log.warn(problem === 'omitted' ? OMITTED : UNREADABLE, { name: part });
   };

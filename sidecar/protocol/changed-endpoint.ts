@@ -2,7 +2,7 @@
 
 import type { Endpoint, ParsedRequest, RequestFacts, Route } from './protocol.ts';
 
-/** The same endpoint, with the facts of each request changed. The body is not changed. */
+/** Wraps an endpoint to transform the parsed facts of each request. The body is not changed. */
 export function changeFacts(endpoint: Endpoint, change: (facts: RequestFacts) => RequestFacts): Endpoint {
   const changed = (parsed: ParsedRequest): ParsedRequest =>
     parsed.kind === 'invalid' ? parsed : { kind: 'parsed', facts: change(parsed.facts) };
@@ -31,7 +31,7 @@ export function changeModel(endpoint: Endpoint, toModel: (written: string) => st
   }));
 }
 
-/** The same route, with another endpoint. Any route without a model call stays as it is. */
+/** Returns the route with a different endpoint. Routes that are not model calls are unchanged. */
 export function changeEndpoint(
   route: Route | undefined,
   change: (endpoint: Endpoint) => Endpoint,
@@ -45,7 +45,7 @@ export function routeToModel(route: Route | undefined, model: string): Route | u
   return changeEndpoint(route, (endpoint) => changeModel(endpoint, () => model));
 }
 
-/** For a server that reports usage in every stream. Some reject the option that asks for it. */
+/** Disables the stream usage option, for servers that always report usage. Some of them reject the option. */
 export function withoutUsageOption(endpoint: Endpoint): Endpoint {
   return changeFacts(endpoint, (facts) => ({ ...facts, usageSplice: undefined }));
 }

@@ -24,14 +24,14 @@ import {
   zstdDecompressSync,
 } from 'node:zlib';
 
-/** The supported codings. `unknown` stands for any other coding, and for several at once. */
+/** The supported codings. `unknown` means any other coding, or multiple codings. */
 export type Coding = 'identity' | 'gzip' | 'deflate' | 'br' | 'zstd' | 'unknown';
 
 export type DecodedBody =
   | { readonly kind: 'decoded'; readonly body: Buffer }
   /** Larger than allowed, or compressed at a suspicious ratio. */
   | { readonly kind: 'too-large' }
-  /** One sentence that says what to change. */
+  /** `problem` is a one-sentence error message with the fix. */
   | { readonly kind: 'invalid'; readonly problem: string };
 
 /**
@@ -41,8 +41,8 @@ export type DecodedBody =
 export const MAX_RATIO = 100;
 const SMALL_REQUEST_BYTES = 65_536;
 /**
- * The answer of a model that repeats itself up to its cap compresses a thousand times. It is also the most expensive
- * answer.
+ * Responses up to this size are exempt from the ratio check. A model that repeats itself up to its cap compresses
+ * 1000:1, and produces the most expensive response.
  */
 const SMALL_ANSWER_BYTES = 32 * 1_048_576;
 
@@ -101,9 +101,8 @@ const cutBrotli = (): BrotliOptions => ({ finishFlush: constants.BROTLI_OPERATIO
 const cutZstd = (): ZstdOptions => ({ finishFlush: constants.ZSTD_e_flush });
 
 /**
- * Synchronously decodes as much of an answer as has arrived. Returns undefined if the
- * body is invalid in its coding, or larger than `maxBytes` or `maxAnswerBytes`. Set `isLarge` if the result is known to
- * have megabytes.
+ * Synchronously decodes as much of a response as has arrived. Returns undefined if the body is invalid in its coding,
+ * or larger than `maxBytes` or `maxAnswerBytes`. Set `isLarge` if the result is known to be megabytes in size.
  */
 export function decodeAnswer(
   coding: Coding,
@@ -135,8 +134,8 @@ export function decodeAnswer(
 }
 
 /**
- * Creates a stream that decodes an answer off the event loop; undefined for identity and unknown codings. `first` is
- * the answer's first bytes.
+ * Creates a stream that decodes a response off the event loop; undefined for identity and unknown codings. `first` is
+ * the response's first bytes.
  */
 export function createAnswerDecoder(coding: Coding, first: Buffer): Transform | undefined {
   switch (coding) {
@@ -164,7 +163,7 @@ function decode(coding: ReadableCoding, body: Buffer, maxOutputLength: number): 
   return promisify(isZlib(body) ? inflate : inflateRaw)(body, options);
 }
 
-/** The largest decoded size that is accepted for `encodedBytes` of an answer. */
+/** The largest decoded size that is accepted for `encodedBytes` of a response. */
 export function maxAnswerBytes(encodedBytes: number): number {
   return Math.max(SMALL_ANSWER_BYTES, MAX_RATIO * encodedBytes);
 }

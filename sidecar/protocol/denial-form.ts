@@ -61,7 +61,7 @@ function codeOf(usual: unknown, { code, hasNumericCode }: DenialForm, status: nu
   return usual && (code ?? usual);
 }
 
-/** Adds `firstWords` and obeys `maxLength` wherever the API has the text. */
+/** Prepends `firstWords` and enforces `maxLength` in each of the API's message fields. */
 function withText(body: DialectBody, { firstWords, maxLength }: DenialForm, denial: Denial): DialectBody {
   if (firstWords === undefined || body.error === undefined) return body;
   const short = maxLength && toShortMessage(denial, maxLength - firstWords.length - 1);

@@ -1,4 +1,4 @@
-// Finds the instructions in the body of a model call. They show which agent calls if its headers are those of a library.
+// Finds the system instructions in a model request. They identify the agent when its headers name only a library.
 
 import { CLIENTS, type Client } from '../../lib/agent-env/clients.ts';
 

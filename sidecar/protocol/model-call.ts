@@ -1,4 +1,4 @@
-// The facts of a call to a model.
+// Builds the `CallFacts` of a model call.
 
 import type { CallFacts } from './protocol.ts';
 import { toTier } from './tier.ts';

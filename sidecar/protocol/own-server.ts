@@ -1,15 +1,18 @@
-// Suggests how to name a model server on this machine that was given only as the address of OpenAI or Anthropic.
+// Suggests an `--upstream` flag for a local model server that was configured only as OpenAI's or Anthropic's base URL.
 
 import { isLoopback } from '../../lib/runtime/loopback.ts';
 
-/** The APIs of such servers, by the port on which each listens by default. */
+/** The APIs of local model servers, by default port. */
 const APIS: ReadonlyMap<string, string> = new Map([
   ['11434', 'ollama'],
   ['8080', 'llamacpp'],
   ['8000', 'vllm'],
 ]);
 
-/** The flag that names the server at `url`, and the other APIs that it may have. Undefined unless it is on loopback. */
+/**
+ * Returns the flag for the server at `url`, with the other APIs that it might speak. Undefined unless the URL is on
+ * loopback.
+ */
 export function ownServerFlag(upstream: string, url: URL): string | undefined {
   const hasLocalModels = upstream === 'openai' || upstream === 'anthropic';
   if (!hasLocalModels || !isLoopback(url.hostname.replace(/^\[|\]$/g, ''))) return undefined;

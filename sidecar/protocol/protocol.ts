@@ -5,9 +5,10 @@
 // - protocol.ts: the `Protocol` object
 // - route.ts: maps a path to a `Route`
 // - denial-response.ts: renders a denial in the API's own error format
-// - a folder for each metered endpoint, with endpoint.ts, request.ts (body -> facts) and usage.ts (answer -> usage)
+// - a folder for each metered endpoint, with endpoint.ts, request.ts (body -> facts) and usage.ts (response -> usage)
 //
-// An "answer" is what a model or tool returns. An `HttpResponse` is a response that the sidecar writes itself.
+// In identifiers, `Answer` means the response of a model or tool. An `HttpResponse` is a response that the sidecar
+// writes itself.
 
 import type { Call, CallKind } from '../../core/call/call.ts';
 import type { OtherModel } from '../../core/call/other-models.ts';
@@ -24,13 +25,13 @@ import type { ToolDialect } from './tool-calls/tool-dialect.ts';
 import type { TurnDialect } from './turns/turn-dialect.ts';
 
 /**
- * What a request path means.
+ * The classification of a request path.
  * - metered: the body contains calls, which `endpoint` parses. If the path names the model, the endpoint is created for
  *   that model.
- * - late: metered too, by an endpoint whose code is loaded on first use. `billing` says for docs/reference/routes.md what is
- *   charged.
+ * - late: metered too, by an endpoint whose code is loaded on first use. `billing` describes the charge for
+ *   docs/reference/routes.md.
  * - free: counts as a request, but costs no tokens or dollars (model lists, count_tokens, reads).
- * - report: free, but the answer may report the usage of the background call `id`, in the format of `endpoint`.
+ * - report: free, but the response may report the usage of the background call `id`, in the format of `endpoint`.
  * - unparsed: any other route. With `paid`, it may cost tokens or dollars that cannot be read, so a token or USD limit
  *   denies it. For `tools`, see `CallFacts`.
  * - invalid: an ambiguous path. `problem` is one sentence for the caller.
@@ -46,10 +47,10 @@ export type Route =
 /** The values of a request's `Service.modelHeaders`, among others, by lower-case name. */
 export type RouteHeaders = ReadonlyMap<string, string>;
 
-/** The facts of one call, parsed from its request. They contain no text of the prompt. */
+/** The attributes of one call, parsed from its request. They never include prompt text. */
 export type CallFacts = {
   readonly kind: CallKind;
-  /** At most 256 characters, printable; '' when absent. */
+  /** The model name, at most 256 printable characters; '' if absent. */
   readonly model: string;
   /**
    * The models that the call can run besides `model`, such as fallbacks. Limits apply to each, and are charged for those
@@ -60,7 +61,7 @@ export type CallFacts = {
   readonly tools: readonly string[];
   readonly pathTool?: Call['pathTool'];
   /**
-   * Called when the call ends. True if the answer showed that this was not a call of this tool, so it costs nothing.
+   * Called when the call ends. True if the response showed that this was not a call of this tool, so it costs nothing.
    */
   readonly isRefunded?: (() => boolean) | undefined;
   /**
@@ -68,7 +69,10 @@ export type CallFacts = {
    * it costs only a request.
    */
   readonly isUnrun?: ((status: number) => boolean) | undefined;
-  /** Set if the call repeats the others of its request as plain HTTP, in case the server takes it so. It tells the client why. */
+  /**
+   * Set if this call counts the request again as plain HTTP, in case the server treats it that way. The value explains
+   * this to the client.
+   */
   readonly whyAlsoPlain?: string;
   /** The price of a tool call, if its client declares one. */
   readonly costUsd?: number | undefined;
@@ -82,39 +86,39 @@ export type CallFacts = {
   readonly session: string | undefined;
   /** The id of the conversation that the provider stores and adds this call to. */
   readonly conversation?: string | undefined;
-  /** The id of the earlier answer, stored at the provider, that this call continues. */
+  /** The id of the earlier response, stored at the provider, that this call continues. */
   readonly previousAnswer?: string | undefined;
   /** Explicit cap on output tokens, times the number of choices; undefined when the caller set none. */
   readonly maxOutputTokens: number | undefined;
   /** The requested service tier, by its name in the price list; absent for the standard tier. */
   readonly tier?: string | undefined;
-  /** The output cap does not bound the call's cost, because the provider runs tools, compacts, or tries other models. */
+  /** Whether the cost can exceed the output cap, because the provider runs tools, compacts, or tries other models. */
   readonly isUnbounded?: boolean;
   /** Set if the cost is unbounded for another reason: one sentence with the cause and the fix. */
   readonly whyUnbounded?: string | undefined;
-  /** What the call buys, if the request shows that. It replaces the token estimate. */
+  /** The billable quantity, if the request determines it. It replaces the token estimate. */
   readonly quote?: Quote | undefined;
   /** The model that the request chose for `Usage.imageTool`. */
   readonly imageModel?: string | undefined;
-  /** The call offers tools, but its endpoint cannot read the model's calls of them. */
+  /** Whether the call offers tools, but its endpoint cannot parse the resulting tool calls. */
   readonly hasUnreadTools?: boolean;
   /** The composition of the input, for the token estimate; undefined if the input was not scanned. */
   readonly features: InputFeatures | undefined;
 };
 
-/** What a call is charged by its client's own report. */
+/** The charge for a call, based on its client's own report. */
 export type ReportedCharge = {
   readonly actual: CostVector;
   readonly usage: Usage | undefined;
   readonly spendMicros: number | undefined;
 };
 
-/** The facts parsed from a request body. */
+/** The attributes parsed from a request body. */
 export type RequestFacts = {
-  /** Either all calls are allowed or none. At most one is a model call, because an answer reports the usage of one. */
+  /** Either all calls are allowed or none. At most one is a model call, because a response reports the usage of one. */
   readonly calls: readonly CallFacts[];
   readonly stream: boolean;
-  /** The provider is asked to keep running after its response, and reports the usage when it is polled. */
+  /** Whether the provider is asked to keep running after its response, and reports the usage when it is polled. */
   readonly background: boolean;
   /** The bytes exactly as received. */
   readonly body: Buffer;
@@ -125,9 +129,9 @@ export type RequestFacts = {
   readonly itemBounds?: readonly number[];
   /** The edit that makes the body ask for usage in its stream; absent if the provider reports usage anyway. */
   readonly usageSplice?: Splice | undefined;
-  /** The request has something that another model may not accept, such as content that the provider stores. */
+  /** Whether the request has something that another model may not accept, such as content that the provider stores. */
   readonly isTiedToModel?: boolean;
-  /** The request keeps the call in one region, at a surcharge. Absent if the upstream decides that. */
+  /** Whether the request keeps the call in one region, at a surcharge. Absent if the upstream decides that. */
   readonly isRegional?: boolean;
   /** The output cap, which the sidecar can lower; absent if the body cannot be edited or the call has no output. */
   readonly output?: OutputField | undefined;
@@ -135,36 +139,41 @@ export type RequestFacts = {
   readonly answers?: number | undefined;
 };
 
-/** The options of a request that determine the format of its answer. */
+/** The options of a request that determine the format of its response. */
 export type Asked = Pick<RequestFacts, 'stream' | 'answers'> & {
-  /** The sidecar asked for usage, so the reader must remove the extra usage event from the answer. */
+  /** Whether the sidecar asked for usage, so the reader must remove the extra usage event from the response. */
   readonly usageSpliced: boolean;
 };
 
 export type ParsedRequest =
   | { readonly kind: 'parsed'; readonly facts: RequestFacts }
-  /** One sentence that names the field and the fix. It quotes nothing from the request. */
+  /** One sentence that names the field and the fix. It never quotes the request. */
   | { readonly kind: 'invalid'; readonly problem: string };
 
-/** The state of a call at the provider, as an answer reports it. */
+/** The state of a call at the provider, as a response reports it. */
 export type JobState = {
   readonly id: string;
-  /** Nothing more is generated: `usage` is final. */
+  /** Whether generation has finished, so that `usage` is final. */
   readonly isOver: boolean;
 };
 
 /**
- * How an answer has ended, according to its content.
+ * How a response has ended, according to its content.
  * - open: it has not ended yet.
- * - whole: its final event has arrived. A client that disconnects now has the complete answer.
+ * - whole: its final event has arrived. A client that disconnects now has the complete response.
  * - failed: it has an error despite a success status, or it stopped in the middle. Nothing more was generated than what
  *   arrived.
  */
 export type AnswerEnd = 'open' | 'whole' | 'failed';
 
 /**
- * Reads the usage from an answer while the answer streams to the client. Buffers at most 64 KiB of one event, and scans
- * longer events without buffering them. Never throws, on any input.
+ * Reads the usage from a response while the response streams to the client. Buffers at most 64 KiB of one event, and
+ * scans longer events without buffering them. Never throws, on any input.
+ *
+ * @example
+ * for await (const chunk of body) response.write(reader.push(chunk));
+ * response.end(reader.end());
+ * whenRead(reader, () => settle(reader.usage()));
  */
 export interface UsageReader {
   /**
@@ -178,15 +187,17 @@ export interface UsageReader {
   usage(): Usage | undefined;
   /** Bytes of generated text seen so far, for the estimate when no usage comes. */
   readonly outputBytes: number;
-  /** True while the reader lags behind the answer. The next `push` should then wait for `whenRead`. Default: false. */
+  /**
+   * True while the reader lags behind the response. The next `push` should then wait for `whenRead`. Default: false.
+   */
   readonly isBehind?: boolean;
   /** Calls `done` once, when all pushed bytes are read. Absent if the reader is synchronous. */
   whenRead?(done: () => void): void;
-  /** Default: open. */
+  /** How the response ended. Default: `open`. */
   readonly ending?: AnswerEnd;
-  /** True if the body is not an answer: it is empty, or a gateway's web page. Default: false. */
+  /** True if the body is not a model response: it is empty, or a gateway's web page. Default: false. */
   readonly isBlank?: boolean;
-  /** The state of the call at the provider; undefined if the answer reports none. */
+  /** The state of the call at the provider; undefined if the response reports none. */
   readonly job?: JobState | undefined;
 }
 
@@ -206,7 +217,7 @@ export type HttpResponse = {
   readonly body: string;
 };
 
-/** What is needed to render a denial, besides the denial itself. */
+/** The context needed to render a denial. */
 export type DenialContext = {
   readonly decisionId: string;
   /** The wall clock, used only to display times in rate limit headers. */
@@ -219,25 +230,40 @@ export type DenialContext = {
   readonly form?: DenialForm | undefined;
 };
 
-/** One kind of model call: how its requests and its answers are read. */
+/**
+ * One kind of model call: how its requests and responses are parsed.
+ *
+ * @example
+ * const parsed = endpoint.parseRequest(body);
+ * if (parsed.kind === 'invalid') return malformed(parsed.problem);
+ * const reader = endpoint.createUsageReader({ stream: parsed.facts.stream, usageSpliced: false }, head);
+ */
 export interface Endpoint {
-  /** Never throws. */
+  /** Parses a request body. Never throws. */
   parseRequest(body: Buffer): ParsedRequest;
   /**
    * Like `parseRequest`, but in steps, so that a large body does not block. Takes a fresh scan. Absent if bodies are
    * not JSON.
    */
   parseInSteps?(scan: JsonScan): Steps<ParsedRequest>;
-  /** Used in place of both if the body may be a form, which only its content type can tell. */
+  /** Replaces both methods above if the body may be a form, which depends on the content type. */
   parseContent?(body: Buffer, contentType: string): Steps<ParsedRequest>;
   createUsageReader(asked: Asked, head: AnswerHead): UsageReader;
-  /** Absent if the endpoint's answers have no tool calls. */
+  /** Reads and rewrites tool calls. Absent if the endpoint's responses have none. */
   readonly tools?: ToolDialect;
-  /** Absent if the endpoint's requests have no history. */
+  /** Reads the conversation history. Absent if the endpoint's requests have none. */
   readonly turns?: TurnDialect;
 }
 
-/** The wire format of one API. */
+/**
+ * The wire format of one API.
+ *
+ * @example
+ * const acme: Protocol = {
+ *   route: (method, path) => (method === 'POST' && path === '/chat' ? { kind: 'metered', endpoint } : undefined),
+ *   toDenialResponse,
+ * };
+ */
 export interface Protocol {
   /**
    * Classifies a request. `path` has no version prefix and no query, for example `/chat/completions`. Returns undefined
@@ -254,19 +280,19 @@ export interface Protocol {
 
 /** The output cap in a request body, and how to change it. */
 export type OutputField = {
-  /** The number of answers that are requested. The cap applies to each. */
+  /** The number of choices that are requested. The cap applies to each. */
   readonly answers: number;
   /** The lowest cap that the provider accepts for this request. */
   readonly least: number;
-  /** The request's own cap for each answer; undefined if it has none. */
+  /** The request's own cap for each choice; undefined if it has none. */
   readonly tokens?: number | undefined;
-  /** One of its cap fields has a value that some servers read as no limit, such as -1. Default: false. */
+  /** Whether a cap field has a value that some servers read as no limit, such as -1. Default: false. */
   readonly hasOpenField?: boolean;
-  /** Returns the edits after which no cap field allows more than `tokens`. */
+  /** Returns the edits that lower every cap field to at most `tokens`. */
   toSplices(tokens: number): readonly Splice[];
   /**
-   * Returns the further edit that a server needs if it obeys only `max_tokens`. Undefined or absent if `toSplices` is
-   * enough for it.
+   * Returns the additional edit that a server needs if it honors only `max_tokens`. Undefined or absent if `toSplices`
+   * is enough for it.
    */
   toSecondCap?(tokens: number): Splice | undefined;
 };
@@ -277,12 +303,12 @@ export type Seller = {
   readonly name: string;
   /**
    * - list: by its price list.
-   * - reported: answers report their cost. The list is for the estimate.
-   * - deployment: requests name a deployment, and only answers name the model.
+   * - reported: responses report their cost. The list is for the estimate.
+   * - deployment: requests name a deployment, and only responses name the model.
    * - time: it runs on the user's machines. Calls cost ComputeSeconds, and no dollars unless a price file says so.
    */
   readonly billing: 'list' | 'reported' | 'deployment' | 'time';
-  /** With `time`, the models that it passes on to a service that bills them. */
+  /** With `time` billing, the models that the server forwards to a paid service. */
   readonly paidModels?: RegExp;
 };
 
@@ -300,7 +326,7 @@ export type Service = {
   readonly freePosts: readonly RegExp[];
   /** Set if its batches are metered. `batchRouteOf` then takes precedence over the protocol's routes. */
   readonly batchApi?: BatchApiName;
-  /** Paths that have another format if the version is left out. Such a POST is paid, and is not read. */
+  /** Paths that have another format if the version is omitted. Such a POST is paid, and is not read. */
   readonly nativePosts?: RegExp;
   /** Headers that name a session, in order of precedence. `IN_BODY` stands for the session field of the body. */
   readonly sessionNames: readonly string[];
@@ -308,7 +334,7 @@ export type Service = {
   readonly keyHeaders: readonly string[];
   /** A query parameter that may carry the key instead of the first of `keyHeaders`. */
   readonly keyParameter?: string;
-  /** Clients may sign their calls with AWS Signature Version 4, which the sidecar must then renew. */
+  /** Whether clients may sign their calls with AWS Signature Version 4, which the sidecar must then recompute. */
   readonly isSigned?: boolean;
   /** Headers in which clients send their timeout, in seconds. */
   readonly timeoutHeaders: readonly string[];
@@ -318,9 +344,9 @@ export type Service = {
   readonly tierHeaders?: readonly string[];
   /** Headers that name the model or ask for a stream, in an API whose body does not. */
   readonly modelHeaders?: readonly string[];
-  /** Hosts that keep calls in one region, at a surcharge. Absent if the answers report the region themselves. */
+  /** Hosts that keep calls in one region, at a surcharge. Absent if the responses report the region themselves. */
   readonly regionalHosts?: RegExp;
-  /** Set if requests to `globalOrigin` belong at the host of the region that their path names. */
+  /** Set if requests to `globalOrigin` must be routed to the host of the region in their path. */
   readonly regions?: { readonly globalOrigin: string; originOf(target: string): string };
   /** Creates the seller of an upstream at this URL. Absent if the name of a model determines its price. */
   sellerAt?(url: URL): Seller;

@@ -48,9 +48,9 @@ export type Provider = ProviderAddress &
   Service & {
     /** The networks, in CIDR notation, in which only this provider receives calls. Absent if it publishes none. */
     readonly ownNetworks?: readonly string[];
-    /** A subscription pays for its calls, so their dollars are list-price equivalents. */
+    /** Whether calls are covered by a subscription, so that dollar amounts are list-price equivalents. */
     readonly isSubscription?: boolean;
-    /** Its row, if it comes from the catalog. It then has no `url`: see sidecar/upstream/catalog-upstreams.ts. */
+    /** The catalog entry, if any. A catalog provider has no `url`: see sidecar/upstream/catalog-upstreams.ts. */
     readonly catalog?: CatalogProvider;
   };
 
@@ -66,8 +66,9 @@ const STAINLESS = {
 const CLAUDE_CODE = 'x-claude-code-session-id';
 const MCP = 'mcp-session-id';
 /**
- * The first one that is present wins. In order: two of Codex, the parent session of an opencode subagent, the header that
- * many clients use, and Flyball's own. The parent comes first, so that a subagent counts in its parent's session.
+ * The first one that is present wins. In order: two Codex headers, the parent session of an opencode subagent, the
+ * header that many clients use, and Flyball's own. The parent comes first, so that a subagent counts in its parent's
+ * session.
  */
 const SESSION_HEADERS = [
   'session-id',
@@ -77,7 +78,7 @@ const SESSION_HEADERS = [
   'flyball-session',
 ] as const;
 
-/** What the endpoints of Amazon Bedrock share. Each region has its own, so there is no usual one. */
+/** Settings shared by Amazon Bedrock endpoints. Endpoints are regional, so there is no default URL. */
 const AT_AWS = {
   usedIfSet: [],
   isSigned: true,
@@ -88,7 +89,7 @@ const AT_AWS = {
   ...STAINLESS,
 } as const;
 
-/** What the servers that are compatible with OpenAI's API have in common. */
+/** Settings shared by OpenAI-compatible servers. */
 const COMPATIBLE = {
   isVersionInBaseUrl: false,
   version: '/v1',
@@ -99,7 +100,7 @@ const COMPATIBLE = {
 
 const BELOW_V1 = /^\/v1\//;
 
-/** What the two rows of Vertex AI have in common. */
+/** Settings shared by the two Vertex AI entries. */
 const VERTEX = {
   isVersionInBaseUrl: false,
   version: '/v1',
@@ -111,7 +112,7 @@ const VERTEX = {
   protocol: vertex,
 } as const;
 
-/** The providers that have code of their own. */
+/** The providers with a dedicated implementation. */
 export const BUILT_IN_PROVIDERS: readonly Provider[] = [
   {
     name: 'openai',
@@ -253,7 +254,7 @@ export const BUILT_IN_PROVIDERS: readonly Provider[] = [
   {
     name: 'azure-anthropic',
     baseUrlVariables: ['ANTHROPIC_FOUNDRY_BASE_URL'],
-    // Its SDKs reject a base URL beside ANTHROPIC_FOUNDRY_RESOURCE.
+    // Its SDKs reject a base URL combined with ANTHROPIC_FOUNDRY_RESOURCE.
     usedIfSet: [],
     keyVariable: 'ANTHROPIC_FOUNDRY_API_KEY',
     isVersionInBaseUrl: false,
@@ -267,7 +268,7 @@ export const BUILT_IN_PROVIDERS: readonly Provider[] = [
     protocol: anthropic,
   },
   {
-    // Codex calls it under a ChatGPT sign-in. No variable names it, so its calls must be captured.
+    // Codex uses this provider when signed in with ChatGPT. It has no base URL variable, so its calls must be captured.
     name: 'chatgpt',
     url: new URL('https://chatgpt.com/backend-api/codex'),
     baseUrlVariables: [],
@@ -372,7 +373,7 @@ export const BUILT_IN_PROVIDERS: readonly Provider[] = [
   {
     name: 'llamacpp',
     ...COMPATIBLE,
-    // Its clients agree on no variable: they use those of OpenAI and Anthropic.
+    // There is no standard base URL variable: clients use OpenAI's and Anthropic's.
     baseUrlVariables: [],
     usedIfSet: [],
     looseUrls: { rootPaths: BELOW_V1 },
@@ -389,7 +390,10 @@ export const BUILT_IN_PROVIDERS: readonly Provider[] = [
   },
 ];
 
-/** What the catalog's providers share. No SDK reads a base URL variable for them, and their paths are forwarded whole. */
+/**
+ * Settings shared by catalog providers. No SDK reads a base URL variable for them, and their paths are forwarded in
+ * full.
+ */
 const FROM_CATALOG = {
   ...COMPATIBLE,
   baseUrlVariables: [],

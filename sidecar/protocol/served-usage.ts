@@ -1,12 +1,12 @@
-// Merges an answer's usage with its other fields and its headers that affect the price.
+// Merges a response's usage with its other fields and its headers that affect the price.
 
 import type { Usage } from '../../core/call/usage.ts';
 import { detached, type Fields } from '../transport/http1/fields.ts';
 import { BEDROCK_TIER_HEADERS, toTier } from './tier.ts';
 
 /**
- * The answer's id, the model and tier that served it, and its searches. Each is undefined if the answer does not report
- * it.
+ * The response's id, the model and tier that served it, and its searches. Each is undefined if the response does not
+ * report it.
  */
 export type Served = Pick<Usage, 'id' | 'model' | 'tier' | 'webSearches' | 'fileSearches'>;
 
@@ -21,7 +21,10 @@ export function servedUsage(usage: Usage | undefined, served: Served): Usage | u
   return { ...whole, webSearches: whole.webSearches ?? Math.max(0, webSearches), fileSearches };
 }
 
-/** What the headers of an answer say. It replaces the same fields of its usage, so `tier: undefined` means standard. */
+/**
+ * The model and tier reported in response headers. They override those in the usage, so `tier: undefined` means the
+ * standard tier.
+ */
 export type ServedByHeaders = Pick<Usage, 'model' | 'tier'>;
 
 /** The body of Azure's responses repeats the deployment, and only this header names the model. */
@@ -54,6 +57,6 @@ function withHeader(
 ): ServedByHeaders | undefined {
   if (name === MODEL) return MODEL_NAME.test(value) ? { ...served, model: value } : served;
   const tier = served?.tier ?? toTier(value);
-  // The standard latency says nothing about a tier that the body names.
+  // Standard latency must not override a tier specified in the body.
   return tier === undefined && name.endsWith('-latency') ? served : { ...served, tier };
 }

@@ -15,7 +15,7 @@ export type SocketKind = 'responses' | 'realtime' | 'unread';
 const UNREAD =
   /\/realtime\/translations$|\/live\/sessions(?:\/[\w-]+\/(?:attach|fork))?$|[./]BidiGenerate\w+$/;
 
-/** Undefined if a WebSocket at this path is not served. `path` has no query. */
+/** Returns the kind of WebSocket at this path, or undefined if it is not supported. `path` has no query. */
 export function socketKindOf(service: Service, path: string): SocketKind | undefined {
   if (service === OTHER_SERVICE) return undefined;
   if (path.endsWith('/responses'))

@@ -6,14 +6,16 @@ const STANDARD: ReadonlySet<string> = new Set(['default', 'standard', 'auto', 'o
 /** Google writes `SERVICE_TIER_FLEX` or `ON_DEMAND_FLEX`. Callers choose the text, so it is bounded. */
 const NAME = /^(?:service_tier_|traffic_type_|on_demand_)?([\w-]{1,64})$/;
 
-/** The name of a tier in price lists, in lower case. Undefined for the standard tier, and for text that is no name. */
+/** The name of a tier in price lists, in lower case. Undefined for the standard tier, and for an invalid name. */
 export function toTier(text: string | undefined): string | undefined {
   if (text === undefined || STANDARD.has(text)) return undefined;
   const tier = NAME.exec(text.toLowerCase())?.[1];
   return tier === undefined || STANDARD.has(tier) ? undefined : tier;
 }
 
-/** The headers in which requests and answers of Bedrock's invoke name a tier. Optimized latency is priced as one. */
+/**
+ * The request and response headers that specify a tier for Bedrock's invoke API. Optimized latency is priced as a tier.
+ */
 export const BEDROCK_TIER_HEADERS = [
   'x-amzn-bedrock-service-tier',
   'x-amzn-bedrock-performanceconfig-latency',

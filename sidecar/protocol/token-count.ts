@@ -1,4 +1,4 @@
-// Reads token counts in answers. The server may be faulty or hostile, so an invalid count is treated as absent.
+// Reads token counts in responses. The server may be faulty or hostile, so an invalid count is treated as absent.
 
 import type { JsonScan } from './json/json-scan.ts';
 

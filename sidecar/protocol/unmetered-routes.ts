@@ -5,7 +5,7 @@ const BY_REQUESTS = 'limit this agent only in Requests';
 /** A kind of route, and one sentence with the cause and the fix. */
 export type UnmeteredRoute = { readonly name: string; readonly path: RegExp; readonly why: string };
 
-/** Providers name the same things alike, so a pattern matches the end of a path at any of them. The first match wins. */
+/** Providers use similar path names, so each pattern matches a path suffix at any provider. The first match wins. */
 export const UNMETERED_ROUTES: readonly UnmeteredRoute[] = [
   {
     name: 'batch',

@@ -1,4 +1,4 @@
-// Collects the usage that a provider reports for one call, while the answer streams.
+// Collects the usage that a provider reports for one call, while the response streams.
 
 import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
 import type { Usage } from '../../core/call/usage.ts';
@@ -6,13 +6,13 @@ import type { JsonScan } from './json/json-scan.ts';
 
 /**
  * Which field is read: the usage itself, a separate field with the usage of the provider's tools, or the `timings` that
- * llama-server sends beside the usage.
+ * llama-server sends alongside the usage.
  */
 export type ReportPart = 'usage' | 'tools' | 'timings';
 
-/** Collects the usage reports of one answer, which may have several. Each API defines how they add up. */
+/** Collects the usage reports of one response, which may have several. Each API defines how they add up. */
 export interface UsageCollector {
-  /** What was reported so far; undefined when nothing was. */
+  /** The usage reported so far, if any. */
   readonly usage: Usage | undefined;
   /**
    * Consumes the value of a usage field, and returns a function that commits it. The commit is separate because the
@@ -20,11 +20,11 @@ export interface UsageCollector {
    */
   read(scan: JsonScan, part: ReportPart): (() => void) | undefined;
   /**
-   * Like `read`, for a member outside of the usage that affects the bill. `key` is its name. Every such member of an
-   * answer is committed, in their order, but before or after the usage.
+   * Like `read`, for a member outside of the usage that affects the bill. `key` is its name. Every such member of a
+   * response is committed, in their order, but before or after the usage.
    */
   readDetail?(scan: JsonScan, key: string): (() => void) | undefined;
-  /** Takes the place of `readDetail` for a value that is too long to read. */
+  /** Called instead of `readDetail` for a value that is too long to read. */
   skipDetail?(key: string): () => void;
 }
 

@@ -22,7 +22,7 @@ const {
   userAudience,
   userRequiredClaims,
 } = SIDECAR_SETTINGS;
-/** Only a control plane can set it. The flag is its key for `readSettings`, and no command has it. */
+/** Only the control plane can set this. The flag name is just a key for `readSettings`; no command accepts it. */
 const withoutPolicy = {
   flag: '--without-policy',
   parser: oneOf(['allow', 'deny'] as const),
@@ -45,9 +45,12 @@ export const CLUSTER_SETTINGS = { prices, userKeys, userKeysUrl: userKeys, ...TE
 type ClusterSettings = SettingsOf<typeof TEXT_SETTINGS> & {
   readonly prices: PriceTable | undefined;
   readonly userKeys: UserKeys | undefined;
-  /** It wins. It is a value of its own, because earlier versions would refuse all settings for a URL in `userKeys`. */
+  /**
+   * Takes precedence over `userKeys`. It is a separate value because older versions would reject all settings if
+   * `userKeys` were a URL.
+   */
   readonly userKeysUrl: URL | undefined;
-  /** Equal for equal settings about users. */
+  /** The user settings in serialized form, for detecting changes. */
   readonly userText: string;
 };
 
@@ -107,7 +110,7 @@ function toValueName(problem: string): string {
   return row === undefined ? problem : `sidecar.${name}${problem.slice(row.flag.length)}`;
 }
 
-/** Undefined if the control plane sends no keys. */
+/** Creates a token verifier from the cluster settings. Returns undefined if they include no keys. */
 export function toClusterTokens(cluster: ClusterSettings, context: ProviderContext): UserTokens | undefined {
   if (cluster.userKeysUrl !== undefined) return new ProviderTokens(cluster.userKeysUrl, cluster, context);
   return cluster.userKeys && createUserTokens(cluster, cluster.userKeys, context.clock);

@@ -5,7 +5,7 @@ import { type SettingParser, urls } from '../../lib/runtime/setting-parsers.ts';
 
 /** The replicas to connect to first. The sidecar discovers the others through them. */
 export type ControlAddresses = {
-  /** Each is HOST:PORT. */
+  /** Replica addresses, as HOST:PORT. */
   readonly addresses: readonly string[];
   /** Applies to all streams. Unencrypted streams are allowed only to this machine. */
   readonly isEncrypted: boolean;

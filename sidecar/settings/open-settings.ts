@@ -1,5 +1,4 @@
-// Opens the prices and the user keys of a sidecar. Each is the process's own if it has one, and otherwise the latest from
-// the control plane.
+// Loads a sidecar's prices and user keys. Local settings take precedence over those from the control plane.
 
 import type { PriceUpdate } from '../../lib/prices/price-update.ts';
 import { openUserTokens } from '../identity/open-user-tokens.ts';
@@ -14,7 +13,7 @@ type SentByControl = {
   readonly prices: { onChange(activate: (update: PriceUpdate) => void): void };
 };
 
-/** Throws a Problem (INVALID) if an own setting is invalid. */
+/** Throws a Problem (INVALID) if a local setting is invalid. */
 export async function openSettings(
   own: SidecarSettings,
   parts: PriceParts,
@@ -39,7 +38,7 @@ export async function openSettings(
     const cluster = parseClusterSettings(text);
     context.requirePolicy(cluster.withoutPolicy === 'deny');
     takeSent({ table: cluster.prices, unpricedModels: cluster.unpricedModels });
-    // A new verifier would have no keys while the identity provider fails.
+    // Keep the current verifier, because a new one would have no keys during an identity provider outage.
     if (own.userKeys !== undefined || cluster.userText === userText) return;
     userText = cluster.userText;
     fetching.abort();

@@ -7,7 +7,7 @@ import { SavedFile } from '../../lib/state-file/saved-file.ts';
 
 export class SentSettings {
   readonly #log: Log;
-  /** Undefined if there is no state directory. */
+  /** The saved settings file; undefined if there is no state folder. */
   readonly #file: SavedFile | undefined;
   #activate: (text: string) => void = () => undefined;
   #text = '';
@@ -31,7 +31,7 @@ export class SentSettings {
   }
 
   /**
-   * Takes the settings that the connected replicas offer. Replicas differ during a rollout: the current settings stay
+   * Applies the settings that the connected replicas offer. Replicas differ during a rollout: the current settings stay
    * active while any replica still offers them.
    */
   take(offered: readonly string[]): void {
@@ -39,7 +39,7 @@ export class SentSettings {
     if (text !== undefined && !offered.includes(this.#text) && this.#apply(text)) this.#file?.keep(text);
   }
 
-  /** Resolves once nothing is left to write. Never rejects. */
+  /** Resolves once all pending writes have finished. Never rejects. */
   async close(): Promise<void> {
     await this.#file?.close();
   }

@@ -1,4 +1,5 @@
-// The settings of a sidecar. The parser, `--help` and docs/reference/command-line.md#settings are all made from this table.
+// The settings of a sidecar. The parser, `--help` and docs/reference/command-line.md#settings are all generated from
+// this table.
 
 import { NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import { CALL_SETTINGS } from '../../lib/agent-env/call-settings.ts';
@@ -63,7 +64,7 @@ function headerName(): SettingParser<string> {
   };
 }
 
-/** Every setting that a sidecar knows, standalone or not. */
+/** All sidecar settings, for both standalone and connected sidecars. */
 export const SIDECAR_SETTINGS = {
   policies: {
     flag: '--policies',

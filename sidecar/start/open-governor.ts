@@ -1,4 +1,4 @@
-// Sets up the part of a sidecar that decides: the governor, the admission steps and the policy watch.
+// Sets up a sidecar's decision path: the governor, the admission steps and the policy watch.
 
 import { policyLabel } from '../../core/denial/denial.ts';
 import { planPayerPolicies } from '../../core/policy/delegated-rules.ts';
@@ -124,8 +124,8 @@ export async function watchPolicies(
   const { governor, metrics, lifecycle, control, saved } = targets;
   const reach = control === undefined ? 'process' : 'cluster';
   /**
-   * Calls are decided under the old policies until the last step. A change of files is the next revision. After a
-   * change of labels, the active revision comes again.
+   * Calls are decided under the old policies until the last step. A file change increments the revision; a label change
+   * reapplies the active one.
    */
   function* take(load: PolicyLoad, published?: number): Steps {
     const agent = control?.labels.current ?? agentLabels(settings);

@@ -1,4 +1,4 @@
-// Starts the servers of a sidecar: its ports for HTTP, the gRPC API, the page, and the health server.
+// Starts the servers of a sidecar: its HTTP ports, the gRPC API, the web UI, and the health server.
 
 import { resolve } from 'node:path';
 import { createHealthServer } from '../../lib/runtime/health-server.ts';
@@ -22,7 +22,7 @@ import type { UpstreamTable } from '../upstream/upstream-table.ts';
 import { createSidecarAdmin, type SidecarAdminParts } from './sidecar-admin.ts';
 import type { SidecarParts } from './sidecar-parts.ts';
 
-/** Opens the HTTP port, and the port for captured connections if that is wanted. Its code is loaded only then. */
+/** Opens the HTTP port and, if capture is enabled, the capture port. The capture code is loaded only in that case. */
 export async function serveCalls(
   settings: Pick<SidecarSettings, 'port' | 'grace' | 'forwardProxy' | 'podState' | 'podCapture'>,
   { capture, log }: Pick<SidecarParts, 'capture' | 'log'>,
@@ -30,7 +30,7 @@ export async function serveCalls(
   { proxy, table }: { readonly proxy: HttpProxy; readonly table: UpstreamTable },
 ): Promise<{ readonly port: number; readonly captured: Captured | undefined }> {
   let captured: (Captured & { close(): Promise<void> }) | undefined;
-  // It stops after the HTTP port, which drains the captured calls too.
+  // Capture stops after the HTTP port, which drains the captured calls too.
   lifecycle.onStop('capture', async () => captured?.close(), CLOSE_GRACE_MS);
   const port = await proxy.listen('127.0.0.1', settings.port);
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
@@ -65,7 +65,7 @@ export async function serveGrpc(
   return { target, openCalls: () => server.openCalls };
 }
 
-/** Serves the page and resolves to its port. The page's code is loaded only now. */
+/** Serves the web UI and resolves to its port. The UI code is loaded lazily. */
 export async function servePage(
   options: OwnPageOptions,
   lifecycle: Lifecycle,

@@ -1,4 +1,4 @@
-// What people do at one `flyball run` or `serve`.
+// Admin actions for a single `flyball run` or `flyball serve` process.
 
 import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { OpenJob } from '../../core/late/open-job.ts';
@@ -9,10 +9,10 @@ import type { Confirmation } from '../identity/confirmation.ts';
 import type { OwnBudgets } from '../state/own-budgets.ts';
 import type { StopSources } from '../steps/stops/stop-sources.ts';
 
-/** Commands read and write these in the state folder. Only the web page calls them at a sidecar. */
+/** Actions that CLI commands perform directly in the state folder. Only the web UI sends them to a sidecar. */
 const IN_STATE_FOLDER: readonly AdminAction[] = ['stop', 'stopHistory', 'budgetHistory'];
 
-/** A control plane stores these, if there is one. */
+/** Actions whose data is stored by the control plane, if there is one. */
 const AT_CONTROL_PLANE: readonly AdminAction[] = [
   'approvals',
   'approvalHistory',

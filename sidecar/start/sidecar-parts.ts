@@ -1,4 +1,4 @@
-// What a sidecar is started with.
+// The dependencies needed to start a sidecar.
 
 import type { PolicySource } from '../../core/policy/policy-source.ts';
 import type { ConcludedCall } from '../call/call-observer.ts';
@@ -14,30 +14,30 @@ import type { HeldKey } from '../upstream/held-keys.ts';
 export type SidecarParts = HostProgram & {
   /** The source of policies. Undefined if they come from a control plane. */
   readonly source: PolicySource | undefined;
-  /** Whether a policy has the name of this agent. Left out under a control plane. */
+  /** Whether any policy names this agent. Omitted when using a control plane. */
   readonly namesAgent?: ((agent: string) => boolean) | undefined;
   /** The URLs of the built-in upstreams, by name. Settings may replace them. */
   readonly upstreams: ReadonlyMap<string, URL>;
   /**
    * The folder of the budgets that all `flyball run` processes of this user share, unless the setting `state` is given.
-   * Undefined: budgets are not saved.
+   * If undefined, budgets are not saved.
    */
   readonly budgets?: BudgetFolder | undefined;
   /** Measure the cost of cache misses even if no policy detects runaways. That takes some CPU time in each model call. */
   readonly measuresCacheLoss?: boolean | undefined;
   /** The upstreams that are other sidecars, and that record their calls in the same usage history as this one. */
   readonly recordingUpstreams?: ReadonlySet<string> | undefined;
-  /** Calls also pass through another sidecar of this user, which may have the same state folder. */
+  /** Whether calls also pass through another sidecar of this user, which may have the same state folder. */
   readonly isNested?: boolean | undefined;
-  /** Undefined: the limit of the process. */
+  /** Defaults to the process's memory limit. */
   readonly memoryLimitBytes?: number | undefined;
-  /** Undefined: nothing is captured. */
+  /** Capture options. If undefined, nothing is captured. */
   readonly capture?: CaptureWish | undefined;
   /** The API keys that replace the agent's placeholders. A pod has the setting `providerKeys` instead. */
   readonly heldKeys?: readonly HeldKey[] | undefined;
   /** Called for each allowed, denied or abandoned call, off the request path. Must not throw. */
   readonly onDecided?: ((result: ConcludedCall) => void) | undefined;
-  /** Set in a team server. Its gate proves users in its own way, and keeps their totals and agent names apart. */
+  /** Set in a team server, whose gate authenticates users itself and tracks totals and agent names per user. */
   readonly team?:
     | {
         readonly totals: UsageTotals;

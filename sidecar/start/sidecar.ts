@@ -47,7 +47,7 @@ export type Sidecar = {
   readonly healthPort: number;
   /** The target of the gRPC API, in the form that gRPC libraries take. Undefined if the API is off. */
   readonly grpcTarget: string | undefined;
-  /** Undefined unless calls are captured. */
+  /** The running capture; undefined unless capture is enabled. */
   readonly captured: Captured | undefined;
   /** Calls in progress: being read, held, or waiting for the end of their response. */
   readonly openCalls: number;
@@ -57,19 +57,26 @@ export type Sidecar = {
   /** One of the last 10,000 decisions, and how its call ended. */
   decision(id: string): LogEntry | undefined;
   /**
-   * Serves the page until the sidecar closes, and resolves to its port. Rejects with a Problem, always so under a
-   * control plane.
+   * Serves the web UI until the sidecar closes, and resolves to its port. Rejects with a Problem on failure, and always
+   * when using a control plane.
    */
   servePage(options: OwnPageOptions): Promise<number>;
-  /** Opens the decision log by its name again, after a rotation. No line is lost. Never throws. */
+  /** Reopens the decision log by path after a rotation. No line is lost. Never throws. */
   reopenLog(): void;
   /** Drains open calls within the grace period of its settings, and flushes all records. */
   close(): Promise<void>;
 };
 
 /**
- * Starts a sidecar with the current policies of its source. Throws a Problem (INVALID) if they are invalid or a file
- * cannot be read. Throws the system's error if a port is in use.
+ * Starts a sidecar with the current policies of its source.
+ *
+ * @throws A Problem (INVALID) if the policies are invalid or a file cannot be read, or a system error if a port is in
+ * use.
+ * @example
+ * ```ts
+ * const sidecar = await startSidecar(settings, parts);
+ * process.once('SIGTERM', () => void sidecar.close());
+ * ```
  */
 export async function startSidecar(settings: SidecarSettings, parts: SidecarParts): Promise<Sidecar> {
   const clock = createClock();
@@ -92,7 +99,7 @@ async function start(
   const context = { clock, lifecycle, metrics, log: parts.log, egress: toEgress(settings, parts.log) };
   const bypass = openBypassWatch(settings, parts, context);
   const saved = openPersistentUsage(usageFolder(settings, parts), { ...parts, ...context });
-  // Two sidecars on the path of one call would each write the other's notes into it too.
+  // Nested sidecars use separate folders, or each would also add the other's notes to a call.
   const notesFolder = recordsFolder(settings, parts, parts.isNested ? 'notes/nested' : 'notes');
   const notes = new RecordStore(notesFolder, clock, parts.log, 'budget notes');
   const governorParts = await openGovernor(settings, parts, { ...context, saved, notes });
@@ -213,7 +220,7 @@ async function stop({ grace }: SidecarSettings, { log }: SidecarParts, lifecycle
     log.error('stop failed', { name, error });
 }
 
-/** Where usage is saved. Nowhere under a control plane, which stores the usage of its limits itself. */
+/** The folder where usage is saved. There is none when using a control plane, which stores usage itself. */
 function usageFolder(
   { control, state }: SidecarSettings,
   { budgets }: SidecarParts,
@@ -221,12 +228,12 @@ function usageFolder(
   return control === undefined ? (state ?? budgets) : undefined;
 }
 
-/** The directory of this process, or else that of its user. */
+/** This process's state folder, falling back to the user's. */
 function stateFolder({ state }: SidecarSettings, { budgets }: SidecarParts): string | undefined {
   return state ?? budgets?.path;
 }
 
-/** The usage history is saved beside the budgets. Under a control plane, the control plane stores both. */
+/** The usage history is saved next to the budgets. Under a control plane, the control plane stores both. */
 function toRecordOptions({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
   const historyStorage = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
   const totals = parts.team?.totals;

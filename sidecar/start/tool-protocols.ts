@@ -8,7 +8,7 @@ import { openTasks } from '../tasks/open-tasks.ts';
 type ToolParts = Parameters<typeof openTasks>[2] &
   Omit<McpParts & A2aParts, 'tasks' | 'sharedTasks' | 'maxBodyBytes'>;
 
-/** Opens the tasks of a sidecar, and its tool protocols: one row for each, in the order in which they are asked. */
+/** Sets up a sidecar's tasks and tool protocols. Protocols are tried in the order listed. */
 export function openTools(settings: SidecarSettings, sharedTasks: A2aParts['sharedTasks'], given: ToolParts) {
   const opened = openTasks(settings, sharedTasks, given);
   const parts = { ...given, tasks: opened.tasks, sharedTasks, maxBodyBytes: settings.maxBody };

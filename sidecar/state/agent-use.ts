@@ -1,11 +1,11 @@
-// Finds and copies the saved use of the limits that one agent has for itself.
+// Finds and copies an agent's saved usage under per-agent limits.
 
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import type { UseRecord } from '../../core/key/durable-use.ts';
 import { OF_BUCKET, toRecord, toRow, UPSERT } from './use-database.ts';
 import { inOneStep, listUse } from './use-list.ts';
 
-/** In the format of key-name.ts, a key begins with its trust and its verified user. */
+/** In the format of key-name.ts, a key begins with its trust level and its verified user. */
 const FIRST_VALUE = 2;
 
 /** The saved records whose key has this agent. Throws as `listUse` does. */
@@ -14,8 +14,8 @@ export function listAgentUse(directory: string, agent: string): UseRecord[] {
 }
 
 /**
- * Charges the agent `to` with what `from` has used, in one transaction. `from` keeps its use, since other programs may
- * have that name. If both have use in one period, `combine` gives the result. Returns the number of records.
+ * Copies the usage of agent `from` to agent `to` in one transaction. `from` keeps its usage, since other programs may
+ * share that name. If both have usage in the same period, `combine` merges it. Returns the number of records.
  */
 export function copyAgentUse(
   directory: string,

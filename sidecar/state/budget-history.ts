@@ -1,4 +1,4 @@
-// The history of one user's extra amounts and resets on one machine, one line each. No process watches this file.
+// The history of one user's top-ups and resets on one machine, one line each. No process watches this file.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,14 +7,14 @@ import { appendLinesSync, parseJsonLines } from '../../lib/state-file/json-lines
 
 const FILE = 'budgets.jsonl';
 
-/** `folder`: the user's state folder. Throws the system's error. */
+/** Appends to the history in `folder`, the user's state folder. Throws on file system errors. */
 export function appendBudgetHistory(folder: string, records: readonly BudgetRecord[]): void {
-  // A crash may have left a line open.
+  // A crash may have left an unterminated line.
   const lines = records.map((record) => `\n${JSON.stringify(record)}`).join('');
   appendLinesSync(join(folder, FILE), lines, { flush: true });
 }
 
-/** All records, oldest first. Damaged lines are skipped. Throws the system's error. */
+/** Returns all records, oldest first, skipping corrupt lines. Throws on file system errors. */
 export function readBudgetHistory(folder: string): BudgetRecord[] {
   const path = join(folder, FILE);
   const text = existsSync(path) ? readFileSync(path, 'utf8') : '';

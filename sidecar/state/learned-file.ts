@@ -1,5 +1,5 @@
-// Saves the learned response lengths of each agent and model in a file beside the state. The file is optional: without
-// it, the first calls only reserve too much or too little.
+// Saves the learned response lengths of each agent and model in a file in the state folder. The file is optional:
+// without it, the first calls only reserve too much or too little.
 
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,10 +10,13 @@ import type { LearnedAnswers } from '../../core/estimate/estimator.ts';
 const FILE = 'learned.json';
 const FORMAT = 1;
 
-/** Pairs of agent and model that are kept: about 500 bytes each. */
+/** Maximum number of agent and model pairs kept, at about 500 bytes each. */
 const MOST_PAIRS = 256;
 
-/** What earlier processes learned, the newest first; nothing where the file is missing, damaged or of another format. */
+/**
+ * Reads the lengths learned by earlier processes, newest first. Returns an empty list if the file is missing, corrupt
+ * or in another format.
+ */
 export function readLearned(directory: string): LearnedAnswers[] {
   const file: unknown = attempt(() => JSON.parse(readFileSync(join(directory, FILE), 'utf8')));
   if (!isMap(file) || file.format !== FORMAT || !Array.isArray(file.answers)) return [];

@@ -1,5 +1,4 @@
-// Applies extra amounts and resets at a sidecar that stores its own budgets, alone or shared with the user's other
-// runs.
+// Applies top-ups and resets at a sidecar that stores its own budgets, alone or shared with the user's other runs.
 
 import type { BudgetAction, BudgetResult } from '../../core/budgets/budget-action.ts';
 import { type BudgetSearch, type FoundBudgets, findBudgets } from '../../core/budgets/budget-search.ts';
@@ -16,12 +15,12 @@ export type OwnBudgetsOptions = {
   readonly savedUsage: Pick<PersistentUsage, 'folder' | 'spending'>;
   readonly metrics: Pick<Metrics, 'budgetActs'>;
   readonly log: Log;
-  /** The user's state folder, which holds the history. Undefined: no history is written. */
+  /** The user's state folder, which holds the history. If undefined, no history is written. */
   readonly recordFolder?: string | undefined;
   readonly onEvent: OnEvent;
 };
 
-/** Each action that is done is counted, reported and recorded. */
+/** Applies budget actions, and counts, reports and records each successful one. */
 export class OwnBudgets {
   readonly #options: OwnBudgetsOptions;
 
@@ -44,13 +43,13 @@ export class OwnBudgets {
     return result;
   }
 
-  /** Every recorded change of this user's budgets. Throws the system's error. */
+  /** Every recorded change of this user's budgets. Throws on file system errors. */
   history(): readonly HistoryRecord[] {
     const { recordFolder } = this.#options;
     return recordFolder === undefined ? [] : readBudgetHistory(recordFolder);
   }
 
-  /** `folder` is where they are saved, '' for nowhere. */
+  /** Finds budgets. The returned `folder` is where they are saved, or '' if they are not. */
   find(search: BudgetSearch): FoundBudgets & { readonly folder: string } {
     const { governor, savedUsage } = this.#options;
     const rules = governor.views.rules.filter(({ shape, shared }) => shape.calendar !== undefined && !shared);

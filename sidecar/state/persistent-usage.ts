@@ -21,7 +21,7 @@ import type { UseStore } from './use-store.ts';
 
 /** The folder of the budgets that all runs of this user share. It is untouched unless a policy has a budget. */
 export type BudgetFolder = {
-  /** Undefined if the environment names no folder. Nothing is saved then. */
+  /** The folder's path; undefined if the environment specifies none, in which case nothing is saved. */
   readonly path: string | undefined;
   /** Called if the folder cannot be used. Budgets then start from zero in this process. */
   forgotten(problem: Problem): void;
@@ -55,7 +55,10 @@ const UNSAVED = 'usage cannot be saved, so budgets deny calls until it can';
 /** Takes an exclusive lock, which is held until the database is closed. */
 const ALONE = 'PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;';
 
-/** `place` is the process's own directory or the user's folder. Throws a Problem if an own directory cannot be used. */
+/**
+ * `place` is the process's own directory or the user's folder. Throws a Problem if the process's own directory cannot
+ * be used.
+ */
 export function openPersistentUsage(
   place: string | BudgetFolder | undefined,
   { clock, lifecycle, metrics, log, onEvent }: Context,
@@ -159,7 +162,7 @@ export function openSqliteUseStore(directory: string): UseStore {
         for (const record of records) upsert.run(...toRow(record));
         database.exec('COMMIT');
       } catch (error) {
-        // SQLite has rolled back by itself after some errors.
+        // SQLite rolls back automatically after some errors.
         if (database.isTransaction) database.exec('ROLLBACK');
         throw toStateProblem(error, file);
       }

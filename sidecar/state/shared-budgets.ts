@@ -1,4 +1,4 @@
-// The budgets that all runs of one user spend together. The folder is touched only once there are budgets.
+// Budgets shared by all runs of one user. The folder is not accessed until a policy has a budget.
 
 import type { DueUse, FindUse, UseRecord } from '../../core/key/durable-use.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
@@ -12,7 +12,7 @@ export class SharedBudgets implements SharedSpending {
   readonly #clock: Clock;
   readonly #observer: SaverObserver;
   #directory: string | undefined;
-  /** Undefined while the disk of `#directory` is too full to open it. */
+  /** The store; undefined while the disk is too full to open it. */
   #store: SharedUseStore | undefined;
   #isFailing = false;
 
@@ -25,14 +25,14 @@ export class SharedBudgets implements SharedSpending {
     return this.#directory !== undefined;
   }
 
-  /** Did the last step fail? */
+  /** Whether the last step failed. */
   get isFailing(): boolean {
     return this.#isFailing;
   }
 
   /**
-   * Starts to use the budgets in this folder. Throws the Problems of `openUseDatabase`, but not that of a full disk:
-   * each step then fails, until there is room.
+   * Opens the budgets in this folder. Throws like `openUseDatabase`, except for a full disk: in that case each step
+   * fails until space is freed.
    */
   open(directory: string): void {
     try {

@@ -28,20 +28,27 @@ import {
 const TOGETHER = 'PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;';
 
 /**
- * Processes may have different quotas for one limit. Usage within the highest of them is no debt in the next period.
+ * Processes may have different quotas for one limit. Usage within the highest of them does not carry over as debt into
+ * the next period.
  */
 const UPSERT_MOST = UPSERT.replace(
   'most_allowed = excluded.most_allowed',
   'most_allowed = iif(period_end_ms = excluded.period_end_ms, max(most_allowed, excluded.most_allowed), excluded.most_allowed)',
 );
 
-/** A process that was last seen this long ago counts as gone, and the reservations of its open calls count as used. */
+/** A process not seen for this long is considered dead, and the reservations of its open calls count as used. */
 export const GONE_MS = 15_000;
 const SEEN_EVERY_MS = GONE_MS / 4;
-/** How long its rows are kept. The machine may only have been suspended, and then its calls still refund. */
+/**
+ * How long a dead process's rows are kept. The machine may only have been suspended, in which case its calls can still
+ * be refunded.
+ */
 const KEPT_MS = 86_400_000;
 
-/** Up to this many rows, those of ended periods stay: a period may only seem ended to a clock that is ahead. */
+/**
+ * Up to this many rows, keep the rows of ended periods, because a clock that runs ahead can make a period appear to
+ * have ended.
+ */
 const FEW_ROWS = 1_000;
 
 /** A store that several processes share. All methods throw a Problem if the file cannot be used. */
@@ -139,7 +146,7 @@ export class SharedUseStore {
       return step();
     } catch (error) {
       this.#version = undefined;
-      // SQLite has rolled back by itself after some errors.
+      // SQLite rolls back automatically after some errors.
       if (database.isTransaction) database.exec('ROLLBACK');
       throw toStateProblem(error, file);
     }
@@ -147,8 +154,8 @@ export class SharedUseStore {
 }
 
 /**
- * Reads the budgets without a lock or a write, as a full disk requires. It misses the latest use if a process was
- * killed, so nothing may be spent on its word. None if the file cannot be read.
+ * Reads the budgets without locking or writing, so that it works on a full disk. It can miss the latest usage of a
+ * killed process, so the result must not be used to allow spending. Returns an empty list if the file cannot be read.
  */
 export function peekBudgets(directory: string): UseRecord[] {
   const file = join(directory, 'use.db');
@@ -171,7 +178,7 @@ function selectBudgets(database: DatabaseSync, file: string): UseRecord[] {
 
 function prepare(database: DatabaseSync, wallMs: number) {
   database.exec(OPEN_CALLS);
-  // Deletes budgets that have no usage left to carry.
+  // Deletes budgets that have no usage left to carry over.
   database
     .prepare(
       `DELETE FROM bucket_use WHERE period_end_ms > 0 AND ((used = 0 AND extras IS NULL AND set_back IS NULL) OR

@@ -82,7 +82,7 @@ const CODES = { busy: 5, io: 10, corrupt: 11, full: 13, cannotOpen: 14, notAData
 /** An open state file. */
 export type UseDatabase = {
   readonly database: DatabaseSync;
-  /** Its path. */
+  /** The path of the file. */
   readonly file: string;
   /**
    * Throws a Problem (UNAVAILABLE) if the file was moved or deleted, because no later run would find further writes.
@@ -93,7 +93,7 @@ export type UseDatabase = {
 /**
  * Opens the state file, and creates its directory if needed. Only its owner can read it. `locking` is the SQL that runs
  * first. Throws a Problem that names the fix:
- * - INVALID if the file is damaged, not Flyball's or of another version.
+ * - INVALID if the file is corrupt, not Flyball's or of another version.
  * - CONFLICT while another process has locked it.
  * - UNAVAILABLE if it cannot be opened at all.
  */
@@ -103,7 +103,7 @@ export function openUseDatabase(directory: string, locking: string): UseDatabase
   const before = process.umask(OWNER_ONLY);
   try {
     makeFolderSync(directory);
-    // The module takes memory, so it is loaded only when a file is opened.
+    // Loaded lazily to save memory.
     const { DatabaseSync } = process.getBuiltinModule('node:sqlite');
     const database = new DatabaseSync(file, { timeout: LOCK_WAIT_MS });
     try {
@@ -138,7 +138,10 @@ function prepare(database: DatabaseSync, file: string, locking: string): void {
   if (check?.quick_check !== 'ok') throw invalidFile(file, 'is damaged', MOVE_AWAY);
 }
 
-/** False for an empty file. Throws a Problem (INVALID) if the file is not Flyball's, or of another version. */
+/**
+ * Whether the schema exists; false for an empty file. Throws a Problem (INVALID) if the file is not Flyball's, or of
+ * another version.
+ */
 export function hasSchema(database: DatabaseSync, file: string): boolean {
   const applicationId = pragma(database, 'application_id');
   const version = pragma(database, 'user_version');
@@ -168,7 +171,7 @@ function isAt(file: string, { dev, ino }: Stats): boolean {
 /** The values of a row, in the order of its columns. */
 export function toRow(record: UseRecord): (string | number | null)[] {
   const { ruleId, kind, key, payer, used, wallMs, mostAllowed, periodEndMs } = record;
-  // Extras are saved with the end of their period, because an earlier version may move the row to the next period.
+  // Top-ups are saved with the end of their period, because an earlier version may move the row to the next period.
   const extras = record.extras ? JSON.stringify({ until: String(periodEndMs), extras: record.extras }) : null;
   const savedMs = Math.floor(wallMs);
   const idleEnd = record.idleEnd ? JSON.stringify({ savedMs, end: record.idleEnd }) : null;
@@ -177,7 +180,7 @@ export function toRow(record: UseRecord): (string | number | null)[] {
   return [...name, used, savedMs, mostAllowed, periodEndMs, extras, idleEnd, setBack];
 }
 
-/** Throws a Problem (INVALID) for a row that no store wrote. */
+/** Converts a row to a record. Throws a Problem (INVALID) if the row is invalid. */
 export function toRecord(row: Readonly<Record<string, unknown>>, file: string): UseRecord {
   const record = readRecord(row);
   if (record === undefined) throw invalidFile(file, 'has an invalid row', MOVE_AWAY);
@@ -209,21 +212,22 @@ function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefin
   };
 }
 
-/** Extras that are unreadable or belong to another period count as absent. */
+/** Parses saved top-ups, ignoring any that are unreadable or belong to another period. */
 function parseExtras(text: unknown, periodEndMs: number): Extras | undefined {
   const { until, extras } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
   return until === String(periodEndMs) && isExtras(extras) ? extras : undefined;
 }
 
 /**
- * Undefined if an earlier version has written the row since: it handled calls that the saved idle end does not reflect.
+ * Parses the saved idle expiry. Returns undefined if an older version has since written the row, because the expiry
+ * does not reflect the calls that it handled.
  */
 function parseIdleEnd(text: unknown, wallMs: number): IdleEnd | undefined {
   const { savedMs, end } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
   return savedMs === wallMs && isIdleEnd(end) ? end : undefined;
 }
 
-/** Undefined if an earlier version has written the row since. */
+/** Parses the saved `SetBack`. Returns undefined if an older version has since written the row. */
 function parseSetBack(text: unknown, wallMs: number): SetBack | undefined {
   const { savedMs, setBack } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
   return savedMs === wallMs && isSetBack(setBack) ? setBack : undefined;

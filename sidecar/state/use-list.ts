@@ -24,14 +24,14 @@ const READ_ONLY = { readOnly: true, timeout: 100 };
 
 /**
  * All saved records; none if the folder has no state file. Throws the Problems of `openUseDatabase`, including CONFLICT
- * while one process has the folder to itself.
+ * while one process has an exclusive lock on the folder.
  */
 export function listUse(directory: string): UseRecord[] {
   if (!existsSync(join(directory, 'use.db'))) return [];
   return inOneStep(directory, readAll);
 }
 
-/** Like `listUse`, but it takes no write lock, so it can be polled beside running processes. */
+/** Like `listUse`, but it takes no write lock, so it can be polled while other processes are running. */
 export function readUse(directory: string): UseRecord[] {
   const file = join(directory, 'use.db');
   if (!existsSync(file)) return [];

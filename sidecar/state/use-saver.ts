@@ -3,7 +3,7 @@
 import type { Saving } from '../call/use-persistence.ts';
 import type { UseStore } from './use-store.ts';
 
-/** Receives the failures and recoveries of saving. */
+/** Notified when saving fails and when it recovers. */
 export type SaverObserver = {
   /** A write failed. `isFirst`: it is the first failure since the last success. */
   failed(error: unknown, isFirst: boolean): void;
@@ -17,14 +17,14 @@ export class UseSaver implements Saving {
   readonly #observer: SaverObserver;
   #isFailing = false;
 
-  /** Throws the Problem of a store that cannot be read. */
+  /** Throws a Problem if the store cannot be read. */
   constructor(store: UseStore, observer: SaverObserver) {
     this.#store = store;
     this.#observer = observer;
     this.saved = store.load();
   }
 
-  /** Did the last write fail? */
+  /** Whether the last write failed. */
   get isFailing(): boolean {
     return this.#isFailing;
   }

@@ -2,11 +2,28 @@
 
 import type { DueUse, UseRecord } from '../../core/key/durable-use.ts';
 
-/** A store that one process has to itself. */
+/**
+ * A usage store that is exclusive to one process.
+ *
+ * @example
+ * ```ts
+ * const store = openSqliteUseStore(folder);
+ * const records = store.load();
+ * store.save({ records, forgotten: [] });
+ * ```
+ */
 export interface UseStore {
-  /** All saved records. Throws a Problem (INVALID) if they are not in this version's format. */
+  /**
+   * Returns all saved records.
+   *
+   * @throws A Problem (INVALID) if they are not in this version's format.
+   */
   load(): readonly UseRecord[];
-  /** Saves `records` and deletes `forgotten` atomically; durable when it returns. Throws a Problem on failure. */
+  /**
+   * Saves `records` and deletes `forgotten`, atomically and durably.
+   *
+   * @throws A Problem if the write fails.
+   */
   save(due: Pick<DueUse, 'forgotten' | 'records'>): void;
   close(): void;
 }

@@ -58,20 +58,20 @@ function toolProblemOf(input: InputSummary): string | undefined {
   return input.offersTools ? OFFERS_TOOLS : undefined;
 }
 
-/** Without this check, the call of one model would wait for the refund of another, which cannot come. */
+/** Without this check, one model's call would wait forever for a refund from another call in the batch. */
 function denyTogether(governor: Governor, calls: readonly PendingCall[]): DenyObjection | undefined {
   if (calls.some(({ reservations }) => reservations.length > 0)) return undefined;
   for (const { rule, call, preview } of previewJointly(governor, calls)) {
     if (preview.kind !== 'deny' || !METERED_UNITS.has(rule.unit)) continue;
     const denied = { kind: 'deny', call, denial: preview.denial } as const;
-    // Only its owner knows how much is left of a shared limit.
+    // Only the owner knows a shared limit's remaining balance.
     const isUsedUp = preview.denial.reason === 'BUDGET_EXHAUSTED' && !rule.shared;
     if (isUsedUp || preview.denial.class === 'TOO_LARGE') return explain(denied) ?? denied;
   }
   return undefined;
 }
 
-/** Adds why the requested amount is so high. */
+/** Adds an explanation of why the requested amount is so high. */
 function explain(denied: DenyObjection): DenyObjection | undefined {
   const { denial: given } = denied;
   const [binding] = countedViolations(given);

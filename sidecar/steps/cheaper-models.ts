@@ -57,12 +57,12 @@ class ModelChoice {
   readonly call: PendingCall;
   readonly #governor: Governor;
   readonly #model: EditableModelCall;
-  /** The call as the client has made it. */
+  /** The client's original call. */
   readonly #own: CallRequest;
   /** The limits that match the original call. */
   #ownRules: readonly LimitRule[] = [];
   #offers: readonly ModelOffer[] = [];
-  /** Undefined while the call has its original model. */
+  /** The accepted offer; undefined while the call uses its original model. */
   #taken: ModelOffer | undefined;
   /** The generation of the policies and the wait at which the choice was last checked. */
   #checkedAt: string;
@@ -92,7 +92,7 @@ class ModelChoice {
     if (due?.offer.with === this.#taken?.with) return false;
     if (this.#taken === undefined || isForbidden(this.#governor.check(this.call.request))) return true;
     if (fresh.#offers.some(({ spentPercent }) => spentPercent === undefined)) return false;
-    // A model that was taken after a denial stays while that denial would come again.
+    // Keep a model that was chosen after a denial for as long as that denial would recur.
     const preview = this.#governor.check(due?.request ?? this.#own);
     return preview.kind !== 'deny' || offersInsteadOf(preview.denial, fresh.#offers).length === 0;
   }
@@ -149,7 +149,10 @@ class ModelChoice {
     return undefined;
   }
 
-  /** Undefined unless the offered model can serve the call and is cheaper than the last one. So the changes end. */
+  /**
+   * Returns the call with the offered model, or undefined unless that model can serve it and is cheaper than the
+   * previous one. This guarantees termination.
+   */
   #toVariant(offer: ModelOffer): ModelVariant | undefined {
     const { call, cost } = this.#own;
     const models = [offer.with, call.model, this.#taken?.with ?? call.model];
@@ -181,7 +184,7 @@ class ModelChoice {
     if (offered === undefined) return undefined;
     offered.use();
     this.#taken = offered.offer;
-    // The client's retry repeats its own request.
+    // A retry repeats the client's original request.
     this.call.request = { ...offered.request, toRepeatable: this.#own.toRepeatable };
     this.call.modelChange = this.#toChange(offered.offer);
     return { kind: 'changed' };

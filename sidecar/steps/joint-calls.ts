@@ -21,7 +21,10 @@ import type { Governor } from '../call/governor.ts';
 /** A bucket of an enforced limit. `id` is the same for all calls that spend from it. */
 type Bucket = { readonly id: string; readonly rule: LimitRule };
 
-/** The calls' total demand on one bucket. `call` is the first of them. `whyAlsoPlain` is that of one that adds to it. */
+/**
+ * The calls' total demand on one bucket. `call` is the first of them. `whyAlsoPlain` comes from one of the contributing
+ * calls.
+ */
 type JointDemand = {
   readonly rule: LimitRule;
   readonly call: PendingCall;
@@ -35,7 +38,7 @@ const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls', 'Concurrenc
 const ONE_AT_A_TIME = 'The request makes several calls at once: send them one at a time.';
 
 export function callsFitTogether(governor: Governor): AdmissionStep {
-  // Weak, because the calls refer to a body that must not stay in memory while its answer streams.
+  // A WeakSet, because the calls refer to a body that must not stay in memory while its response streams.
   const planned = new WeakSet<readonly PendingCall[]>();
   const judge = ({ calls, content }: OpenAdmission): Objection | undefined => {
     if (calls.length < 2 || planned.has(calls)) return undefined;
@@ -53,7 +56,10 @@ export function callsFitTogether(governor: Governor): AdmissionStep {
   };
 }
 
-/** Charges nothing. A forbidden call is denied first, which gives the better reason and asks no person in vain. */
+/**
+ * Charges nothing. A forbidden call is denied first, which gives the better reason and avoids a needless approval
+ * request.
+ */
 function plan(governor: Governor, calls: readonly PendingCall[], isBatch: boolean): Objection | undefined {
   const demands = new Map<string, JointDemand>();
   for (const pending of calls) {
@@ -75,14 +81,14 @@ function isOfSlots({ rule }: Bucket): boolean {
 }
 
 function neverFits({ rule, call, units }: JointDemand): boolean {
-  // An adaptive limit that has shrunk grows back, so waiting helps there.
+  // A reduced adaptive limit recovers, so waiting can still help.
   if (units <= rule.shape.capacity || isAdded(rule.limit)) return false;
-  // One call's estimate is cut to the capacity. Those of several calls fit only if the later calls can be held.
+  // A single call's estimate is clamped to the capacity. Several calls fit only if the later ones can be held.
   const isOfSeveral = units > (call.request.cost[chargeAtOf(rule)] ?? 0);
   return COUNTED.has(rule.unit) || (rule.unit === 'ComputeSeconds' && isOfSeveral && rule.maxWaitMs === 0);
 }
 
-/** A denial whose wait is also enough for the calls after the denied one, if that is longer. */
+/** Extends the denial's retry delay, if necessary, to also cover the calls after the denied one. */
 function waitForAll(
   governor: Governor,
   calls: readonly PendingCall[],

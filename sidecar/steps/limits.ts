@@ -30,7 +30,7 @@ export function ownLimits(governor: Governor): AdmissionStep {
   return { begin: (admission) => new OwnReserving(governor, admission) };
 }
 
-/** No bucket is charged twice for one call. */
+/** Creates the step for payers' limits. No bucket is charged twice for one call. */
 export function payerLimits(governor: Governor): AdmissionStep {
   const isDelegated = ({ request }: PendingCall): boolean => request.call.delegation !== undefined;
   return {
@@ -44,7 +44,7 @@ abstract class Reserving implements StepRun {
   protected readonly governor: Governor;
   protected readonly admission: OpenAdmission;
   #held: { readonly call: PendingCall; readonly hold: Hold; readonly generation: number } | undefined;
-  /** The denial that has ended a hold, until the next pass takes it. */
+  /** The denial that ended a hold, kept until the next pass consumes it. */
   #denied: Objection | undefined;
 
   constructor(governor: Governor, admission: OpenAdmission) {
@@ -58,7 +58,7 @@ abstract class Reserving implements StepRun {
   judge(): Objection | undefined {
     const { generation } = this.governor.active.policies;
     const { calls } = this.admission;
-    // The governor judges a held call by new limits, but not one that it has allowed.
+    // The governor applies new limits to held calls, but not to calls that it has already allowed.
     for (const { reservations } of calls)
       if ((reservations[0]?.generation ?? generation) !== generation) return { kind: 'changed' };
     if (this.#waitsForRemovedLimit()) return { kind: 'changed' };
@@ -75,7 +75,10 @@ abstract class Reserving implements StepRun {
     if (held !== undefined) held.call.waited = addWaits(held.call.waited, held.hold.giveUp());
   }
 
-  /** An owner does not know labels. It keeps holding a call under a limit that no longer selects this sidecar. */
+  /**
+   * Whether the call is waiting on a limit that no longer selects this sidecar. The owner cannot see labels, so it
+   * would keep holding the call.
+   */
   #waitsForRemovedLimit(): boolean {
     const { generation, rules } = this.governor.active.policies;
     if (this.#held === undefined || this.#held.generation === generation) return false;
@@ -138,7 +141,7 @@ class OwnReserving extends Reserving {
     return { ...request, countedBy: match.rules };
   }
 
-  /** Also returns the payers' reservations. */
+  /** Also releases the payers' reservations. */
   release(kept: Kept): void {
     if (kept === 'reservations') return;
     for (const call of this.admission.calls) {

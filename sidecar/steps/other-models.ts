@@ -40,7 +40,7 @@ export function nextGroupRequest(
     const isForbidden = preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN';
     return { ...model, rules: preview.chain?.rules ?? [], isForbidden };
   });
-  // A forbidden model comes first, so that the call does not wait for another limit in vain.
+  // A forbidden model comes first, so that the call does not wait needlessly for another limit.
   const forbidden = models.find(({ isForbidden }) => isForbidden);
   const reserved = reservedBuckets(pending);
   const next = (forbidden && nextGroup([forbidden], reserved)) ?? nextGroup(models, reserved);

@@ -1,4 +1,4 @@
-// The admission steps, in the order in which they judge a call. A new step is a file and a row.
+// The admission steps, in the order in which they run. To add a step, create a file and add it to this list.
 
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { AdmissionStep } from '../call/admission-step.ts';
@@ -19,7 +19,7 @@ export type StepParts = {
   readonly clock: Clock;
   readonly runaways: RunawayWatch;
   readonly parked: ParkedCalls;
-  /** Left out in a simulation, whose calls have no history. */
+  /** Omitted in a simulation, whose calls have no history. */
   readonly notes?: NoteParts;
 };
 
@@ -33,7 +33,7 @@ export function createSteps({ governor, clock, runaways, parked, notes }: StepPa
     cheaperModels(governor),
     ...(notes === undefined ? [] : [budgetNotes(governor, notes)]),
     approvals(governor, clock, parked),
-    // A batch brings its own step (batches.ts), which knows its input.
+    // A batch supplies its own step (batches.ts), which has access to the batch input.
     { begin: (admission) => admission.content.batch?.begin(admission) },
     ownLimits(governor),
     payerLimits(governor),

@@ -7,12 +7,17 @@ import type { ResponseWriter } from '../transport/http1/request-handler.ts';
 
 export const MAX_RESULT_BYTES = 8 * 2 ** 20;
 
-/** This much is buffered whatever the budget, so that a denial is never mistaken for an oversized result. */
+/**
+ * This much is buffered regardless of the memory budget, so that a denial is never mistaken for an oversized result.
+ */
 const MIN_ROOM_BYTES = 32 * 1_024;
 
 /** The callbacks of the code that makes the call. */
 export type ResponseListener = {
-  /** The response is too large to buffer. Returns a writer that gets all of it instead; undefined = it is dropped. */
+  /**
+   * Called if the response is too large to buffer. Returns a writer that receives the entire response instead, or
+   * undefined to drop it.
+   */
   overflowed(): ResponseWriter | undefined;
   /** Called once, when the response has ended. */
   ended(how: 'whole' | 'too-large' | 'broken'): void;
@@ -33,7 +38,7 @@ export class BufferedResponse implements ResponseWriter {
   #state: 'keeping' | 'too-large' | 'ended' = 'keeping';
   #isWhole = false;
 
-  /** `budget` is the memory of open tasks, in bytes. */
+  /** `budget` is the memory budget for open tasks, in bytes. */
   constructor(budget: CapacityShare, listener: ResponseListener) {
     this.#budget = budget;
     this.#listener = listener;
@@ -52,7 +57,7 @@ export class BufferedResponse implements ResponseWriter {
     return this.#state === 'keeping';
   }
 
-  /** It has ended, and was not broken off. */
+  /** Whether the response completed without being aborted. */
   get isWhole(): boolean {
     return this.#isWhole;
   }
@@ -93,7 +98,7 @@ export class BufferedResponse implements ResponseWriter {
     this.#end('broken');
   }
 
-  /** Notifies the writer at once that the response is no longer read. */
+  /** Notifies the writer immediately that the response is no longer read. */
   close(): void {
     const listener = this.#listeners.get('close');
     this.#listeners.clear();
@@ -136,7 +141,7 @@ export class BufferedResponse implements ResponseWriter {
     this.#state = 'ended';
     this.#isWhole = how !== 'broken';
     this.#relay = undefined;
-    // A response never closes from within one of its methods.
+    // Deferred, so that a response never closes synchronously inside one of its own methods.
     queueMicrotask(() => {
       this.close();
       this.#listener.ended(how);

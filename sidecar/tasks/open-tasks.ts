@@ -14,11 +14,11 @@ import { Webhooks } from './webhooks.ts';
 
 export type OpenedTasks = {
   readonly tasks: Tasks;
-  /** The URLs that a caller may name. */
+  /** The webhook URLs that callers may use. */
   readonly callbacks: readonly string[];
 };
 
-/** Time for the last writes and webhooks. */
+/** Time allowed for final writes and webhooks at shutdown. */
 
 /** Bounded because the URL is stored with each task. */
 const MAX_URL_LENGTH = 512;
@@ -56,7 +56,7 @@ export function openTasks(
   return { tasks, callbacks };
 }
 
-/** The worker gets its id when that is first read, so that a sidecar starts without node:crypto. */
+/** The worker id is generated lazily, so that a sidecar can start without loading node:crypto. */
 function toOwnStorage(store: TaskStore, isDurable: boolean): TaskStorage {
   let worker: WorkerId | undefined;
   return {

@@ -1,5 +1,5 @@
-// A task that this process runs, from its first write until its end is stored. The caller gets the tool's response if
-// that comes in time, and otherwise the task.
+// A task that this process runs, from its first write until its final state is stored. The caller gets the tool's
+// response if it arrives in time, and otherwise the task.
 
 import { end, isOpen, type ResultHead, renew, type Task } from '../../core/tasks/task.ts';
 import type { StoredTask } from '../../core/tasks/task-store.ts';
@@ -18,13 +18,13 @@ export type RunningContext = TaskCallContext & {
   done(): void;
 };
 
-/** answered: with a result of the tool. ended: in any other way. */
+/** How a call finished: `answered` if the tool returned a result, otherwise `ended`. */
 export type UnstoredEnd = 'answered' | 'ended';
 
 /** The interval for checking whether anything must be stored. */
 const SAVE_MS = 1_000;
 
-/** The result headers that are stored. Cookies are not among them. */
+/** The result headers to store. Cookies are excluded. */
 const STORED_FIELDS = ['content-type', 'content-encoding', 'location', 'flyball-decision'];
 const MAX_FIELD_LENGTH = 512;
 
@@ -33,7 +33,7 @@ export class RunningTask {
   readonly #call: TaskCall;
   readonly #saver = setInterval(() => void this.#save(), SAVE_MS).unref();
   #stored: StoredTask;
-  /** The caller's response, until the caller is answered or disconnects. */
+  /** The caller's response writer, until a response is sent or the caller disconnects. */
   #caller: ResponseWriter | undefined;
   #callerTimer: NodeJS.Timeout | undefined;
   #isAcknowledged = false;
@@ -52,7 +52,7 @@ export class RunningTask {
     });
   }
 
-  /** The task's current state in this process. An end shows only once it is stored. */
+  /** The task's current state in this process. A final state is visible only once it is stored. */
   get task(): Task {
     const { task } = this.#stored;
     return isOpen(task) ? { ...task, state: this.#call.state } : task;
@@ -81,7 +81,7 @@ export class RunningTask {
     else this.#callerTimer = setTimeout(() => this.#acknowledge(), waitMs);
   }
 
-  /** Ends its call, unless that has ended, and tries to store the end. */
+  /** Aborts the call if it is still running, and tries to store the final state. */
   abort(ending: Pick<TaskOutcome, 'state' | 'reason'>): Promise<void> {
     this.#acknowledge();
     this.#call.abort(ending);
@@ -98,7 +98,7 @@ export class RunningTask {
     this.#call.drain();
   }
 
-  /** Stores any changes. Never rejects: the records log a failure, and the save is retried. */
+  /** Stores any changes. Never rejects: a failure is logged, and the save is retried. */
   #save(): Promise<void> {
     this.#saving ??= this.#write()
       .catch(() => undefined)
@@ -136,7 +136,7 @@ export class RunningTask {
   async #ended(outcome: TaskOutcome, whole: BufferedResponse | undefined): Promise<void> {
     this.#outcome = outcome;
     const caller = this.#takeCaller();
-    // Stored first: a repeat that follows the response must find the end.
+    // Store first, so that a retry sent after the response finds the final state.
     if (this.#context.request.idempotency !== undefined) await this.#save();
     if (whole === undefined) caller?.destroy();
     else if (caller !== undefined) whole.sendTo(caller);
@@ -154,7 +154,7 @@ export class RunningTask {
 
   async #writeEnd({ response, ...outcome }: TaskOutcome): Promise<StoredTask | undefined> {
     const { records, request } = this.#context;
-    // The key of a call that was not made is free again.
+    // If the call was never made, its idempotency key can be reused.
     const isKeyUsed = request.idempotency !== undefined && outcome.executed !== false;
     const isNeeded = this.#isAcknowledged || this.#stored.task.isReplayed || isKeyUsed;
     if (!isNeeded && (await records.write('remove', this.#stored)) !== undefined) return undefined;

@@ -1,4 +1,4 @@
-// The call of a task: an ordinary call whose response is buffered. After a denial with a wait, it is retried.
+// The call of a task: an ordinary call whose response is buffered. After a denial with a retry delay, it is retried.
 
 import { type CapacityShare, SharedCapacity } from '../../core/common/member-share.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -48,7 +48,7 @@ export class TaskCall {
   readonly #listener: CallListener;
   #lastStartMs: number;
   #response: BufferedResponse | undefined;
-  /** Undefined between attempts. */
+  /** The current attempt; undefined between attempts. */
   #call: StartedCall | undefined;
   #retry: NodeJS.Timeout | undefined;
   #hasEnded = false;
@@ -64,7 +64,8 @@ export class TaskCall {
   }
 
   /**
-   * A stop matches the call, and its response is incomplete: it broke off, or is being resumed by ungoverned requests.
+   * Whether a stop matches the call while its response is incomplete: either aborted, or being resumed by ungoverned
+   * requests.
    */
   isInterrupted(denialOf: DenialOf): boolean {
     return !this.#hasEnded && this.#response?.isWhole === false && this.#call?.sent.some(denialOf) === true;
@@ -82,7 +83,7 @@ export class TaskCall {
   }
 
   /**
-   * Prevents further attempts, because the process is stopping. A call that waits for a retry ends with its last
+   * Prevents further attempts, because the process is shutting down. A call that waits for a retry ends with its last
    * denial.
    */
   drain(): void {
@@ -92,20 +93,20 @@ export class TaskCall {
     this.#end({ ...this.#context.request.toOutcome(this.#response), ...SHUTTING_DOWN }, this.#response);
   }
 
-  /** Ends it now, unless it has ended. */
+  /** Aborts the call if it is still running. */
   abort(ending: Pick<TaskOutcome, 'state' | 'reason'>): void {
     if (this.#hasEnded) return;
     const { head, cancellation } = this.#context.request;
     const wasSent = this.state === 'running';
     clearTimeout(this.#retry);
     this.#response?.destroy();
-    // Closed at once. Otherwise a held call could still be allowed in this turn, after being reported as not run.
+    // Close immediately. Otherwise a held call could still be allowed in this turn, after being reported as not run.
     if (!wasSent) this.#response?.close();
     if (wasSent && ending.state === 'cancelled' && cancellation !== undefined) this.#send(head, cancellation);
     this.#end({ ...ending, executed: wasSent ? null : false });
   }
 
-  /** Gives back the memory of its response. */
+  /** Releases the response's memory. */
   release(): void {
     this.#response?.release();
   }
@@ -140,7 +141,7 @@ export class TaskCall {
     }, waitMs);
   }
 
-  /** Whether to retry. That is safe, because only a call that reached no upstream is given a wait. */
+  /** Whether to retry. Retrying is safe, because only calls that never reached an upstream get a retry delay. */
   #waitsFor({ waitMs }: Denial): boolean {
     return waitMs > 0 && this.#context.clock.nowMs() + waitMs <= this.#lastStartMs;
   }

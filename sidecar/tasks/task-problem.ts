@@ -1,4 +1,4 @@
-// The errors for a task that a caller names.
+// Errors for requests about a specific task.
 
 import { Problem, type ProblemMeaning } from '../../lib/runtime/problem.ts';
 

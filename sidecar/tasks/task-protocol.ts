@@ -44,7 +44,7 @@ export const MAX_REQUEST_BYTES = 4 * 2 ** 20;
 
 const KEY = /^[\x20-\x7e]{1,255}$/;
 
-/** The same request is to be sent elsewhere (RFC 9110, 15.4.8 and 15.4.9). */
+/** Redirect statuses that resend the same request elsewhere (RFC 9110, 15.4.8 and 15.4.9). */
 const REDIRECTING = [307, 308];
 
 /** Throws a Problem (INVALID) for a malformed key. */
@@ -64,7 +64,7 @@ export function toIdempotency(
 }
 
 /**
- * The outcome if the server did not take the call: it redirected it or returned a status in `denying`. Otherwise
+ * The outcome if the server did not accept the call: it redirected it or returned a status in `denying`. Otherwise
  * undefined.
  */
 export function toNotTaken(response: WholeResponse, denying: readonly number[]): TaskOutcome | undefined {

@@ -1,4 +1,4 @@
-// A call whose caller understands tasks, whichever protocol it speaks.
+// A protocol-independent description of a call whose client supports tasks.
 
 import type { Call } from '../../core/call/call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -26,12 +26,12 @@ export type SendRequest = (head: RequestHead, body: Buffer, response?: ResponseW
 
 /** A task request as its protocol has parsed it. */
 export type TaskRequest = Pick<TaskPlan, 'tool' | 'ttlMs'> & {
-  /** The call as the upstream gets it. */
+  /** The request head to send upstream. */
   readonly head: RequestHead;
   readonly body: Buffer;
   /** How long the caller waits for the tool's own response. `never`: the caller accepts only a task. */
   readonly waitMs: number | 'never';
-  /** `content` is the same for each repeat of the call. */
+  /** `content` is the same for each retry of the call. */
   readonly idempotency: { readonly key: string; readonly content: string } | undefined;
   /** The body of a request that cancels the call, if closing its connection does not. */
   readonly cancellation?: Buffer | undefined;

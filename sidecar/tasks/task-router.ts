@@ -38,14 +38,14 @@ export class TaskRouter {
     this.#protocol = protocols.reduceRight((others, each) => each.withTasks?.(others) ?? others, httpTasks);
   }
 
-  /** Answers a request below /v1/tasks. */
+  /** Handles a request under /v1/tasks. */
   answer(messages: Messages, { agent, path }: OwnTarget): void {
     this.#callerOf(messages, agent)
       .then(({ caller }) => answerTaskRoute({ tasks: this.#options.tasks, agent }, messages, path, caller))
       .catch((error: unknown) => this.#fail(messages, error, { toProblemAnswer }));
   }
 
-  /** Takes a request to a tool server. One that is not about a task goes to `startCall` as it came. */
+  /** Routes a request to a tool server. Requests unrelated to tasks are passed to `startCall` unchanged. */
   route(messages: Messages, target: UpstreamTarget, startCall: StartCall): void {
     const { tasks, governor } = this.#options;
     this.#isOn ||= governor.active.policies.toolPolicies.hasLongRunning;
@@ -144,8 +144,8 @@ export class TaskRouter {
 }
 
 /**
- * Reads a body and leaves it for the next reader. Calls `done` once, unless the caller leaves. `bytes` is undefined if
- * the body is too large.
+ * Reads a body without consuming it. Calls `done` once, unless the caller disconnects. `bytes` is undefined if the body
+ * is too large.
  */
 function peek(body: IncomingBody, done: (bytes: Buffer | undefined) => void): void {
   body.watch(() => {

@@ -28,7 +28,7 @@ import { SHUTTING_DOWN } from './task-call.ts';
 import { TaskProblem } from './task-problem.ts';
 import type { StartCall, TaskRequest } from './task-request.ts';
 
-/** A request for a task, and who makes it. */
+/** A task request and its caller. */
 export type Submission = Pick<TaskPlan, 'caller' | 'member' | 'upstream' | 'callback'> & {
   readonly request: TaskRequest;
   readonly messages: Messages;
@@ -39,7 +39,7 @@ export type Submission = Pick<TaskPlan, 'caller' | 'member' | 'upstream' | 'call
 export type OpenTask = Pick<RunningTask, 'task' | 'unstoredEnd' | 'abort' | 'drain' | 'interrupt'>;
 
 export type TasksContext = TaskRecordsContext & {
-  /** True in a team server, whose users each get a share of the bounds. */
+  /** True in a team server, whose users each get a share of the capacity. */
   readonly isTeam?: boolean;
 };
 
@@ -79,7 +79,7 @@ export class Tasks {
     this.clock = clock;
   }
 
-  /** Tasks that this process runs. */
+  /** The number of tasks that this process is running. */
   get open(): number {
     return this.#open.used;
   }
@@ -89,7 +89,7 @@ export class Tasks {
     return this.#isTeam ? hash('sha256', user).slice(0, 32) : undefined;
   }
 
-  /** Stores the task and then makes its call. A repeat gets the earlier task. If this rejects, no call was made. */
+  /** Stores the task and then makes its call. A retry gets the existing task. If this rejects, no call was made. */
   async submit(submission: Submission): Promise<void> {
     const plan = toPlan(submission);
     if (!this.#running.has(plan.id) && (await this.#start(plan, submission))) return;
@@ -104,7 +104,9 @@ export class Tasks {
     sendResponse(submission.messages.response, { ...answer, headers });
   }
 
-  /** Counts a task that runs elsewhere among the open ones, until the result is called. Undefined if there is no room. */
+  /**
+   * Counts a remote task as open until the returned function is called. Returns undefined if the task limit is reached.
+   */
   adopt(open: OpenTask): (() => void) | undefined {
     const { id, member } = open.task;
     const share = this.#open.shareOf(member);
@@ -121,7 +123,7 @@ export class Tasks {
     return this.#runningOf(key)?.task ?? this.#kept(await this.#current(await this.#stored(key)));
   }
 
-  /** The status of a task in words. It mentions an end that this process knows of but has not stored yet. */
+  /** A human-readable task status. It mentions if the call has finished but its final state is not stored yet. */
   statusMessageOf(task: Task): string {
     const unstored = isOpen(task) ? this.#runningOf(task)?.unstoredEnd : undefined;
     return unstored === undefined
@@ -134,7 +136,7 @@ export class Tasks {
     return new TaskProblem(isOpen(task) ? (this.#runningOf(task)?.unstoredEnd ?? 'open') : 'no-result');
   }
 
-  /** The newest first. */
+  /** Lists a caller's tasks, newest first. */
   async list(caller: string): Promise<readonly Task[]> {
     const stored = await this.records.storage.store.list(caller);
     const tasks = await Promise.all(stored.map((each) => this.#current(each)));
@@ -150,7 +152,10 @@ export class Tasks {
     return this.#kept(stored?.task);
   }
 
-  /** Resolves to the task once it has ended, the time is up or the caller has left. `seen` gets it at least once a second. */
+  /**
+   * Resolves to the task when it finishes, the timeout expires or the caller disconnects. `seen` is called with the
+   * task at least once a second.
+   */
   async watch(
     key: TaskKey,
     connection: Messages['connection'],
@@ -176,7 +181,7 @@ export class Tasks {
     }
   }
 
-  /** Starts no more calls, because the process is stopping. The proxy denies held calls, like any others. */
+  /** Stops starting new calls for a graceful shutdown. The proxy denies held calls, like any others. */
   drain(): void {
     this.#isStopping = true;
     for (const running of this.#running.values()) running.drain();
@@ -192,7 +197,7 @@ export class Tasks {
     for (const running of this.#running.values()) running.interrupt(denialOf);
   }
 
-  /** Ends every task of this process, and tries once to store that. Never rejects. */
+  /** Ends every task of this process, and tries once to store their final state. Never rejects. */
   async stop(): Promise<void> {
     await Promise.all([...this.#running.values()].map((running) => running.abort(WORKER_LOST)));
   }
@@ -279,7 +284,7 @@ export class Tasks {
   }
 }
 
-/** An idempotency key names its task, so that creating the task and taking the key are one write. */
+/** The task id is derived from the idempotency key, so that a single write creates the task and claims the key. */
 function toPlan({ caller, member, upstream, callback, request }: Submission): TaskPlan {
   const { tool, ttlMs, idempotency } = request;
   const id = `fbt_${hash('sha256', `${caller}\n${upstream}\n${idempotency?.key ?? randomUUID()}`).slice(0, 32)}`;

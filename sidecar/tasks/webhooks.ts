@@ -10,7 +10,7 @@ import type { TaskRecordsContext } from './store/task-records.ts';
 import type { Tasks } from './tasks.ts';
 
 export type WebhookOptions = TaskRecordsContext & {
-  /** The only URLs that are called. */
+  /** The allowlist of webhook URLs. */
   readonly callbacks: readonly string[];
   /** Each key adds a signature, so that keys can be rotated. */
   readonly keys: Secret<readonly Buffer[]>;
@@ -40,12 +40,12 @@ export class Webhooks {
     tasks.records.events.on('ended', (stored) => this.#notify(stored));
   }
 
-  /** Retries failed webhooks and those that dead workers left. Rejects as the store does. */
+  /** Retries failed webhooks and those left by dead workers. Rejects if the store fails. */
   async sweep(): Promise<void> {
     const { store, worker } = this.#tasks.records.storage;
     const due = await store.due({ worker, callbacks: this.#options.callbacks });
     for (const stored of due) this.#notify(stored);
-    // Reading ends a task whose worker is dead.
+    // Reading a task marks it as failed if its worker is dead.
     await Promise.allSettled(due.filter(({ task }) => isOpen(task)).map(({ task }) => this.#tasks.get(task)));
   }
 
@@ -92,7 +92,7 @@ export class Webhooks {
         status,
         error,
       });
-    // 410: the receiver wants no more.
+    // 410 means that the receiver does not want further deliveries.
     if (isDelivered || status === 410) await records.change('notified', claimed, notified);
   }
 

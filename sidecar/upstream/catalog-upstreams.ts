@@ -1,4 +1,4 @@
-// The default upstreams of the catalog's providers. There are hundreds, so each is opened by its first call.
+// The default upstreams of the catalog's providers. There are hundreds, so each is opened on first use.
 
 import { defaultOrigin } from '../../core/providers/catalog.ts';
 import type { Provider } from '../protocol/providers.ts';
@@ -15,7 +15,7 @@ export class CatalogUpstreams {
     this.#options = options;
   }
 
-  /** By name, the origin of each upstream. */
+  /** The origin of each upstream, by name. */
   get origins(): Readonly<Record<string, string>> {
     return Object.fromEntries(
       this.#providers.flatMap(({ name, catalog }) => {

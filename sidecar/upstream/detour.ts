@@ -21,7 +21,7 @@ type KnownUpstreams = {
   readonly upstreams: ReadonlyMap<string, Upstream>;
 };
 
-/** The target that such a call is meant for. Returns any other target unchanged. */
+/** Returns the intended target of a misdirected call, or any other target unchanged. */
 export function withDetour(target: RequestTarget, known: KnownUpstreams): RequestTarget {
   if (target.kind !== 'upstream') return target;
   if (target.upstream === 'gemini' && target.path.startsWith(`${GOOGLE_ENDING}/`))
@@ -38,7 +38,7 @@ function toGoogle(target: UpstreamTarget, { providers }: KnownUpstreams): Reques
   return { ...plain, upstream: 'vertex', address: 'vertex', below: 'root' };
 }
 
-/** An address of OpenAI that the user set got these calls before, and keeps them. */
+/** If the user configured an OpenAI address, it already received these calls, so they are not redirected. */
 function toAzure(target: UpstreamTarget, { providers, upstreams }: KnownUpstreams): RequestTarget {
   const usual = providerOf(providers, 'openai')?.url?.origin;
   if (target.below !== 'base' || upstreams.get(target.address)?.origin !== usual) return target;

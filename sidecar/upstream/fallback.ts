@@ -10,12 +10,12 @@ import type {
 /** The statuses with which servers reject an unknown field. */
 export const UNKNOWN_FIELD: ReadonlySet<number> = new Set([400, 422]);
 
-/** What to send instead, and when. */
+/** The alternative request, and when to send it. */
 export type Fallback = {
   /** The statuses that reject the first form. */
   readonly statuses: ReadonlySet<number>;
   readonly request: OutgoingRequest;
-  /** Called if the upstream answers one of the forms with a status below 400. */
+  /** Called if the upstream responds to either form with a status below 400. */
   onAccepted(form: 'first' | 'second'): void;
 };
 

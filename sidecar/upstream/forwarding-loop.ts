@@ -7,7 +7,7 @@ import type { UpstreamTable } from './upstream-table.ts';
 /** A sidecar rejects a request with any other Host header. */
 const OWN_HOSTS = ['127.0.0.1', 'localhost', '[::1]'];
 
-/** Whether the URL is that of the sidecar at this port of this machine. */
+/** Whether the URL points to the local sidecar on this port. */
 export function isSidecarAt(url: URL | null, port: number): boolean {
   return url?.protocol === 'http:' && OWN_HOSTS.includes(url.hostname) && Number(url.port || 80) === port;
 }

@@ -13,16 +13,16 @@ import type { Upstream } from './upstream.ts';
 /** One API key. */
 export type HeldKey = {
   readonly key: string;
-  /** What the agent sends instead. */
+  /** The value that the agent sends in place of the key. */
   readonly placeholder: string;
-  /** The providers that read their key from its variable. */
+  /** The providers that use this key's environment variable. */
   readonly providers: readonly Provider[];
 };
 
 type BoundKey = HeldKey & {
-  /** Each is an origin and a path that ends in a slash. The key goes to the upstreams below them. */
+  /** URL prefixes, each an origin and a path ending in a slash. The key is sent to upstreams under them. */
   readonly prefixes: readonly string[];
-  /** True if the user has given its provider another address. */
+  /** True if the user configured a different address for the key's provider. */
   readonly isRedirected: boolean;
 };
 
@@ -100,7 +100,7 @@ function prefixOf({ origin, paths }: Upstream): string {
 }
 
 /**
- * The fixed origins at which only this provider can read a key. It leaves out a default address on plain HTTP, at which
+ * The fixed origins at which only this provider can read a key. It excludes a default address on plain HTTP, at which
  * any local process can listen, and a host on which each customer has a path.
  */
 export function ownOriginsOf({ url, catalog }: Provider): readonly string[] {

@@ -1,4 +1,4 @@
-// Converts between PEM certificates and Java's trust stores. Java reads no PEM file as its roots.
+// Converts between PEM certificates and Java's trust stores. Java cannot load trusted roots from a PEM file.
 
 const JKS_MAGIC = 0xfeed_feed;
 const JKS_VERSION = 2;
@@ -38,7 +38,10 @@ export function fromKeyStore(store: Buffer): string[] {
   return found;
 }
 
-/** 0 unless a certificate begins here: a sequence of a sequence, which begins with a version or a serial number. */
+/**
+ * The length of the certificate at this offset, or 0 if there is none. A certificate is a nested DER sequence that
+ * starts with a version or serial number.
+ */
 function certificateLengthAt(store: Buffer, at: number): number {
   const head = store.toString('hex', at, at + 12);
   if (!/^3082....30(?:82....|81..)(?:a0030201|02)/.test(head)) return 0;

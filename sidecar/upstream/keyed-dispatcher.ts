@@ -18,7 +18,7 @@ import { UnsentError } from './upstream-error.ts';
 
 type KeyPlaces = Pick<Service, 'keyHeaders' | 'keyParameter'>;
 
-/** What may precede a key in a header. */
+/** The optional authentication scheme before a key in a header. */
 const SCHEME = /^(?:[Bb]earer +)?$/;
 
 /** A request without the placeholder passes unchanged. */
@@ -49,7 +49,7 @@ export class KeyedDispatcher implements Dispatcher {
     const keyed = request.fields.map((text, at) =>
       this.#isPlaceholder(request.fields, at) ? text.slice(0, -this.#placeholder.length) + read.key : text,
     );
-    // The key could not be masked in a compressed response.
+    // Disable compression, because the key cannot be masked in a compressed response.
     const fields = [...withoutFields(keyed, ['accept-encoding']), 'accept-encoding', 'identity'];
     return this.#inner.dispatch({ ...request, fields }, new MaskedResponse(handler, read.key));
   }

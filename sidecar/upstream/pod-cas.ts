@@ -10,7 +10,7 @@ import { fromKeyStore } from './key-store.ts';
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** The bundles of Linux distributions have a few hundred KiB, and their folders some 300 entries. */
+/** Linux CA bundles are a few hundred KiB, and CA folders have about 300 entries. */
 const MAX_FILE_BYTES = 4 * 2 ** 20;
 const MAX_FILES = 2_000;
 

@@ -6,7 +6,7 @@ import type { Log } from '../../lib/runtime/log.ts';
 import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
 import { readTextFileSync } from '../../lib/runtime/text-file.ts';
 
-/** The key, or one sentence on why it is missing. The sentence never quotes the file's content. */
+/** The key, or a message that explains why it is missing. The message never quotes the file's content. */
 export type ReadKey =
   | { readonly kind: 'key'; readonly key: string }
   | { readonly kind: 'missing'; readonly problem: string };
@@ -23,7 +23,7 @@ export class ProviderKey {
   /** The problem that was logged last; '' while there is a key. */
   #problem = '';
 
-  /** `file` ends in SECRET/ENTRY. Logs a warning at once if it has no key. */
+  /** `file` ends in SECRET/ENTRY. Logs a warning immediately if it has no key. */
   constructor(provider: string, file: string, log: Pick<Log, 'warn'>) {
     this.#provider = provider;
     this.#file = file;

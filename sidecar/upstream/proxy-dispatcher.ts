@@ -1,5 +1,5 @@
 // A dispatcher that reaches an upstream through the proxy in the environment. It uses undici, which supports tunnels,
-// passwords and NO_PROXY. undici needs much memory, so it is loaded only here.
+// passwords and NO_PROXY. undici uses a lot of memory, so it is loaded only here.
 
 import {
   isInNetworks,
@@ -30,7 +30,7 @@ export function createProxyDispatcher(
     proxyTls: tls,
   };
   const loading = import('undici').then(({ EnvHttpProxyAgent, Pool }) => {
-    // The agent does not hand its own options to the connections to a proxy.
+    // undici's agent does not pass its options to proxy connections.
     const factory = (at: string | URL, options: object) =>
       new Pool(at, { ...options, maxHeaderSize: maxHeadBytes });
     return new EnvHttpProxyAgent({

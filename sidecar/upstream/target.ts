@@ -32,7 +32,7 @@ export type RequestTarget =
       readonly path: string;
       readonly below: keyof UpstreamPaths;
       readonly pathAndQuery: string;
-      /** The client named the upstream's own URL, through the forward proxy. It knows no path of the sidecar. */
+      /** Whether the client used the upstream's real URL through the forward proxy, rather than a sidecar path. */
       readonly isAbsolute?: boolean;
     }
   /** One of the sidecar's own endpoints. `path` is the part after the run and the agent, for example `/v1/limits`. */
@@ -42,7 +42,7 @@ export type RequestTarget =
       readonly run?: string | undefined;
       readonly path: string;
     }
-  /** One sentence for the caller. */
+  /** `problem` is a message for the caller. */
   | { readonly kind: 'invalid'; readonly problem: string };
 
 /** A request to an upstream. */
@@ -60,8 +60,8 @@ const READS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
  */
 const DISGUISED = /%(?:2[5def]|3\d|[46][1-9a-f]|5[0-9acf]|7[0-9aef]|[01][0-9a-f])/i;
 /**
- * The same for a path with an id, such as `qwen%2Fqwen3-8b`. It accepts encoded slashes, and percent signs that start
- * no second encoding.
+ * Like DISGUISED, for a path with an id, such as `qwen%2Fqwen3-8b`. It accepts encoded slashes, and percent signs that
+ * are not double encoding.
  */
 const DISGUISED_ID = /%(?:2[de]|25[0-9a-f]{2}|3\d|[46][1-9a-f]|5[0-9acf]|7[0-9aef]|[01][0-9a-f])/i;
 const PLAIN_PATH = /^\/[\x21-\x7e]*$/;
@@ -103,9 +103,7 @@ export function parseTarget(providers: Providers, method: string, url: string): 
   };
 }
 
-/**
- * Splits the run and the agent from the rest of the path. If they are invalid, returns one sentence about the problem.
- */
+/** Splits the run and the agent from the rest of the path. If they are invalid, returns an error message. */
 function callerOf(path: string): (Pick<OwnTarget, 'agent' | 'run'> & { readonly rest: string }) | string {
   const at = path.startsWith(RUN_PREFIX) ? endOfSegment(path, RUN_PREFIX.length) : 0;
   const run = at === 0 ? undefined : path.slice(RUN_PREFIX.length, at);
@@ -124,7 +122,8 @@ type UpstreamLocation = Pick<UpstreamTarget, 'upstream' | 'address' | 'path' | '
 };
 
 /**
- * Finds the upstream that the path names. Returns a sentence if the name is invalid, and undefined if there is none.
+ * Finds the upstream that the path names. Returns an error message if the name is invalid, and undefined if there is
+ * none.
  */
 function locationOf(
   providers: Providers,
@@ -139,7 +138,7 @@ function locationOf(
 }
 
 /**
- * Whether the path may contain an id: only in a read or deletion at a provider, or as an ARN of Bedrock. Tool and model
+ * Whether the path may contain an id: only in a read or deletion at a provider, or as a Bedrock ARN. Tool and model
  * calls are limited by their paths.
  */
 function hasId(providers: Providers, method: string, { address, path }: UpstreamLocation): boolean {
@@ -148,10 +147,10 @@ function hasId(providers: Providers, method: string, { address, path }: Upstream
   );
 }
 
-/** What follows the address of a provider in a path. */
+/** The part of a path after the provider's address. */
 type ProviderPath = { readonly address: string; readonly below: string; readonly isRead: boolean };
 
-/** Undefined if the path does not belong to the provider. */
+/** Resolves a path at a provider. Returns undefined if it does not belong to that provider. */
 function providerLocation(
   provider: ProviderAddress,
   { address, below, isRead }: ProviderPath,
@@ -176,7 +175,7 @@ function providerLocation(
   return { upstream, address, path, below: 'base', sent: path };
 }
 
-/** Every path belongs to such a provider, and is forwarded as the client wrote it. */
+/** Resolves a path for a provider that accepts any path. It is forwarded unchanged. */
 function looseLocation(
   names: Pick<UpstreamLocation, 'upstream' | 'address'>,
   { rootPaths }: LooseUrls,
@@ -186,7 +185,7 @@ function looseLocation(
   return { ...names, path: sent || '/', below: rootPaths.test(sent) ? 'root' : 'base', sent };
 }
 
-/** Parses `/NAME/...`. Returns a sentence if the name is invalid, and undefined if the path is empty. */
+/** Parses `/NAME/...`. Returns an error message if the name is invalid, and undefined if the path is empty. */
 function namedLocation(providers: Providers, below: string): UpstreamLocation | string | undefined {
   if (below === '') return undefined;
   const address = below.slice(1, endOfSegment(below, 1));

@@ -11,7 +11,7 @@ type Controller = Undici.DispatchController;
 type Headers = Record<string, string | string[] | undefined>;
 
 export class UndiciTransfer implements Transfer, Undici.DispatchHandler {
-  /** Undefined after the end. */
+  /** Cleared when the transfer ends. */
   #handler: ResponseHandler | undefined;
   #controller: Controller | undefined;
 
@@ -115,7 +115,7 @@ function toFields(headers: Headers): Fields {
   );
 }
 
-/** undici keeps a request until its response ends. This stream keeps no part that it has passed on. */
+/** undici retains a request until its response ends, so this stream releases each part once it is sent. */
 function toDraining(parts: Buffer[]): Readable {
   return new Readable({
     objectMode: true,

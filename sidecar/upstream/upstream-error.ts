@@ -18,14 +18,14 @@ const PROXY_LOGIN =
 
 const TOO_LARGE = `The headers of the upstream's answer are larger than ${MAX_HEAD_BYTES} bytes`;
 
-/** By code, what is wrong with an answer. undici has no option for the size of heads behind a SOCKS proxy. */
+/** Descriptions of invalid responses, by error code. undici has no header size option for SOCKS proxies. */
 const BROKEN: Readonly<Record<string, string>> = {
   MALFORMED_RESPONSE: 'The upstream answered with something that is no HTTP/1.1.',
   HEAD_TOO_LARGE: `${TOO_LARGE}.`,
   UND_ERR_HEADERS_OVERFLOW: `${TOO_LARGE}, or 16384 behind a SOCKS proxy.`,
 };
 
-/** By code, the errors that guarantee that nothing was sent. */
+/** Errors that guarantee that nothing was sent, by error code. */
 const UNREACHABLE: Readonly<Record<string, string>> = {
   ENOTFOUND: DNS,
   EAI_AGAIN: DNS,
@@ -49,7 +49,7 @@ const UNREACHABLE: Readonly<Record<string, string>> = {
 /** OpenSSL's other codes for a rejected certificate chain. */
 const BAD_CERTIFICATE = /^(?:\w*CERT\w*|INVALID_CA|INVALID_PURPOSE|PATH_LENGTH_EXCEEDED|UNSPECIFIED)$/;
 
-/** The sidecar has not sent the call. The message is one sentence for the caller. */
+/** An error for a call that was never sent. Its message is shown to the caller. */
 export class UnsentError extends Error {}
 
 /** The denial for an upstream error. The reason is UPSTREAM_UNREACHABLE only if the request was certainly not sent. */

@@ -27,11 +27,11 @@ import { createUpstream, type Upstream, type UpstreamOptions } from './upstream.
 /** The upstreams by name. `close` closes their connections. */
 export type UpstreamTable = {
   readonly upstreams: ReadonlyMap<string, Upstream>;
-  /** For a name that `upstreams` lacks. */
+  /** The fallback for names that are not in `upstreams`. */
   readonly catalog: CatalogUpstreams;
   /** The providers whose names no other upstream has taken. */
   readonly providers: readonly Provider[];
-  /** How they are reached. */
+  /** The connection options for the upstreams. */
   readonly options: UpstreamOptions;
   /** Set under `flyball run --hold-keys`. `upstreams` have their keys already. */
   readonly heldKeys?: HeldKeys;
@@ -65,7 +65,7 @@ export function openUpstreams(
     dispatchers.set(pool, upstream.dispatcher);
     upstreams.set(name, findingVersion(upstream));
   }
-  // A route to each of these hosts would get around the rules of a forward proxy.
+  // Routes to these hosts would bypass the forward proxy's rules.
   const catalog = new CatalogUpstreams(settings.forwardProxy ? [] : providers, options);
   for (const [address, file] of settings.providerKeys ?? [])
     giveKey(upstreams, providers, { address, file }, log);
@@ -102,7 +102,7 @@ export function withHeldKeys(
 /** Throws a Problem (INVALID) if the certificates cannot be read. */
 export function toUpstreamOptions(settings: SidecarSettings, log: Pick<Log, 'warn'>): UpstreamOptions {
   const egress = toEgress(settings, log);
-  // Node ignores such a file. It is only a warning, because earlier versions started with one.
+  // Node ignores a file without certificates. This is only a warning, because older versions accepted such files.
   if (egress.cas.some((text) => !/-----BEGIN [A-Z\d ]*CERTIFICATE-----/.test(text)))
     log.warn("--upstream-ca contains no PEM certificate, so it has no effect; name the CA's certificate", {
       file: settings.upstreamCa ?? '',
@@ -127,7 +127,7 @@ export function toEgress(settings: SidecarSettings, log: Pick<Log, 'warn'>): Egr
 }
 
 /**
- * A server with `nativePosts` answers OpenAI's paths without `/v1` too, but in another format. So the version is added
+ * A server with `nativePosts` serves OpenAI's paths without `/v1` too, but in another format. So the version is added
  * where the sidecar removes it from the client's path.
  */
 function withVersion(url: URL, { nativePosts, version }: Service, address: Provider | undefined): URL {
@@ -136,7 +136,7 @@ function withVersion(url: URL, { nativePosts, version }: Service, address: Provi
   return isNeeded ? new URL(base + version) : url;
 }
 
-/** Lets the URL of a model server on the user's own machines leave out `/v1`. */
+/** Allows the URL of a self-hosted model server to omit `/v1`. */
 function findingVersion(upstream: Upstream): Upstream {
   const { seller, service, paths, dispatcher } = upstream;
   if (seller?.billing !== 'time' || service.nativePosts !== undefined || paths.base !== paths.root)
@@ -145,7 +145,7 @@ function findingVersion(upstream: Upstream): Upstream {
 }
 
 /**
- * Reads the file of `--upstream-ca`, or throws a Problem (INVALID). Call it at the start: hosts and regions are opened
+ * Reads the file of `--upstream-ca`, or throws a Problem (INVALID). Call it at startup: hosts and regions are opened
  * during calls, when the file may be gone.
  */
 export function readUpstreamCas({ upstreamCa: caFile }: Pick<SidecarSettings, 'upstreamCa'>): string[] {
@@ -156,14 +156,14 @@ export function readUpstreamCas({ upstreamCa: caFile }: Pick<SidecarSettings, 'u
   }
 }
 
-/** `providers` are those of `known` that have their names. */
+/** `providers` are the entries of `known` whose names no other upstream has taken. */
 function serviceOf(
   { known, providers }: Readonly<Record<'known' | 'providers', readonly Provider[]>>,
   name: string,
   url: UpstreamUrl,
 ): Service {
   const named = providerOf(providers, name);
-  // The variable of an optional provider may name any host: its calls are read there too.
+  // An optional provider's variable may point to any host, and calls to that host are parsed too.
   const isOwn = url.api === undefined && named?.usedIfSet !== undefined;
   const problem = isOwn ? undefined : upstreamProblem(known, name, url);
   if (problem !== undefined) throw new Problem('INVALID', problem);
@@ -204,14 +204,14 @@ export function findProxy({ containers }: Pick<SidecarSettings, 'containers'>): 
 const OF_OPENAI = /^\/(?:chat|completions|embeddings|responses|models|audio|images)(?:[/?]|$)/;
 const NOT_FOUND: ReadonlySet<number> = new Set([404]);
 
-// Finds out whether a model server wants `/v1` before OpenAI's paths, if its URL has none. Ollama and vLLM do, but a
-// proxy in front of them may add it itself. So a path goes out as configured, and again with `/v1` if it is not found.
+// Detects whether a model server requires `/v1` before OpenAI's paths, if its URL has none. Ollama and vLLM do, but a
+// proxy in front of them may add it itself. So a path is sent as configured, and again with `/v1` if it is not found.
 
-/** The first request that succeeds decides for all later ones. */
+/** The first successful request determines the path form for all later ones. */
 class VersionDispatcher implements Dispatcher {
   readonly #inner: Dispatcher;
   readonly #base: string;
-  /** Undefined while it is not known. */
+  /** Whether the server requires `/v1`; undefined until detected. */
   #needsVersion: boolean | undefined;
 
   /** `base` is the path of the server's URL, without a trailing slash. */

@@ -27,17 +27,17 @@ export type Upstream = {
   readonly path: string;
   readonly paths: UpstreamPaths;
   readonly timeouts: Pick<UpstreamTimeouts, 'headersMs' | 'bodyMs'>;
-  /** The provider bills a surcharge for keeping calls in one region. */
+  /** Whether the provider bills a surcharge for keeping calls in one region. */
   readonly isRegional: boolean;
-  /** How its models are priced; undefined if by their names alone. Each upstream has its own object. */
+  /** The pricing for its models; undefined if they are priced by name only. Each upstream has its own object. */
   readonly seller?: Seller | undefined;
-  /** The upstream is a stand-in for a stdio server that the client runs. */
+  /** Whether the upstream is a stand-in for a stdio server that the client runs. */
   readonly isStdio: boolean;
   /** Set if the upstream is a stand-in for this one call, which the client runs (front-ends/http/reservation-routes.ts). */
   readonly declared?: CallFacts;
-  /** Set for a host of the forward proxy that serves models. It says why the cost of its calls cannot be read. */
+  /** Why the cost of calls cannot be metered. Set for a forward proxy host that serves models. */
   readonly whyUnmetered?: string | undefined;
-  /** Its configured name and URL, which may say which protocol it speaks. '' if a client has chosen them. */
+  /** The configured name and URL, which may hint at the protocol. '' if they were chosen by a client. */
   readonly description: string;
   readonly dispatcher: Dispatcher;
 };
@@ -46,7 +46,7 @@ export type Upstream = {
 export type UpstreamPaths = {
   /** The path of the base URL. */
   readonly base: string;
-  /** The same without the API version. */
+  /** The base path without the API version. */
   readonly root: string;
   /** The root of the server. */
   readonly origin: '';
@@ -60,13 +60,13 @@ export function isBelow(path: string, prefix: string): boolean {
 /** The timeouts of an upstream. If one is undefined, each call sets its own. */
 export type UpstreamTimeouts = {
   readonly connectMs: number;
-  /** From sending the request until the head of the response. */
+  /** Maximum time from sending the request to receiving the response headers. */
   readonly headersMs: number | undefined;
-  /** Between two chunks of the response. */
+  /** Maximum time between two response chunks. */
   readonly bodyMs: number | undefined;
 };
 
-/** What is needed to reach upstreams. */
+/** Options for connecting to upstreams. */
 export type UpstreamOptions = Egress & {
   readonly timeouts: UpstreamTimeouts;
   /** Resolves the upstream's name, unless a proxy does. By default the system's resolver. */
@@ -107,7 +107,7 @@ function catalogSellerAt(url: URL, service: Service): Seller | undefined {
 
 function createRegional(url: URL, { regions }: Service, options: UpstreamOptions): Dispatcher {
   if (regions?.globalOrigin !== url.origin) return createDispatcher(url, options);
-  // Fails now, and not in a call, if the URL of the proxy is invalid.
+  // Created eagerly, so that an invalid proxy URL fails at startup rather than during a call.
   const global = createDispatcher(url, options);
   return new RegionalDispatcher(regions.originOf, (at) =>
     at.origin === url.origin ? global : createDispatcher(at, options),
@@ -129,7 +129,7 @@ function createDispatcher(url: URL, { timeouts, cas, podCas, proxy, lookup }: Up
   return podCas !== undefined && mayUseTls ? new TrustingDispatcher(podCas, open) : open([]);
 }
 
-/** More than any provider has. It is bounded because callers choose the names. */
+/** Maximum number of regions, more than any provider has. A limit is needed because callers choose the names. */
 const MAX_REGIONS = 128;
 
 /** A dispatcher for a provider with a host in each region. The path of a request names the region. */

@@ -1,4 +1,4 @@
-// The frame of every view: header, notes on stale figures, the open agent, the open dialog and the last message.
+// The layout shared by all views: header, stale data warnings, agent panel, open dialog and latest message.
 
 import { useEffect } from 'preact/hooks';
 import type { Overview } from '../../core/page/page-api.ts';
@@ -17,7 +17,7 @@ import { Header } from './views/header.tsx';
 import { LimitsView } from './views/limits-view.tsx';
 import { counted, whole } from './words/amounts.ts';
 
-/** The whole page. It reads no data until the viewer is known, and keeps none from one viewer to the next. */
+/** The root component. It loads no data until the viewer is known, and discards all data when the viewer changes. */
 export function App() {
   const viewer = session.value;
   if (viewer?.mayRead === true) return <Figures key={viewer.name} />;
@@ -71,7 +71,7 @@ function Waiting({ problem }: { readonly problem: string }) {
   );
 }
 
-/** Why the figures may be wrong. */
+/** Shows warnings when the data may be inaccurate. */
 function Warnings({ overview, problem }: { readonly overview: Overview; readonly problem: string }) {
   const { connected, silent } = overview.sidecars;
   const warning = `${whole(silent)} of ${counted(connected + silent, 'sidecar')} not reporting: spend may be higher.`;

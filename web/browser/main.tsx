@@ -1,4 +1,4 @@
-// Starts the page.
+// Entry point of the web UI.
 
 import { render } from 'preact';
 import { App } from './app.tsx';

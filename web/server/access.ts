@@ -1,4 +1,4 @@
-// The port that authenticates viewers, and defines what they may see and do.
+// The interface that authenticates web UI users and determines their permissions.
 
 import type { IncomingMessage } from 'node:http';
 import type { SessionReply } from '../../core/page/page-api.ts';
@@ -7,24 +7,31 @@ import type { NamespaceScope } from '../../core/page/viewer-context.ts';
 export type { NamespaceScope };
 
 export type Viewer = {
-  /** The name that acts are recorded under. */
+  /** The name that actions are recorded under. */
   readonly name: string;
   readonly reads: NamespaceScope;
-  /** The namespaces in which buttons are shown. */
+  /** The namespaces in which the viewer may make changes. */
   readonly acts: NamespaceScope;
 };
 
-/** The status to answer with, and a sentence that names the fix. */
+/** The HTTP status to respond with, and a message that includes the fix. */
 export type AccessDenial = { readonly status: 401 | 403 | 429 | 503; readonly detail: string };
 
 export interface PageAccess {
   readonly proof: SessionReply['proof'];
-  /** Authenticates a read request. Never rejects. */
+  /**
+   * Authenticates a read request. Never rejects.
+   *
+   * @example
+   * const viewer = await access.viewer(request);
+   * if ('status' in viewer) response.writeHead(viewer.status).end(viewer.detail);
+   */
   viewer(request: IncomingMessage): Promise<Viewer | AccessDenial>;
-  /** Authenticates a request that changes something, which may need more proof. */
+  /** Authenticates a write request, which may require additional credentials. */
   actor(request: IncomingMessage): Promise<Viewer | AccessDenial>;
   /**
-   * Present if users sign in. Returns the `Set-Cookie` value for this token; without a token, the value that signs out.
+   * Defined if sign-in is supported. Returns the `Set-Cookie` value for this token; without a token, the value that
+   * signs out.
    */
   signIn?(request: IncomingMessage, token: string | undefined): Promise<string | AccessDenial>;
 }

@@ -1,14 +1,14 @@
-// The context and conflict error that all actions of the page share.
+// The context and conflict error shared by all web UI actions.
 
 import { describeTime, fromAuthor } from '../../core/page/sentences.ts';
 import type { ViewerContext } from '../../core/page/viewer-context.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { PageSource } from './page-source.ts';
 
-/** `by` is the viewer's name as acts record it. */
+/** The context of an action. `by` is the viewer's name as recorded in the history. */
 export type Acting = { readonly source: PageSource; readonly context: ViewerContext; readonly by: string };
 
-/** "ben was first, and allowed it at 13:40." */
+/** Builds the conflict error for when another user acted first: "ben already allowed it at 13:40." */
 export function toLate({ context }: Acting, by: string, did: string, atMs: number): Problem {
   return new Problem(
     'CONFLICT',

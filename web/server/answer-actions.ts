@@ -1,5 +1,5 @@
-// Answers approval requests from the page, one or all of a line. The first answer counts. Failures reject with a
-// Problem.
+// Approves or denies requests from the web UI, individually or for an entire row. The first verdict wins. Failures
+// reject with a Problem.
 
 import type { Approval } from '../../core/approvals/approval.ts';
 import type { AnswerOutcome } from '../../core/approvals/approval-list.ts';
@@ -44,7 +44,7 @@ function toReply(acting: Acting, outcomes: readonly AnswerOutcome[], allow: bool
   const others =
     done.length < outcomes.length ? ` ${outcomes.length - done.length} could not be answered any more.` : '';
   const recipient = done.length === 1 ? first.agent : `${done.length} requests`;
-  // No undo: a denied request cannot be reopened, and an approved tool call starts at once.
+  // No undo: a denied request cannot be reopened, and an approved tool call starts immediately.
   if (!allow || first.budget === undefined)
     return { message: `${allow ? 'Allowed the call of' : 'Denied'} ${recipient}.${others}`, undo: null };
   const sum = done.reduce((all, { budget }) => all + (budget?.amount ?? 0), 0);
@@ -54,7 +54,7 @@ function toReply(acting: Acting, outcomes: readonly AnswerOutcome[], allow: bool
   };
 }
 
-/** Takes back what is unspent of the amounts that these answers gave. */
+/** Reverts the unspent part of the top-ups granted by these approvals. */
 export async function undoAnswers(acting: Acting, ids: readonly string[]): Promise<ActionReply> {
   const wanted = new Set(ids);
   const gifts = (await acting.source.acts()).answers

@@ -1,4 +1,4 @@
-// Adds extra amounts to budgets from the page, and takes them back. Failures reject with a Problem.
+// Adds and reverts budget top-ups from the web UI. Failures reject with a Problem.
 
 import { randomBytes } from 'node:crypto';
 import { type BudgetChange, type BudgetFailure, isDone } from '../../core/budgets/budget-action.ts';
@@ -29,10 +29,10 @@ const FAILURES: Readonly<Record<BudgetFailure, readonly [ProblemCode, string]>> 
   ],
 };
 
-/** An extra amount that was added, by the id of its action. */
+/** An applied top-up, identified by its action id. */
 export type AddedAmount = { readonly id: string; readonly bucket: BucketName };
 
-/** Adds an extra amount for this period. `limit` is undefined if the viewer sees no limit with the requested id. */
+/** Adds a top-up for the current period. `limit` is undefined if the viewer sees no limit with the requested id. */
 export async function allowMore(
   acting: Acting,
   limit: ShownLimit | undefined,
@@ -56,7 +56,7 @@ export async function allowMore(
   return { message, undo: toUndoToken({ of: 'extra', id, bucket }) };
 }
 
-/** Takes back the unspent part of each amount. All must have the same unit. */
+/** Reverts the unspent part of each top-up. All must have the same unit. */
 export async function takeBack(acting: Acting, gifts: readonly AddedAmount[]): Promise<ActionReply> {
   const rules = gifts.map(({ bucket }) => partsOfRule(bucket.ruleId));
   for (const { namespace } of rules) checkRight(acting.context.acts, namespace);

@@ -1,4 +1,4 @@
-// Reads the limits of this process for the web UI, and samples its budgets in between, so that the first viewer
+// Reads the limits of this process for the web UI, and samples its budgets in the background, so that the first viewer
 // already gets a forecast.
 
 import { walkBudgets } from '../../core/notices/budget-keys.ts';
@@ -8,7 +8,10 @@ import { type LimitsSource, MostUsedKeys } from '../../core/view/limit-view.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { inSteps } from '../../lib/runtime/in-steps.ts';
 
-/** With hundreds of thousands of keys, samples are rarer, so that they take about a hundredth of the time. */
+/**
+ * The ratio of idle time to sampling time. Keeps sampling at about 1 % of the time, even with hundreds of thousands of
+ * keys.
+ */
 const REST_PER_WORK = 99;
 const MAX_REST_MS = 30_000;
 

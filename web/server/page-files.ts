@@ -1,4 +1,4 @@
-// The files that a browser loads: those of dist/dashboard, and no other.
+// Serves the web UI's static files, only from dist/dashboard.
 
 import { readFile } from 'node:fs/promises';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -16,8 +16,8 @@ const FILES: ReadonlyMap<string, readonly [name: string, type: string]> = new Ma
 const FOLDERS = ['../../dashboard/', '../dashboard/', '../../dist/dashboard/'];
 
 /**
- * `moduleUrl` is that of the running code. The returned function gives undefined for an unknown path, and rejects if
- * the page was not built.
+ * `moduleUrl` is the URL of the running module. The returned function resolves to undefined for an unknown path, and
+ * rejects if the web UI has not been built.
  */
 export function createPageFiles(moduleUrl: string): (path: string) => Promise<PageReply> | undefined {
   const kept = new AsyncCache<PageReply>(FILES.size);

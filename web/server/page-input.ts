@@ -1,4 +1,4 @@
-// Parses requests to the page. Each function throws a Problem (INVALID) that names the field and what it must be.
+// Parses web UI requests. Each function throws a Problem (INVALID) that names the field and the expected format.
 
 import { createHash } from 'node:crypto';
 import { MAX_ID_LENGTH } from '../../core/call/call.ts';
@@ -22,7 +22,7 @@ const LATEST_MS = Date.UTC(9999, 0);
 /** Throws FORBIDDEN for a namespace that the viewer may not read. */
 export function parseContext({ reads, acts }: Viewer, query: URLSearchParams, wallMs: number): ViewerContext {
   const [namespace, timeZone] = [query.get('namespace') || undefined, query.get('timeZone') || 'UTC'];
-  // Temporal also takes offsets and whole timestamps, with days that begin at any minute.
+  // Temporal also accepts offsets and full timestamps, which would let a day start at any minute.
   if (!/^[A-Za-z][\w/+-]{0,63}$/.test(timeZone) || !isTimeZone(timeZone))
     throw invalid('timeZone', 'the name of a time zone, such as Europe/Berlin');
   if (namespace !== undefined && !reaches(reads, namespace))

@@ -1,4 +1,4 @@
-// The responses of the page's server, and how they are sent.
+// Builds and sends the web UI server's responses.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ProblemReply } from '../../core/page/page-api.ts';
@@ -39,14 +39,14 @@ export function withTag(reply: PageReply, content = reply.body): PageReply {
   return { ...reply, headers: { ...reply.headers, ...headers } };
 }
 
-/** The ETag leaves out `at`, the server's time: the page counts on from the time that it already has. */
+/** The ETag excludes the server timestamp `at`, because the browser advances the timestamp it already has. */
 export function toViewReply(view: object): PageReply {
   return withTag(toJsonReply(view), JSON.stringify({ ...view, at: undefined }));
 }
 
 export function sendReply(request: IncomingMessage, response: ServerResponse, reply: PageReply): void {
   const { etag } = reply.headers;
-  // A proxy that compresses makes the tag weak.
+  // A compressing proxy turns the ETag into a weak one.
   const isKnown = etag !== undefined && request.headers['if-none-match']?.includes(etag) === true;
   const length = isKnown ? {} : { 'content-length': Buffer.byteLength(reply.body) };
   response.writeHead(isKnown ? 304 : reply.status, { ...HEADERS, ...reply.headers, ...length });

@@ -1,4 +1,4 @@
-// The routes under /v1/page/. Each authenticates the viewer, then reads or acts within the viewer's rights.
+// The routes under /v1/page/. Each authenticates the viewer, then enforces the viewer's permissions.
 
 import type { IncomingMessage } from 'node:http';
 import { isMap } from '../../core/common/plain-value.ts';
@@ -58,7 +58,7 @@ export class PageRoutes {
   readonly #parts: RouteParts;
   readonly #views: PageViews;
   readonly #replies = new AsyncCache<PageReply>(MAX_KEPT_BYTES, ({ body }) => body.length + 20_000);
-  /** Acts run one after the other, so that each sees the result of the one before. */
+  /** Actions are serialized, so that each sees the result of the previous one. */
   #lastAct: Promise<unknown> = Promise.resolve();
 
   constructor(parts: RouteParts) {
@@ -110,7 +110,7 @@ export class PageRoutes {
     const { access } = this.#parts;
     const viewer = await access.viewer(request);
     if ('status' in viewer && viewer.status !== 401) {
-      // Sign the user out: a sign-in without rights would keep them from reaching the sign-in form.
+      // Sign the user out: a session without permissions would keep them from reaching the sign-in form.
       const cookie = viewer.status === 403 ? await access.signIn?.(request, undefined) : undefined;
       return toProblemReply(viewer, typeof cookie === 'string' ? { 'set-cookie': cookie } : {});
     }
@@ -156,11 +156,12 @@ async function undo(acting: Acting, body: Body): Promise<ActionReply> {
   return { ...(await undoStop(acting, token)), undo: null };
 }
 
-// CSRF protection: a request that changes something must come from the page itself. Another site can make a browser
-// send one, with its cookies.
+// CSRF protection: a write request must come from the web UI itself. Another site can make a browser send one, with its
+// cookies.
 
 /**
- * Throws a Problem (FORBIDDEN) if a browser reports that another origin sent the request. Programs send neither header.
+ * Throws a Problem (FORBIDDEN) if a browser reports that another origin sent the request. Non-browser clients send
+ * neither header.
  */
 function checkOrigin({ headers }: IncomingMessage): void {
   const { origin, 'sec-fetch-site': site } = headers;
@@ -183,7 +184,7 @@ async function readBody(request: IncomingMessage): Promise<Body> {
     const data: unknown = JSON.parse(text);
     if (isMap(data)) return data;
   } catch {
-    // Its message would quote the body.
+    // Discard the parse error, whose message would quote the body.
   }
   throw new Problem('INVALID', 'The body must be a JSON object.');
 }

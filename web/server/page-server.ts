@@ -1,4 +1,4 @@
-// Serves the page and its data on a port of its own.
+// Serves the web UI and its API on a dedicated port.
 
 import type { IncomingMessage } from 'node:http';
 import type { Clock } from '../../lib/runtime/clock.ts';
@@ -30,11 +30,13 @@ export type PageServerOptions = {
 
 export interface PageServer {
   readonly port: number;
-  /** Never rejects, never hangs. */
+  /** Shuts down the server. Never rejects or hangs. */
   close(graceMs: number): Promise<void>;
 }
 
-/** Listens before it resolves. Rejects with a Problem (UNAVAILABLE) when the address is taken or not ours. */
+/**
+ * Resolves once the server is listening. Rejects with a Problem (UNAVAILABLE) if the address is in use or not local.
+ */
 export async function createPageServer(options: PageServerOptions): Promise<PageServer> {
   const { host, log } = options;
   const [routes, files] = [new PageRoutes(options), createPageFiles(import.meta.url)];

@@ -1,10 +1,17 @@
-// The port through which the page reads state and acts. It is the same for one process and for a control plane.
+// The interface through which the web UI reads state and performs actions, for both a standalone process and a control
+// plane.
 
 import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { ActionHistory, PageState } from '../../core/page/page-source.ts';
 import type { Admin } from '../../lib/admin/admin.ts';
 
-/** Checks no rights; the page does that. Each method rejects with a Problem if its store is unavailable. */
+/**
+ * The backend of the web UI. It does not check permissions; the web UI server does.
+ *
+ * @throws Problem from any method if its store is unavailable.
+ * @example
+ * const [state, actions] = await Promise.all([source.state(), source.acts()]);
+ */
 export interface PageSource extends Pick<Admin, 'stop' | 'answer' | 'findBudgets' | 'changeBudget'> {
   readonly history: HistoryReader;
   state(): Promise<PageState>;

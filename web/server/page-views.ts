@@ -1,4 +1,4 @@
-// Builds the page's views from its source. Shared data is read at most once a second, however many pages are open.
+// Builds the web UI's views from its source. Shared data is read at most once a second, however many tabs are open.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { toActionRows } from '../../core/page/activity.ts';
@@ -28,10 +28,10 @@ import { keyOfReach, SpendReader } from './spend-reader.ts';
 const REUSE_MS = 1_000;
 const MAX_NAMESPACES = 200;
 
-/** Every time zone offset is a multiple of this, so no day ends within such a quarter hour. */
+/** Every time zone offset is a multiple of this, so day boundaries always fall on a quarter hour. */
 const QUARTER_MS = 15 * 60_000;
 
-/** With more agents than this a day has so many rows that it is summed only every ten seconds. */
+/** Above this number of agents, daily totals are expensive enough that they are recomputed only every ten seconds. */
 const MANY_AGENTS = 1_000;
 
 /** Accepts cached results that are younger than this many seconds. */
@@ -45,7 +45,7 @@ export function keyOfContext({ reads, acts, shown, timeZone }: ViewerContext): s
   return [...[reads, acts, shown].map(keyOfReach), timeZone].join('\n');
 }
 
-/** Methods reject with a Problem. */
+/** Builds and caches views. Methods reject with a Problem on failure. */
 export class PageViews {
   readonly #source: PageSource;
   readonly #clock: Clock;

@@ -1,5 +1,5 @@
-// Reads the usage history for the page. A span is summed again only if its revision has changed. It yields to the event
-// loop between steps, so that calls are not delayed.
+// Reads the usage history for the web UI. The totals for a time span are recomputed only if its revision has changed.
+// It yields to the event loop between steps, so that calls are not delayed.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { HOUR_MS, sumAmounts, type UsageAmounts } from '../../core/history/hour-sum.ts';
@@ -21,16 +21,16 @@ import type { NamespaceScope } from '../../core/page/viewer-context.ts';
 import { AsyncCache, type Freshness } from './async-cache.ts';
 import { toId } from './page-input.ts';
 
-/** The most rows in each cache. A cached result weighs OVERHEAD more than its rows. */
+/** The maximum number of rows per cache. Each entry counts as its row count plus OVERHEAD. */
 const MAX_ROWS = 200_000;
 const OVERHEAD = 20;
 
-/** Which sums to read. With `agent`: only those of agents with that name. */
+/** Selects the totals to read. If `agent` is set, only agents with that name are included. */
 export type Selection = { readonly reach: NamespaceScope; readonly agent?: string };
 
 type SpendQuery = Selection & Pick<HistoryQuery, 'by'>;
 
-/** Methods reject as the history does. */
+/** Reads and caches spend totals. Methods propagate errors from the history reader. */
 export class SpendReader {
   readonly #history: HistoryReader;
   readonly #freshness: () => Freshness | undefined;
@@ -39,13 +39,13 @@ export class SpendReader {
   readonly #past = new AsyncCache<Map<string, PastSpend>>(MAX_ROWS / 2, ({ size }) => size + OVERHEAD);
   readonly #tallies = new AsyncCache<Map<string, Tally>>(MAX_ROWS / 2, ({ size }) => size + OVERHEAD);
 
-  /** `freshness` gives the age that sums may have; undefined if they must be current. */
+  /** `freshness` returns how stale cached totals may be, or undefined if they must be current. */
   constructor(history: HistoryReader, freshness: () => Freshness | undefined) {
     this.#freshness = freshness;
     this.#history = history;
   }
 
-  /** Spent on each past day, and in each hour of today up to `wallMs`. */
+  /** Returns the spend for each past day, and for each hour of today up to `wallMs`. */
   async totals(reach: NamespaceScope, { past, today }: Days, wallMs: number) {
     const [ofToday = 0, ...revisions] = await this.#revisionsOf([today, ...past]);
     const days = past.map((day, at) => this.#query({ reach, by: [] }, day, revisions[at]));
@@ -62,7 +62,7 @@ export class SpendReader {
     return { past: ofDays.map(([row]) => row?.spendMicros ?? 0), hours, guessed };
   }
 
-  /** Each name that has used anything in the month or in the last 14 days, by `toPlace`. */
+  /** Returns totals for each name with usage this month or in the last 14 days, keyed by `toPlace`. */
   async tallies(selection: Selection, grouping: Grouping, days: Days): Promise<ReadonlyMap<string, Tally>> {
     const question: SpendQuery = {
       ...selection,
@@ -115,7 +115,10 @@ export class SpendReader {
   }
 }
 
-/** A cache key for a set of namespaces. It is short however many they are, because thousands of keys are kept. */
+/**
+ * A cache key for a set of namespaces. It stays short regardless of the size of the set, because thousands of keys are
+ * kept.
+ */
 export function keyOfReach(reach: NamespaceScope): string {
   return reach === 'all' ? reach : toId(JSON.stringify([...reach].sort()));
 }

@@ -1,4 +1,4 @@
-// Stops and resumes agents from the page, and undoes either. Failures reject with a Problem.
+// Stops and resumes agents from the web UI, and undoes either. Failures reject with a Problem.
 
 import { idOfTarget, namespaceOfStop } from '../../core/page/causes.ts';
 import type { ActionReply } from '../../core/page/page-api.ts';
@@ -26,7 +26,7 @@ export async function stop(acting: Acting, wanted: Omit<Stop, 'by'>): Promise<Ac
   return { message: `Stopped ${describeTarget(action.target)}.`, undo };
 }
 
-/** Lifts a stop. With `second`: only if the stop was made in that second. */
+/** Lifts a stop. If `second` is set, the stop must have been created in that second. */
 export async function resume(acting: Acting, id: string, second?: number): Promise<ActionReply> {
   const { source, context, by } = acting;
   const found = (await activeStops(acting)).find(({ target }) => idOfTarget(target, context) === id);
@@ -42,7 +42,7 @@ export async function resume(acting: Acting, id: string, second?: number): Promi
   return { message: `Resumed ${describeTarget(target)}.`, undo };
 }
 
-/** Undoes a stop or a resume. A lifted stop is restored with its end and its reason. */
+/** Undoes a stop or a resume. A lifted stop is restored with its original expiry and reason. */
 export async function undoStop(acting: Acting, { of, id, second }: UndoToken & { of: 'stop' | 'resume' }) {
   if (of === 'stop') return resume(acting, id, second);
   const lifted = (await actsOn(acting, id)).findLast(
@@ -54,7 +54,7 @@ export async function undoStop(acting: Acting, { of, id, second }: UndoToken & {
   return stop(acting, { target, untilMs, reason });
 }
 
-/** The visible active stops, except those of policies. */
+/** Returns the active stops visible to the viewer, excluding stops defined in policies. */
 async function activeStops({ source, context }: Acting): Promise<StopAction[]> {
   return activeAt((await source.state()).stops, context.wallMs).filter(
     (each): each is StopAction => 'kind' in each && sees(context, namespaceOfStop(each)),

@@ -1,5 +1,5 @@
-// The token that undoes an action. It grants no right: its sender needs the right for the undo itself. Any replica can
-// read it.
+// The token that undoes an action. It grants no permissions: the sender must be authorized to perform the undo itself.
+// Any replica can read it.
 
 import { ACTION_ID } from '../../core/budgets/budget-action.ts';
 import { parseBucketName } from '../../core/budgets/budget-name.ts';
@@ -17,7 +17,7 @@ export function toUndoToken(undo: UndoToken): string {
   return Buffer.from(JSON.stringify(undo)).toString('base64url');
 }
 
-/** Throws a Problem (INVALID). */
+/** Parses an undo token. Throws a Problem (INVALID) if it is malformed. */
 export function parseUndoToken(token: unknown): UndoToken {
   const data = decode(token);
   const { of, id, second, ids } = data;

@@ -8,7 +8,7 @@ import { type Deployment, type Gateway, INSTANCES, type Instance, type Site } fr
 import { newPort } from '../ports.ts';
 import { type Command, outputOf } from '../program.ts';
 
-/** What each promises is in docs/project/performance.md#simulations. */
+/** Their guarantees are documented in docs/project/performance.md#simulations. */
 export const FLYBALLS: readonly Gateway[] = [
   { id: 'flyball', name: 'Flyball', promisedCalls: 3.5, versions, deploy: (site) => deploy(site, 'Learned') },
   {

@@ -1,4 +1,4 @@
-// Finds the settings on this machine with which an agent's calls would bypass the sidecar. No program is started.
+// Finds local settings that would make an agent bypass the sidecar. Does not execute any program.
 
 import { join } from 'node:path';
 import { readText } from '../../command/local-files.ts';

@@ -1,4 +1,5 @@
-// `flyball doctor`: finds what would keep `flyball run` from governing an agent on this machine, and prints the fixes.
+// `flyball doctor`: finds problems that would prevent `flyball run` from governing an agent on this machine, and prints
+// the fixes.
 
 import { existsSync } from 'node:fs';
 import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
@@ -23,7 +24,7 @@ import { findService } from './service.ts';
 
 const CHECKS = [...FILE_CHECKS, ...SERVER_CHECKS, ...ENVIRONMENT_CHECKS, ...CLIENT_CHECKS];
 
-/** Where `flyball init` writes. */
+/** The default output folder of `flyball init`. */
 const USUAL_POLICIES = 'policies/';
 
 const { policies, labels, namespace, namespaceLabels, state, port, healthPort } = SIDECAR_SETTINGS;
@@ -83,7 +84,7 @@ export const doctor: Command<typeof TABLE> = reportingProblems({
     if (problem !== undefined) throw new Problem('INVALID', problem);
     const laptop = await look(invocation);
     const found = [];
-    // One after the other: two checks must not try the same port at once.
+    // Run sequentially, so that two checks never probe the same port concurrently.
     for (const { name, severity, find } of CHECKS)
       found.push(...(await find(laptop)).map((finding) => ({ check: name, severity, ...finding })));
     return reportFindings(causesFirst(found), { json: settings.json, checks: CHECKS.length }, terminal);

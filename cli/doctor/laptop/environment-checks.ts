@@ -1,4 +1,5 @@
-// Checks of the way to the providers: base URLs, proxies and CAs. A URL may hold a password, so only hosts are shown.
+// Checks provider connectivity settings: base URLs, proxies and CAs. URLs may contain passwords, so only hosts are
+// printed.
 
 import { X509Certificate } from 'node:crypto';
 import { THIS_MACHINE } from '../../../lib/admin/view-client.ts';
@@ -13,7 +14,10 @@ import { fromMessage, type Laptop, type LaptopCheck } from './laptop.ts';
 
 const PROXIES = ['https_proxy', 'HTTPS_PROXY', 'http_proxy', 'HTTP_PROXY'];
 
-/** Python and curl read these. Flyball makes the connection in their place, and does so only if it captures. */
+/**
+ * CA variables read by Python and curl. Flyball connects on their behalf, but reads these variables only when capture
+ * is enabled.
+ */
 const CAS_OF_OTHERS = ['SSL_CERT_FILE', 'REQUESTS_CA_BUNDLE', 'CURL_CA_BUNDLE'];
 
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
@@ -49,7 +53,7 @@ export const ENVIRONMENT_CHECKS: readonly LaptopCheck[] = [
   { name: 'ca-doubtful', severity: 'risk', find: findDoubtfulCas },
 ];
 
-/** The upstreams that the environment or a flag names, or whose provider has a key in the environment. */
+/** The upstreams configured by the environment or a flag, or whose provider has a key in the environment. */
 export function usedUpstreams({ env, settings }: Laptop): Map<string, URL> {
   const own = ownUpstreams(env);
   const used = overriddenProviders(env, settings.upstreams).flatMap(({ name, baseUrlVariables }) => {
@@ -60,7 +64,7 @@ export function usedUpstreams({ env, settings }: Laptop): Map<string, URL> {
   return new Map([...used, ...(settings.upstreams ?? [])]);
 }
 
-/** The certificates of a PEM file; none if it cannot be read or one is damaged. */
+/** Returns the certificates in a PEM file, or an empty list if the file is unreadable or any certificate is corrupt. */
 export function readCertificates(file: string | undefined): X509Certificate[] {
   try {
     const blocks = file ? readTextFileSync(file).match(PEM) : undefined;
@@ -86,7 +90,7 @@ function findDoubtfulUrls(laptop: Laptop): CheckFinding[] {
 }
 
 function findUngoverned({ env, settings }: Laptop): CheckFinding[] {
-  // An invalid base URL is a finding of its own, and ends the run before these warnings.
+  // An invalid base URL is reported separately, and makes `run` exit before it prints these warnings.
   if (ownUpstreams(env).kind === 'invalid') return [];
   const lines =
     describeUnclearProviders(env, settings.upstreams, captureOf(env)).match(/(?<=^flyball: warning: ).+/gm) ??

@@ -19,7 +19,9 @@ import type { CheckFinding } from '../check.ts';
 import { fromMessage, type Laptop, type LaptopCheck } from './laptop.ts';
 
 const DAY_MS = 86_400_000;
-/** Models come out every few weeks. A table of one's own changes with a contract. */
+/**
+ * List prices go stale quickly because new models ship every few weeks. A custom table changes only with a contract.
+ */
 const OLD_LIST_DAYS = 14;
 const OLD_TABLE_DAYS = 90;
 const LOW_DISK_BYTES = 64 * 2 ** 20;
@@ -94,7 +96,7 @@ export const FILE_CHECKS: readonly LaptopCheck[] = [
   { name: 'stop-active', severity: 'risk', find: findStops },
 ];
 
-/** Where `run` saves use; undefined if nowhere. */
+/** Returns the folder where `run` saves usage, or undefined if usage is not saved. */
 export function stateFolderOf({ settings, env }: Pick<Laptop, 'settings' | 'env'>): string | undefined {
   return settings.state === NO_STATE ? undefined : (settings.state ?? userStateFolder(env));
 }

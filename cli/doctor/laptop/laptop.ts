@@ -1,10 +1,10 @@
-// What the checks of `flyball doctor` read.
+// The inputs to the `flyball doctor` checks.
 
 import type { PolicyLoad } from '../../../core/policy/policy-source.ts';
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import type { CheckFinding } from '../check.ts';
 
-/** The settings of `flyball run` that the doctor takes too. */
+/** The settings of `flyball run` that the doctor also accepts. */
 export type LaptopSettings = Pick<
   SidecarSettings,
   | 'policies'
@@ -19,31 +19,31 @@ export type LaptopSettings = Pick<
   | 'prices'
 >;
 
-/** This machine as a `flyball run` in the current directory would find it. */
+/** The local environment as seen by a `flyball run` started in the current directory. */
 export type Laptop = {
   readonly settings: LaptopSettings;
   readonly env: NodeJS.ProcessEnv;
   readonly version: string;
-  /** Undefined if there are none. */
+  /** The policy paths and their load result, or undefined if there are no policies. */
   readonly policies: { readonly paths: readonly string[]; readonly load: PolicyLoad } | undefined;
-  /** Why the state folder hangs. Nothing in it may be touched then. */
+  /** An error message if access to the state folder hangs. If set, checks must not access the folder. */
   readonly hang: string | undefined;
   /** The server that `run` would join. */
   readonly join: URL | undefined;
   /** Whether other hosts may be contacted. */
   readonly mayConnect: boolean;
-  /** The problems of joining that server. */
+  /** Tries to join the server and returns any problems. */
   tryJoin(server: URL): Promise<readonly string[]>;
 };
 
-/** Like a check of a cluster, but it looks for itself. It changes nothing, and never rejects. */
+/** A local check. Unlike a cluster check, it gathers its own data. It is read-only and never rejects. */
 export type LaptopCheck = {
   readonly name: string;
   readonly severity: 'mistake' | 'risk';
   find(laptop: Laptop): readonly CheckFinding[] | Promise<readonly CheckFinding[]>;
 };
 
-/** A finding from one of Flyball's own messages, whose last clause is the fix. `otherwise` is for one without. */
+/** Converts a Flyball error message to a finding, using its last clause as the fix. `otherwise` is the fallback fix. */
 export function fromMessage(where: string, message: string, otherwise: string): CheckFinding {
   const [, problem = message, fix = otherwise] =
     /^(.+?); (.+)$/.exec(message) ?? /^(.+): (.+)$/.exec(message) ?? [];

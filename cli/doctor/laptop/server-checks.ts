@@ -90,7 +90,7 @@ async function examine({ origin, name, pid }: LocalSidecar, { version }: Laptop)
 }
 
 async function findUnreachable(laptop: Laptop): Promise<CheckFinding[]> {
-  // A joined server makes these connections itself.
+  // With --join, the server connects to the upstreams instead.
   if (!laptop.mayConnect || laptop.join !== undefined) return [];
   const found = [...usedUpstreams(laptop)].map(async ([name, url]) => {
     const code = await reach(url, laptop).catch((error: NodeJS.ErrnoException) => String(error.code));
@@ -100,7 +100,10 @@ async function findUnreachable(laptop: Laptop): Promise<CheckFinding[]> {
   return (await Promise.all(found)).flat();
 }
 
-/** Sends HEAD without a key. Resolves to a code if a proxy wants a password, and rejects if nothing answers. */
+/**
+ * Sends a HEAD request without an API key. Resolves to an error code if the proxy requires authentication, and rejects
+ * if there is no response.
+ */
 async function reach(url: URL, { env, settings }: Laptop): Promise<string | undefined> {
   const egress = { cas: readCertificates(settings.upstreamCa).map(String), proxy: proxyFromEnv(env) };
   const options = { method: 'HEAD', isProxyOnly: true, signal: AbortSignal.timeout(CONNECT_MS) };

@@ -8,9 +8,9 @@ import { findOuterSidecars } from '../../serve/outer-sidecars.ts';
 import { SERVE_NAME } from '../../serve/shared-state.ts';
 
 type Service = {
-  /** Its address. If the service of the recipe is down, this is where it should be. */
+  /** The service's address, or its expected address if the recipe's service is down. */
   readonly origin: URL;
-  /** Where the recipe puts its policies, or undefined for another service. */
+  /** The policy path used by the recipe, or undefined for any other service. */
   readonly policies: string | undefined;
 };
 

@@ -38,15 +38,18 @@ export type Restart = PodGroup & { readonly way: 'rollout' | 'delete' };
 export type RemovalPlan = {
   /** Each namespace with the keys of the labels to remove. */
   readonly namespaces: readonly { readonly name: string; readonly labels: readonly string[] }[];
-  /** Their names. They are deleted before the restarts, so that pods with their own inject label get no sidecar. */
+  /**
+   * Names of the webhook configurations. They are deleted before the restarts, so that pods with their own inject label
+   * are not injected again.
+   */
   readonly webhookConfigurations: readonly string[];
   readonly restarts: readonly Restart[];
-  /** Pods that keep their sidecar. `why`: the cause, and the fix. */
+  /** Pods that keep their sidecar. `why` gives the cause and the fix. */
   readonly kept: readonly (PodGroup & { readonly why: string })[];
   readonly policies: readonly Resource[];
   /**
-   * Undefined if nothing is installed. `release` is undefined if Helm did not install it, or if Flux would install it
-   * again.
+   * The installation to remove, if any. `release` is undefined if Helm did not install it, or if Flux would reinstall
+   * it.
    */
   readonly installation: { readonly namespace: string; readonly release: string | undefined } | undefined;
 };

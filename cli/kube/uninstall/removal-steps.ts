@@ -1,4 +1,5 @@
-// Converts a removal plan to steps, each with a description and an action. So a dry run shows exactly what a run does.
+// Converts a removal plan to steps, each with a description and an action, so that a dry run shows exactly what a real
+// run does.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { mapOf } from '../../../core/common/plain-value.ts';
@@ -77,8 +78,8 @@ async function markPolicies(kubectl: Kubectl): Promise<void> {
 }
 
 /**
- * Rejects with a Problem (UNAVAILABLE) that says how to continue. `timeoutMs` applies to a rollout, or to each deleted
- * pod.
+ * Restarts a workload. Rejects with a Problem (UNAVAILABLE) that explains how to continue. `timeoutMs` applies to a
+ * rollout, or to each deleted pod.
  */
 async function restartAgents(kubectl: Kubectl, restart: Restart, timeoutMs: number): Promise<void> {
   const { namespace, workload, way } = restart;

@@ -1,4 +1,4 @@
-// Reads what a removal is planned from.
+// Reads the cluster state needed to plan an uninstall.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { conditionOf, type Resource } from '../../../operator/kube/api/resource.ts';
@@ -18,7 +18,7 @@ const CONTROLLERS = [
   'replicationcontrollers',
 ];
 
-/** Rejects with the Problems of kubectl. */
+/** Reads the relevant resources. Rejects with a Problem if kubectl fails. */
 export async function surveyCluster(kubectl: Kubectl): Promise<RemovalSurvey> {
   const [namespaces, pods, controllers, webhookConfigurations, policies] = await Promise.all([
     kubectl.list<LabelledResource>(['namespaces']),

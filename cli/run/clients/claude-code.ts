@@ -5,7 +5,10 @@ import { CLAUDE_CODE } from '../../../lib/agent-env/clients.ts';
 import { CLIENT_LIMITS } from '../../../sidecar/identity/header-roles.ts';
 import type { ClientSetup } from './client-setup.ts';
 
-/** Applies `--client-limits`, and warns of each cloud whose calls neither a base URL nor the proxy governs. */
+/**
+ * Applies `--client-limits`, and warns about cloud providers whose calls are not governed through a base URL or the
+ * proxy.
+ */
 export const claudeCode: ClientSetup = ({ terminal, clientLimits }) => ({
   apply: ({ words, env }, { capture }) => {
     for (const [cloud, [selector, url]] of Object.entries(CLAUDE_CODE.clouds ?? {})) {

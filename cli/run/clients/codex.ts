@@ -1,5 +1,5 @@
 // Redirects Codex to the sidecar. Codex takes its base URL from its own configuration, so variables are not enough. No
-// file of the user is changed, and the calls still go to the same upstream.
+// user files are changed, and the calls still go to the same upstream.
 
 import { spawnSync } from 'node:child_process';
 import { homedir } from 'node:os';
@@ -22,7 +22,7 @@ const OPENAI = 'openai';
 /** The sidecar's address for the upstream of Codex, used if that differs from the OpenAI upstream of other programs. */
 const OWN_ADDRESS = addressOf(OPENAI, 1);
 
-/** Gives Codex the sidecar's address, unless it keeps its own. */
+/** Points Codex at the sidecar, unless its own base URL is kept. */
 export const codex: ClientSetup = ({ words, terminal, upstreams, isJoined }) => {
   const { env } = terminal;
   const none: ReturnType<ClientSetup> = { apply: (command) => command };
@@ -96,7 +96,7 @@ function isChatGpt(program = '', env: NodeJS.ProcessEnv): boolean {
   return `${stdout}${stderr}`.includes('ChatGPT');
 }
 
-/** Whether the text of Codex's `auth.json` is of a ChatGPT account. */
+/** Whether the contents of Codex's `auth.json` indicate a ChatGPT account. */
 function isChatGptSignIn(auth: string): boolean {
   // Earlier versions write no `auth_mode`. They prefer an API key to an account.
   return /"auth_mode"\s*:\s*"chatgpt/.test(auth) || !/"(auth_mode|OPENAI_API_KEY)"\s*:\s*"/.test(auth);

@@ -1,4 +1,4 @@
-// LiteLLM, and so aider, reads the address of Gemini from a variable of its own, with the version in it.
+// LiteLLM (and therefore aider) reads the Gemini base URL, including the API version, from its own variable.
 
 import { addressOf, type NamedUpstreams } from '../../../lib/agent-env/base-urls.ts';
 import { parseUpstreamUrl, type UpstreamUrl } from '../../../lib/runtime/name-parsers.ts';
@@ -7,7 +7,7 @@ import type { ClientSetup } from './client-setup.ts';
 const VERSION = /\/v1(?:alpha|beta)?\/*$/;
 const SECOND_ADDRESS = addressOf('gemini', 1);
 
-/** Points GEMINI_API_BASE at the sidecar, unless the command keeps its address of Gemini. */
+/** Points GEMINI_API_BASE at the sidecar, unless the command keeps its own Gemini base URL. */
 export const liteLlm: ClientSetup = ({ terminal: { env: own }, upstreams: named, isJoined, isCaptured }) => {
   const upstreams = isCaptured && !isJoined ? withGeminiApiBase(named, own) : named;
   return {
@@ -23,7 +23,7 @@ export const liteLlm: ClientSetup = ({ terminal: { env: own }, upstreams: named,
   };
 };
 
-/** The named upstreams, and the user's own GEMINI_API_BASE as a second address of Gemini. */
+/** Adds the user's GEMINI_API_BASE to the named upstreams, as a second Gemini address. */
 export function withGeminiApiBase(
   named: NamedUpstreams | undefined,
   env: NodeJS.ProcessEnv,
@@ -33,7 +33,10 @@ export function withGeminiApiBase(
   return new Map<string, UpstreamUrl>([...(named ?? []), [SECOND_ADDRESS, parsed.url]]);
 }
 
-/** The variable for the command, if its calls then reach the host that they did before. `base` is an `agentUrl`. */
+/**
+ * Returns the command's GEMINI_API_BASE setting, provided that its calls would still reach the same host. `base` is an
+ * `agentUrl`.
+ */
 export function geminiApiBase(
   base: string,
   named: NamedUpstreams | undefined,

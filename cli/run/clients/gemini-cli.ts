@@ -1,5 +1,6 @@
-// Keeps Gemini CLI working under `flyball run`. It exits at once if it finds a base URL but no sign-in in its settings,
-// although an API key alone works without a base URL. In that case it gets none, and only capture governs it.
+// Keeps Gemini CLI working under `flyball run`. It exits immediately if it finds a base URL but no sign-in in its
+// settings, although an API key alone works without a base URL. In that case no base URL is set, and only capture
+// governs it.
 
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -16,8 +16,8 @@ const MAX_PROBLEM = 1_024;
 type LimitFlags = SettingsOf<typeof LIMIT_FLAGS>;
 
 /**
- * The policy as the text of a file, or a problem that names the flag at fault. At least one flag must be set. `pod` is a
- * name for this run, if it has a budget of its own.
+ * Returns the policy as file contents, or an error that names the invalid flag. At least one flag must be set. `pod`
+ * identifies this run if it has a per-run budget.
  */
 export function toFlagPolicy({
   budget = {},

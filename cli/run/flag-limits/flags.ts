@@ -3,7 +3,7 @@
 import { parseAmount } from '../../../core/policy/value/amount.ts';
 import { boolean, count, type SettingParser, string } from '../../../lib/runtime/setting-parsers.ts';
 
-/** Dollar amounts, as a policy spells them: for this run, and for each day. */
+/** Per-run and daily dollar amounts, in policy syntax. */
 type Budgets = { readonly run?: string; readonly day?: string };
 
 const BUDGET_HINT = 'dollars for this run, such as 2.50, or dollars a day, such as 5/day';
@@ -29,7 +29,9 @@ const BUDGETS: SettingParser<Budgets> = {
   },
 };
 
-/** They have no environment variables, which a run inside COMMAND would inherit as limits of its own. */
+/**
+ * These flags have no environment variables, because a nested run inside COMMAND would inherit them as its own limits.
+ */
 export const LIMIT_FLAGS = {
   budget: {
     flag: '--budget',

@@ -18,13 +18,13 @@ import { takeHookReports } from './hook-reports.ts';
 
 /** An entry of `bypasses` or `otherHosts` in the JSON summary. */
 export type ContactedHost = {
-  /** A name, or an IP address if only the socket was seen. */
+  /** A hostname, or an IP address if only the socket was seen. */
   readonly host: string;
   readonly port: number;
   /** The provider or upstream that the host belongs to, if known. */
   readonly upstream?: string | undefined;
   readonly program?: string | undefined;
-  /** How to govern it. */
+  /** A hint on how to govern calls to this host. */
   readonly hint: string;
 };
 
@@ -35,7 +35,7 @@ export type HostLists = {
   readonly hostsTruncated: boolean;
 };
 
-/** The bound of each list. Ordinary hosts therefore never displace a bypass. */
+/** Maximum size of each list. The lists are capped separately, so ordinary hosts never displace a bypass. */
 const MAX_HOSTS = 100;
 
 const MAX_ADDRESSES = 4_096;
@@ -53,7 +53,7 @@ export class ContactedHosts implements HostObserver {
   readonly #others = new Map<string, ContactedHost>();
   /** The keys are `PID ADDRESS`. */
   readonly #reported = new BoundedMap<true>(MAX_ADDRESSES);
-  /** By address, the name of an upstream. */
+  /** Upstream names, by address. */
   readonly #named: ReadonlyMap<string, string>;
   #isTruncated = false;
   #hooks:
@@ -91,7 +91,7 @@ export class ContactedHosts implements HostObserver {
     const bypass = findBypass({ ...sighting, host }) ?? this.#findUpstreamBypass(key, sighting);
     if (bypass !== undefined) {
       this.#others.delete(key);
-      // A later connection says less than a request did.
+      // Do not overwrite a request with a later connection, which carries less information.
       if (!this.#bypasses.has(key) || sighting.posted)
         this.#add(this.#bypasses, key, { host, port, program, ...bypass });
     } else if (!isLoopback(host) && !sighting.isCaptured && !this.#bypasses.has(key))
@@ -143,12 +143,12 @@ function isValidAddress(host: string, port: number): boolean {
   return (HOST_NAME.test(host) || isIP(host) !== 0) && port > 0 && port < 65_536;
 }
 
-/** Also true for the base URL of another sidecar, which names an agent. */
+/** Whether the URL points at this sidecar, or is another sidecar's base URL (which includes an agent name). */
 function isSidecar(url: URL, port: number): boolean {
   return isLoopback(hostOf(url)) && (portOf(url) === port || url.pathname.includes('/@'));
 }
 
-/** Undefined for an ordinary host. */
+/** Describes the bypass, or returns undefined for an ordinary host. */
 function findBypass({
   host,
   port,
@@ -171,7 +171,7 @@ function findBypass({
   return { upstream, hint };
 }
 
-/** Only the port is known, so the user must fill in the scheme of an unusual one. */
+/** Only the port is known, so the user must fill in the scheme for a non-standard port. */
 function originOf(host: string, port: number): string {
   const scheme = SCHEMES[port] ?? 'SCHEME';
   return `${scheme}://${formatEndpoint({ address: host, port }).replace(/:(?:443|80)$/, '')}`;
@@ -179,7 +179,7 @@ function originOf(host: string, port: number): string {
 
 /**
  * Names the upstream after its host, and after its API unless that is OpenAI's, so that the flags for several hosts can
- * be combined. A provider's name is avoided, because it would move all its calls.
+ * be combined. A provider's name is avoided, because it would redirect all of that provider's calls.
  */
 function toUpstreamFlag(host: string, url: string): string {
   const labels =

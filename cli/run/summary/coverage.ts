@@ -1,4 +1,4 @@
-// The part of a run's summary that says what was not governed, and the check of `--require-governed`.
+// The part of a run's summary that lists what was not governed, and the `--require-governed` check.
 
 import { UNKNOWN } from '../../../core/call/call.ts';
 import { formatEndpoint } from '../../../sidecar/observe/bypass/endpoint.ts';
@@ -13,7 +13,7 @@ export type Coverage = HostLists & {
   readonly unmatchedPolicies: readonly string[] | undefined;
 };
 
-/** The most names in one line. */
+/** Maximum number of names per line. */
 const MAX_NAMES = 20;
 
 /** A request with a wrong path is denied before its upstream is known, so it does not count. */

@@ -1,5 +1,5 @@
 // Reads what the hooks for Node and Python report. Each report is an empty file, whose name is the report with `+` for
-// `/`. Creating it is synchronous, so it survives any exit, and it leaves the agent no socket, timer or thread.
+// `/`. Creating it is synchronous, so it survives any exit, and it needs no socket, timer or thread in the agent.
 
 import { readdirSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-"""Puts tools that make no HTTP call under the limits of a Flyball sidecar. See docs/guides/your-own-code.md#limit-a-function of Flyball."""
+"""Applies a Flyball sidecar's limits to tools that make no HTTP calls.
+
+See docs/guides/your-own-code.md#limit-a-function in the Flyball repository.
+"""
 
 from ._denied import DeniedError
 from ._limited import limited

@@ -1,4 +1,4 @@
-"""The arguments of a call as the JSON object that rules and approvals see."""
+"""Encodes call arguments as the JSON object used by rules and approvals."""
 
 import datetime
 import decimal
@@ -28,7 +28,7 @@ def named_arguments(fn: Callable[..., Any]) -> Callable[..., Mapping[str, Any]]:
 
 
 def encode_arguments(arguments: Mapping[str, Any]) -> bytes:
-    """Encodes the arguments that have a JSON form. The others are left out, such as the context of a framework."""
+    """Encodes the JSON-serializable arguments and skips the rest, such as a framework's context object."""
     members = []
     for name, value in arguments.items():
         try:

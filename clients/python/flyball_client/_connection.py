@@ -1,7 +1,7 @@
-"""One request to the sidecar, on a connection of its own.
+"""Sends one request to the sidecar on a dedicated connection.
 
-`http.client` cannot be awaited, and this needs little of HTTP: the sidecar closes the connection after a reply,
-unless that reply opens a reservation.
+`http.client` cannot be awaited, and only a small subset of HTTP is needed: the sidecar closes the connection
+after each response, unless the response opens a reservation.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ _sockets: "weakref.WeakSet[socket.socket]" = weakref.WeakSet()
 
 
 def _close_inherited() -> None:
-    # Otherwise a child would keep the reservations of a parent that has died.
+    # Otherwise a forked child would keep its parent's reservations open after the parent exits.
     for inherited in list(_sockets):
         inherited.close()
 
@@ -32,7 +32,7 @@ if hasattr(os, "register_at_fork"):
 
 
 class Request(NamedTuple):
-    """A POST. `path` is below that of the sidecar's URL, and `timeout` is in seconds."""
+    """A POST request. `path` is relative to the sidecar URL, and `timeout` is in seconds."""
 
     path: str
     headers: Mapping[str, str]
@@ -41,7 +41,7 @@ class Request(NamedTuple):
 
 
 class Connection:
-    """Sends one request. Both methods raise an OSError if there is no complete reply."""
+    """Sends one request. Both methods raise an OSError if no complete response arrives."""
 
     def __init__(self, sidecar: SplitResult) -> None:
         self._sidecar = sidecar
@@ -52,12 +52,12 @@ class Connection:
 
     @property
     def is_open(self) -> bool:
-        """False after `close`, and in a child that has inherited the connection."""
+        """Whether the socket is open. False after `close`, and in a forked child."""
         return self._socket.fileno() >= 0
 
     @property
     def reservation_id(self) -> str | None:
-        """Set if the reply opens a reservation, which lasts until `close`."""
+        """The id of the reservation that the response opened, if any. The reservation lasts until `close`."""
         head, end, _ = self._reply.partition(b"\r\n\r\n")
         found = _RESERVED.match(head + end) if end else None
         return found[1].decode() if found else None
@@ -84,18 +84,18 @@ class Connection:
             while self._needs_more(await loop.sock_recv(self._socket, _MAX_REPLY_BYTES)):
                 pass
 
-        # Before Python 3.12, `wait_for` loses a cancellation that comes together with the result.
+        # Before Python 3.12, `wait_for` loses a cancellation that arrives at the same time as the result.
         task = loop.create_task(exchange())
         try:
             done, _ = await asyncio.wait([task], timeout=request.timeout)
         finally:
             if task.cancel():
-                # The loop must forget the descriptor before it is closed, and another socket gets its number.
+                # Unregister the descriptor before it is closed and another socket reuses its number.
                 with contextlib.suppress(NotImplementedError):
                     loop.remove_reader(self._socket)
                     loop.remove_writer(self._socket)
             elif not task.cancelled():
-                task.exception()  # Marks it as retrieved, for a caller that was cancelled.
+                task.exception()  # Mark the exception as retrieved, in case the caller was cancelled.
         if not done:
             raise TimeoutError(f"no reply within {request.timeout} s")
         task.result()

@@ -1,17 +1,25 @@
-"""The error for a call that did not run."""
+"""The error raised when a call is denied."""
 
 import json
 
 
 class DeniedError(Exception):
-    """The function was not run. `str(error)` is written for a model: pass it on as the result of the tool.
+    """Raised when a call is denied and the function was not run.
+
+    `str(error)` is written for a model: return it as the tool result.
 
     Attributes:
         deny_class: THROTTLED, DEFERRED, EXHAUSTED, TOO_LARGE, FORBIDDEN, INVALID, UNAUTHENTICATED or UNAVAILABLE.
         reason: The cause, such as TOOL_RATE_EXCEEDED.
-        retryable: Whether the same call, unchanged, may pass later.
-        retry_after: A sufficient wait in seconds; None if none is known.
-        decision_id: For `flyball explain`; empty if no sidecar has decided.
+        retryable: Whether retrying the same call unchanged may succeed.
+        retry_after: Seconds to wait before retrying, or None if unknown.
+        decision_id: The id to pass to `flyball explain`. Empty if the denial did not come from a sidecar.
+
+    Example:
+        try:
+            result = send_email(to="ann@example.com")
+        except DeniedError as error:
+            result = str(error)
     """
 
     # Pickle calls this with the message alone, and then restores the attributes.
@@ -34,7 +42,7 @@ class DeniedError(Exception):
 
 
 def parse_denial(body: bytes) -> DeniedError:
-    """The denial in the body of a response."""
+    """Parses a denial from a response body."""
     try:
         problem = json.loads(body)
         facts = problem["flyball"]
@@ -51,7 +59,7 @@ def parse_denial(body: bytes) -> DeniedError:
 
 
 def sidecar_missing() -> DeniedError:
-    """The denial if the environment names no sidecar."""
+    """Returns the denial used when no sidecar is configured in the environment."""
     return DeniedError(
         "[UNAVAILABLE reason=SIDECAR_MISSING executed=false]\n"
         "FLYBALL_URL is not set to the http:// address of a Flyball sidecar. The tool was NOT run. Stop and report it: "
@@ -61,7 +69,7 @@ def sidecar_missing() -> DeniedError:
 
 
 def sidecar_unreachable(cause: Exception) -> DeniedError:
-    """The denial if no sidecar answers."""
+    """Returns the denial used when the sidecar does not respond."""
     denial = DeniedError(
         "[UNAVAILABLE reason=SIDECAR_UNREACHABLE executed=false]\n"
         "No Flyball sidecar answers at FLYBALL_URL. The tool was NOT run. The arguments are correct; do not change "

@@ -1,4 +1,4 @@
-"""Wraps a function, so that each of its calls is decided by the sidecar."""
+"""Wraps a function so that the sidecar allows or denies each call."""
 
 import contextlib
 import functools
@@ -65,23 +65,32 @@ def limited(
     timeout: float = 30.0,
     on_denied: _OnDenied = None,
 ) -> Callable[..., Any]:
-    """Returns `fn` under the limits of the tool `tool`. Without `fn`, returns a decorator.
+    """Wraps `fn` so that the limits for `tool` apply to it. Without `fn`, returns a decorator.
 
-    Each call waits until the sidecar of FLYBALL_URL allows it, runs `fn` once, and reports its end. It then returns or
-    raises what `fn` did. If `fn` is not run, it raises a `DeniedError`. The wrapper has the name, docstring and
-    signature of `fn`, and is async if `fn` is.
+    Each call waits until the sidecar at FLYBALL_URL allows it, runs `fn` once, and reports completion. The result or
+    exception of `fn` is passed through. A denied call raises `DeniedError` without running `fn`. The wrapper has the
+    name, docstring and signature of `fn`, and is async if `fn` is.
 
-    Each of `args` to `cost_usd` may be a function, which is called with the arguments of each call.
+    Each option from `args` to `cost_usd` may be a function, which is called with the arguments of each call.
 
     Args:
-        args: The arguments that rules and approvals see. Default: those of the call that have a JSON form, by name.
-        user: The user for whom the agent works; unverified.
-        user_token: A signed token that names the user, for a sidecar with `--user-keys`.
+        args: The arguments that rules and approvals see. Default: the call's JSON-serializable arguments, by name.
+        user: The user on whose behalf the agent acts. Not verified.
+        user_token: A signed token that identifies the user, for a sidecar with `--user-keys`.
         session: The conversation or job. Default: the run or the pod.
-        upstream: The service behind the tool, as policies name it in `match.upstreams`.
+        upstream: The service behind the tool, as referenced by a policy's `match.upstreams`.
         cost_usd: The price of a call. It is reserved first, and charged unless `fn` reports its cost.
-        timeout: The longest wait until `fn` starts, in seconds. It does not bound `fn`.
-        on_denied: Makes the result of a denied call, in place of raising. `str` returns the text for the model.
+        timeout: The maximum time to wait before `fn` starts, in seconds. Does not limit its execution time.
+        on_denied: Returns a fallback result for a denied call instead of raising. Pass `str` to return the message.
+
+    Raises:
+        TypeError: `tool` is not a string, or `fn` is a generator.
+        ValueError: `timeout` is negative or NaN.
+
+    Example:
+        @limited("send_email", cost_usd=0.01)
+        def send_email(to: str) -> None:
+            mailer.send(to)
     """
     if not isinstance(tool, str):
         raise TypeError('limited takes the name of the tool first: @limited("send_email")')
@@ -153,7 +162,7 @@ def _wrap_async(
             outer = running_usage.set(usage)
             try:
                 result = await fn(*positional, **keywords)
-            except GeneratorExit:  # The coroutine is being discarded: it has no context, and may not wait.
+            except GeneratorExit:  # The coroutine is being discarded: it has no context and must not await.
                 raise
             except BaseException as error:
                 running_usage.reset(outer)
@@ -167,7 +176,7 @@ def _wrap_async(
 
 
 def _find_sidecar() -> SplitResult | None:
-    """The URL that names the sidecar, the agent and the run. None if the program may run without a sidecar."""
+    """Returns the sidecar URL, which also identifies the agent and run, or None if it is unset and optional."""
     url = os.environ.get("FLYBALL_URL", "")
     if not url and os.environ.get("FLYBALL_OPTIONAL") == "true":
         return None

@@ -1,6 +1,6 @@
 """Reserves one call at the sidecar, and settles it.
 
-A reservation lasts as long as its connection. So it needs no thread that renews it, and it ends with the process.
+A reservation lasts as long as its connection, so it needs no renewal thread and ends with the process.
 """
 
 import asyncio
@@ -17,13 +17,13 @@ from ._denied import DeniedError, parse_denial, sidecar_unreachable
 _ROUTE = "/v1/reservations"
 
 _MIN_REPLY_SECONDS = 5.0
-"""A sidecar gets this long to reply, however near the deadline is. It may have to ask its control plane."""
+"""The minimum response timeout, even close to the deadline: the sidecar may need to query its control plane."""
 
 _MAX_REQUEST_SECONDS = 3600.0
 
 
 class Reservation:
-    """Call `reserve`, then `settle`, or their async twins. Call `close` in any case."""
+    """Call `reserve`, then `settle`, or their async equivalents. Always call `close`."""
 
     def __init__(
         self, sidecar: SplitResult, query: Mapping[str, object], body: bytes, user_token: str | None, timeout: float
@@ -87,9 +87,9 @@ class Reservation:
         return Request(self._path, headers, self._body, max(left, _MIN_REPLY_SECONDS))
 
     def _wait_after(self, denial: DeniedError) -> float:
-        """The seconds until the next attempt. Raises the denial if there is none."""
+        """Returns the delay in seconds before the next attempt, or raises the denial if no retry is possible."""
         self.close()
-        # If no sidecar has announced a wait: 0.1 s, doubled up to 1 s, with jitter.
+        # Unless the sidecar specified a delay, back off exponentially from 0.1 s to 1 s, with jitter.
         wait = denial.retry_after or min(1.0, 0.1 * (1 << min(self._retries, 4))) * random.uniform(1, 1.25)
         if not denial.retryable or time.monotonic() + wait > self._deadline:
             raise denial
@@ -97,7 +97,7 @@ class Reservation:
         return wait
 
     def _to_report(self, outcome: str, usage: Mapping[str, float]) -> Request | None:
-        """None in a child that the function has forked: the reservation is its parent's."""
+        """Builds the settlement request. Returns None in a forked child, because the parent owns the reservation."""
         if self._connection is None or not self._connection.is_open:
             return None
         body = json.dumps({**usage, "outcome": outcome}).encode()

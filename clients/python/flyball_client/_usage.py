@@ -1,11 +1,11 @@
-"""What a running tool reports of its own usage."""
+"""Lets a running tool report its own usage."""
 
 from contextvars import ContextVar
 
 _MAX_AMOUNT = 1e9
 
 running_usage: ContextVar[dict[str, float]] = ContextVar("flyball_usage")
-"""The usage of the innermost running call, by the names of the wire."""
+"""The usage of the innermost running call, keyed by wire field name."""
 
 
 def report_usage(
@@ -15,12 +15,15 @@ def report_usage(
     input_tokens: int | None = None,
     output_tokens: int | None = None,
 ) -> None:
-    """Adds to the usage of the `limited` function that is running. Outside of such a function it does nothing.
+    """Adds to the usage of the currently running `limited` function. Has no effect outside one.
 
-    The usage is charged when that function ends, also if it raises. `compute_ms` replaces the time for which it ran.
+    The usage is charged when the function finishes, even if it raises. `compute_ms` overrides the measured run time.
 
     Raises:
         ValueError: An amount is not a number from 0 to 1,000,000,000.
+
+    Example:
+        report_usage(cost_usd=0.002, input_tokens=350)
     """
     total = running_usage.get({})
     amounts = {"computeMs": compute_ms, "costUsd": cost_usd, "inputTokens": input_tokens, "outputTokens": output_tokens}

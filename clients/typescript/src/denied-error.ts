@@ -1,6 +1,6 @@
-// The error for a call that did not run.
+// The error thrown when a call is denied.
 
-/** The kind of a denial. A later sidecar may add classes. */
+/** The category of a denial. Newer sidecars may add classes. */
 export type DenyClass =
   | 'THROTTLED'
   | 'DEFERRED'
@@ -11,20 +11,31 @@ export type DenyClass =
   | 'UNAUTHENTICATED'
   | 'UNAVAILABLE';
 
-/** The facts of a denial, as the sidecar sends them. */
+/** The details of a denial, as sent by the sidecar. */
 export type Backpressure = {
   readonly class: DenyClass;
   /** The cause, such as TOOL_RATE_EXCEEDED. */
   readonly reason: string;
-  /** Whether the same call, unchanged, may pass later. */
+  /** Whether retrying the same call unchanged may succeed. */
   readonly retryable: boolean;
-  /** A sufficient wait; null if none is known. */
+  /** How long to wait before retrying, or null if unknown. */
   readonly retryAfterMs: number | null;
-  /** For `flyball explain`; empty if no sidecar has decided. */
+  /** The id to pass to `flyball explain`. Empty if the denial did not come from a sidecar. */
   readonly decisionId: string;
 };
 
-/** The function was not run. `message` is written for a model: pass it on as the result of the tool. */
+/**
+ * Thrown when a call is denied and the function was not run. `message` is written for a model: return it as the tool
+ * result.
+ *
+ * @example
+ * try {
+ *   return await sendEmail({ to: 'ann@example.com' });
+ * } catch (error) {
+ *   if (error instanceof DeniedError) return error.message;
+ *   throw error;
+ * }
+ */
 export class DeniedError extends Error implements Backpressure {
   override readonly name = 'DeniedError';
   readonly class: DenyClass;
@@ -43,7 +54,7 @@ export class DeniedError extends Error implements Backpressure {
   }
 }
 
-/** The denial in the body of a response; undefined if the body is none. */
+/** Parses a denial from a response body. Returns undefined if the body is not a denial. */
 export function parseDenial(body: string): DeniedError | undefined {
   try {
     const { detail, flyball } = JSON.parse(body);
@@ -54,7 +65,7 @@ export function parseDenial(body: string): DeniedError | undefined {
   }
 }
 
-/** The denial if the environment names no sidecar. */
+/** Returns the denial used when no sidecar is configured in the environment. */
 export function sidecarMissing(): DeniedError {
   return unavailable(
     { reason: 'SIDECAR_MISSING', retryable: false },
@@ -63,7 +74,7 @@ export function sidecarMissing(): DeniedError {
   );
 }
 
-/** The denial if no sidecar answers. */
+/** Returns the denial used when the sidecar does not respond. */
 export function sidecarUnreachable(cause: unknown): DeniedError {
   return unavailable(
     { reason: 'SIDECAR_UNREACHABLE', retryable: true },

@@ -1,4 +1,4 @@
-// Wraps a function, so that each of its calls is decided by the sidecar.
+// Wraps a function so that the sidecar allows or denies each call.
 
 import { isGeneratorFunction } from 'node:util/types';
 import { DeniedError, sidecarMissing } from './denied-error.ts';
@@ -6,17 +6,25 @@ import { type CallOptions, type Outcome, reserve, type Settle } from './reservat
 import { collectUsage, type Usage } from './usage.ts';
 
 export type LimitedOptions<Fallback = never> = CallOptions & {
-  /** Makes the result of a denied call, in place of rejecting. Some frameworks hide errors from the model. */
+  /**
+   * Returns a fallback result for a denied call instead of rejecting. Useful with frameworks that hide errors from the
+   * model.
+   */
   readonly onDenied?: ((denial: DeniedError) => Fallback) | undefined;
 };
 
 /**
- * Returns `fn` under the limits of the tool `tool`. Each call waits until the sidecar of FLYBALL_URL allows it, runs
- * `fn` once, and reports its end. It then returns or throws what `fn` did. `options` may be a function, which gets
- * the parameters of each call.
+ * Wraps `fn` so that the limits for `tool` apply to it. Each call waits until the sidecar at FLYBALL_URL allows it,
+ * runs `fn` once, and reports completion. The result or error of `fn` is passed through. `options` may be a function,
+ * which receives the parameters of each call.
  *
- * If `fn` is not run, the call rejects with a `DeniedError`, or with the reason of its signal. A running `fn` is never
- * interrupted: it keeps its reservation until it ends.
+ * If `fn` is not run, the call rejects with a `DeniedError` or with the signal's abort reason. A running `fn` is never
+ * interrupted, and keeps its reservation until it finishes.
+ *
+ * @throws TypeError if `tool` is not a string, or if `fn` is a generator or not a function.
+ * @example
+ * const sendEmail = limited('send_email', (args: { to: string }) => mailer.send(args), { costUsd: 0.01 });
+ * await sendEmail({ to: 'ann@example.com' });
  */
 export function limited<Params extends unknown[], Result, Fallback = never>(
   tool: string,
@@ -47,7 +55,7 @@ export function limited<Params extends unknown[], Result, Fallback = never>(
   return Object.defineProperties(call, { name: { value: fn.name }, length: { value: fn.length } });
 }
 
-/** Runs an allowed call, and settles it however it ends. */
+/** Runs an allowed call and settles it, regardless of the outcome. */
 async function runOnce<Result>(
   run: () => Result,
   settle: Settle,
@@ -65,7 +73,10 @@ async function runOnce<Result>(
   }
 }
 
-/** The URL that names the sidecar, the agent and the run. Undefined if the program may run without a sidecar. */
+/**
+ * Returns the sidecar URL, which also identifies the agent and the run. Returns undefined if it is unset and the
+ * sidecar is optional.
+ */
 function findSidecar(): string | undefined {
   const { FLYBALL_URL: url = '', FLYBALL_OPTIONAL: optional } = process.env;
   if (url === '' && optional === 'true') return undefined;

@@ -1,27 +1,27 @@
-// One request to the sidecar, on a connection of its own. `fetch` would take a proxy from the environment, and would
-// end a response that is silent for five minutes.
+// Sends one request to the sidecar on a dedicated connection. Avoids `fetch`, which would use a proxy from the
+// environment and abort a response that is idle for five minutes.
 
 import { type IncomingMessage, request } from 'node:http';
 
 export type PostOptions = {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body: string;
-  /** Until the reply is complete. */
+  /** The timeout for receiving the complete response. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
 };
 
 export type Reply = {
-  /** Set if the reply opens a reservation. Its connection then stays open until `close`. */
+  /** Set if the response opens a reservation. Its connection then stays open until `close`. */
   readonly reservationId: string | undefined;
   readonly body: string;
   close(): void;
 };
 
-/** A reply of the sidecar has at most 2 KiB. */
+/** Sidecar responses are at most 2 KiB. */
 const MAX_BODY_LENGTH = 65_536;
 
-/** Rejects if there is no complete reply. Throws at once if a header is invalid. */
+/** Sends a POST request. Rejects if no complete response arrives. Throws synchronously if a header is invalid. */
 export function post(url: string, { headers, body, timeoutMs, signal }: PostOptions): Promise<Reply> {
   const allHeaders = { 'content-type': 'application/json', ...headers };
   const sent = request(url, { method: 'POST', headers: allHeaders, agent: false });

@@ -1,4 +1,4 @@
-// Reserves one call at the sidecar, and settles it. A reservation lasts as long as its connection. So it needs no
+// Reserves one call at the sidecar, and settles it. A reservation lasts as long as its connection, so it needs no
 // renewal while the event loop is blocked, and it ends with the process.
 
 import { setTimeout as pause } from 'node:timers/promises';
@@ -6,40 +6,42 @@ import { DeniedError, parseDenial, sidecarUnreachable } from './denied-error.ts'
 import { post, type Reply } from './post.ts';
 import type { Usage } from './usage.ts';
 
-/** Who makes a call, and how long it may wait. */
+/** Per-call options, such as the caller's identity and the timeout. */
 export type CallOptions = {
   /** The arguments that rules and approvals see, as a JSON object. Default: the first parameter, if it is an object. */
   readonly args?: object | undefined;
-  /** The user for whom the agent works; unverified. */
+  /** The user on whose behalf the agent acts. Not verified. */
   readonly user?: string | undefined;
-  /** A signed token that names the user, for a sidecar with `--user-keys`. */
+  /** A signed token that identifies the user, for a sidecar with `--user-keys`. */
   readonly userToken?: string | undefined;
   /** The conversation or job. Default: the run or the pod. */
   readonly session?: string | undefined;
-  /** The service behind the tool, as policies name it in `match.upstreams`. */
+  /** The service behind the tool, as referenced by a policy's `match.upstreams`. */
   readonly upstream?: string | undefined;
   /** The price of a call in dollars. It is reserved first, and charged unless the function reports its cost. */
   readonly costUsd?: number | undefined;
-  /** The longest wait until the function starts. It does not bound the function. Default: 30,000. */
+  /** The maximum time to wait before the function starts. Does not limit its execution time. Default: 30,000. */
   readonly timeoutMs?: number | undefined;
-  /** Ends the wait. Default: a parameter that is a signal, or the `signal` or `abortSignal` of a parameter. */
+  /** Aborts the wait. Default: a parameter that is a signal, or the `signal` or `abortSignal` of a parameter. */
   readonly signal?: AbortSignal | undefined;
 };
 
 export type Outcome = 'complete' | 'failed' | 'cancelled';
 
-/** Ends a reservation. Never rejects: if the report is lost, the closed connection ends it. */
+/** Settles a reservation. Never rejects: if the report is lost, closing the connection releases the reservation. */
 export type Settle = (outcome: Outcome, usage: Usage) => Promise<void>;
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 
-/** A sidecar gets this long to reply, however near the deadline is. It may have to ask its control plane. */
+/**
+ * The minimum response timeout, even close to the deadline, because the sidecar may need to query its control plane.
+ */
 const MIN_REPLY_MS = 5_000;
 
-/** The longest single request or timer. A later deadline takes several. */
+/** The maximum duration of a single request or timer. Longer waits are split into several. */
 const MAX_STEP_MS = 3_600_000;
 
-/** Resolves when the call is allowed. Rejects with a DeniedError, or with the reason of the signal. */
+/** Resolves when the call is allowed. Rejects with a DeniedError, or with the signal's abort reason. */
 export async function reserve(sidecarUrl: string, tool: string, options: CallOptions): Promise<Settle> {
   const { timeoutMs = DEFAULT_TIMEOUT_MS, signal, userToken } = options;
   if (!(timeoutMs >= 0)) throw new RangeError('timeoutMs must be a number of at least 0');
@@ -86,7 +88,7 @@ function toResult(route: string, { reservationId, body, close }: Reply): Settle 
   };
 }
 
-/** The wait if no sidecar has announced one: 0.1 s, doubled up to 1 s, with jitter. */
+/** The retry delay if the sidecar did not specify one: exponential backoff from 0.1 s to 1 s, with jitter. */
 function backoffMs(retries: number): number {
   return Math.min(1_000, 100 * 2 ** retries) * (1 + Math.random() / 4);
 }

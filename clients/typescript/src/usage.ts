@@ -1,10 +1,10 @@
-// What a running tool reports of its own usage.
+// Lets a running tool report its own usage.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 
-/** What a call used. Each amount is a number from 0 to 1,000,000,000. */
+/** The usage of a call. Each amount is a number from 0 to 1,000,000,000. */
 export type Usage = {
-  /** In place of the time for which the function ran. */
+  /** Overrides the measured execution time of the function. */
   computeMs?: number | undefined;
   costUsd?: number | undefined;
   inputTokens?: number | undefined;
@@ -17,14 +17,22 @@ const MAX_AMOUNT = 1e9;
 /** The usage of the innermost running call. */
 const runningUsage = new AsyncLocalStorage<Usage>();
 
-/** Runs `fn`, and adds all that it reports to `usage`. */
+/** Runs `fn` and accumulates its reported usage in `usage`. */
 export function collectUsage<Result>(usage: Usage, fn: () => Result): Result {
   return runningUsage.run(usage, fn);
 }
 
 /**
- * Adds to the usage of the `limited` function that is running. It is charged when that function ends, also if it
- * throws. Outside of such a function it does nothing. Throws a RangeError if an amount is out of range.
+ * Adds to the usage of the currently running `limited` function. The usage is charged when the function finishes, even
+ * if it throws. Has no effect outside a `limited` function.
+ *
+ * @throws RangeError if an amount is out of range.
+ * @example
+ * const search = limited('search', async (args: { query: string }) => {
+ *   const results = await index.search(args.query);
+ *   reportUsage({ costUsd: 0.001 * results.length });
+ *   return results;
+ * });
  */
 export function reportUsage(usage: Readonly<Usage>): void {
   const total = runningUsage.getStore() ?? {};

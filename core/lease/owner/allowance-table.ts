@@ -3,34 +3,34 @@
 //   each sidecar's real allowance ≤ its allowance here, and all real allowances together ≤ 1/2
 //   inUse = the sum of the allowances of disconnected sidecars
 //
-// The owner cannot know which of its unacknowledged answers a sidecar has applied, so it assumes the worst of them. The
+// The owner cannot know which of its unacknowledged replies a sidecar has applied, so it assumes the worst of them. The
 // sidecar has the largest allowance in any of them, and it is disconnected as soon as the first is about to expire.
 //
-// Example: A has the whole half, and B joins. Answers are valid for 10 s.
+// Example: A has the whole half, and B joins. Replies are valid for 10 s.
 //
-//   0 s   an answer reduces A to 1/4     A 1/2   B 0     inUse 0
+//   0 s   the reply reduces A to 1/4     A 1/2   B 0     inUse 0
 //   1 s   A acknowledges it              A 1/4   B 0     inUse 0
-//   2 s   B gets an answer               A 1/4   B 1/4   inUse 0
+//   2 s   B gets the reply               A 1/4   B 1/4   inUse 0
 //   8 s   A has been silent since        A 1/4   B 1/4   inUse 1/4     A starts to refill at 10 s
 
 import { DISCONNECTED_AFTER, DISCONNECTION_STEP_MS, HALF_OF_RATE, ROUNDING } from '../protocol/safety.ts';
 import type { AllowanceAnswer, AllowanceReport } from '../protocol/share-messages.ts';
 import { type AllowanceInUse, AllowancesInUse, NO_ALLOWANCES_IN_USE } from './allowances-in-use.ts';
 
-/** An answer that the sidecar may have. It does not use the allowance before `untilMs`. */
+/** A reply that the sidecar may have received. The sidecar does not use the allowance before `untilMs`. */
 type SentAnswer = { readonly number: number; readonly allowance: number; readonly untilMs: number };
 
 type Entry = {
   session: number;
-  /** The number of the last answer. */
+  /** The number of the last reply. */
   answered: number;
   /** The largest allowance that the sidecar may have. */
   allowance: number;
-  /** Any of these may be the last answer that the sidecar applied. */
+  /** Any of these may be the last reply that the sidecar applied. */
   sent: SentAnswer[];
 };
 
-/** Sidecar ids are any strings that the owner chooses. */
+/** Tracks fallback allowances by sidecar. Sidecar ids are arbitrary strings chosen by the owner. */
 export class AllowanceTable {
   readonly #maxUnacknowledged: number;
   readonly #entries = new Map<string, Entry>();
@@ -43,10 +43,10 @@ export class AllowanceTable {
   #inherited = 0;
   /** The allowances of removed sidecars. They may be reported again: after a restart, or in a repeated message. */
   #removed = 0;
-  /** No answer expires before this time. */
+  /** No reply expires before this time. */
   #nextSweepMs = Number.POSITIVE_INFINITY;
 
-  /** Answers beyond `maxUnacknowledged` are merged, to bound the memory of a sidecar that never acknowledges any. */
+  /** Replies beyond `maxUnacknowledged` are merged, to bound the memory of a sidecar that never acknowledges any. */
   constructor(maxUnacknowledged: number) {
     this.#maxUnacknowledged = maxUnacknowledged;
   }
@@ -80,7 +80,7 @@ export class AllowanceTable {
 
   /**
    * Applies a report. A sidecar that begins a session counts as using its allowance from `sinceMs` until it
-   * acknowledges an answer. `sinceMs` is undefined if it has nothing to fall back to.
+   * acknowledges a reply. `sinceMs` is undefined if it has nothing to fall back to.
    */
   report(
     id: string,
@@ -91,7 +91,7 @@ export class AllowanceTable {
     const entry = this.#entries.get(id) ?? this.#add(id, acked, allowance);
     if (session < entry.session) return;
     if (session > entry.session) {
-      // The answers of earlier sessions are void. What the sidecar reports takes their place.
+      // Replies from earlier sessions are obsolete. The sidecar's report replaces them.
       entry.session = session;
       entry.sent = sinceMs === undefined ? [] : [{ number: entry.answered, allowance, untilMs: sinceMs }];
     }
@@ -114,11 +114,11 @@ export class AllowanceTable {
     return Math.min(wanted, entry.allowance);
   }
 
-  /** Records and returns an answer with the allowance that `grow` has just returned. */
+  /** Records and returns a reply with the allowance that `grow` has just returned. */
   answer(id: string, allowance: number, validityMs: number, nowMs: number): Omit<AllowanceAnswer, 'isCalm'> {
     const entry = this.#entryOf(id);
     entry.answered += 1;
-    // A merged answer has the larger allowance and the earlier end, so too little is never set aside.
+    // A merged reply has the larger allowance and the earlier expiry, so enough is always set aside.
     const merged = entry.sent.length < this.#maxUnacknowledged ? undefined : entry.sent.pop();
     const untilMs = Math.min(
       nowMs + Math.floor(DISCONNECTED_AFTER * validityMs),
@@ -133,7 +133,7 @@ export class AllowanceTable {
     return { session: entry.session, number: entry.answered, part: allowance, goodMs: validityMs };
   }
 
-  /** Marks the sidecars whose answers have expired as disconnected. */
+  /** Marks the sidecars whose replies have expired as disconnected. */
   sweep(nowMs: number): void {
     if (nowMs < this.#nextSweepMs) return;
     this.#nextSweepMs = Number.POSITIVE_INFINITY;
@@ -150,7 +150,7 @@ export class AllowanceTable {
   }
 
   #add(id: string, acked: number, allowance: number): Entry {
-    // Counted twice, an allowance would hide that of a missing sidecar.
+    // Counting an allowance twice would mask the allowance of a missing sidecar.
     const again = Math.min(allowance, this.#removed);
     this.#removed -= again;
     this.#inherited += allowance - again;

@@ -36,5 +36,5 @@ export class AllowancesInUse {
   }
 }
 
-/** For when every sidecar is connected. */
+/** The empty set, used when every sidecar is connected. */
 export const NO_ALLOWANCES_IN_USE = new AllowancesInUse([]);

@@ -1,5 +1,6 @@
-// A hub that is new or restored may have forgotten leases. So it waits until every cluster has listed its chunks.
-// Invariant: a cluster is awaited for a rule until one session has shown all its chunks of that rule, none refused.
+// A hub that is new or restored may have lost track of leases. So it waits until every cluster has listed its chunks.
+// Invariant: a cluster is awaited for a rule until one session has reported all its chunks of that rule, with none
+// rejected.
 
 import { type Awaited, type ChunkRole, MOST_CHUNKS } from '../protocol/chunk-messages.ts';
 
@@ -27,17 +28,20 @@ export class AwaitedClusters {
       clusters.map((cluster) => [cluster, EVERY_RULE]);
   }
 
-  /** The same object until it changes. */
+  /** The awaited clusters. Returns the same object until the list changes. */
   get list(): Awaited {
     return this.#list;
   }
 
-  /** True while nothing of this rule may be leased. */
+  /** Whether leasing is blocked for this rule. */
   blocks(ruleId: string): boolean {
     return this.#list.some(([, id]) => id === EVERY_RULE || id === ruleId);
   }
 
-  /** The hub has not counted a report, which may hide use of `ruleId`. The cluster lists again from `relistMs` on. */
+  /**
+   * Records a rejected report, which may hide usage of `ruleId`. The cluster must list its chunks again from `relistMs`
+   * on.
+   */
   refused(cluster: string, ruleId: string | undefined, relistMs: number): void {
     const listing = this.#listingOf(cluster);
     listing.endMs = Math.min(listing.endMs, relistMs);
@@ -46,7 +50,7 @@ export class AwaitedClusters {
 
   /**
    * Call this once the totals of a draw are saved. `completed` is its session, if it ended a listing. Returns the
-   * session to answer with.
+   * session to reply with.
    */
   saved(cluster: string, completed: string | undefined, nowMs: number): string {
     const listing = this.#listingOf(cluster);

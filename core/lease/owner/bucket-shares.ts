@@ -37,16 +37,16 @@ import { OldLeases } from './old-leases.ts';
 import { Overlap } from './overlap.ts';
 import { toMark, unsettledOf } from './share-mark.ts';
 
-/** What one sidecar may use of the bucket without the owner, and the demand of its calls. */
+/** The portion of the bucket that one sidecar may use without the owner, and its demand. */
 export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: number };
 
-/** Sidecar ids are any strings that the owner chooses. */
+/** The accounts of one shared bucket. Sidecar ids are arbitrary strings chosen by the owner. */
 export class BucketShares implements BucketStatus {
   readonly free: FreeUnits;
   readonly limitShares: LimitShares;
   readonly granter: LeaseGranter;
   readonly inheritance: Inheritance;
-  /** The allowances by use. For a budget all are 0, and only show which sidecars are disconnected. */
+  /** The usage-based allowances. For a budget all are 0, and only show which sidecars are disconnected. */
   readonly allowances: AllowanceTable;
   readonly #accounts = new Map<string, ShareAccount>();
   readonly #oldLeases = new OldLeases();
@@ -104,7 +104,7 @@ export class BucketShares implements BucketStatus {
     return this.granter.isLight(nowMs) && 2 * this.left > this.#limit.burst;
   }
 
-  /** What a sidecar holds and uses; undefined if it has no share. */
+  /** A sidecar's share and demand, or undefined if it has no share. */
   holdingOf(id: string, nowMs: number): Holding | undefined {
     const account = this.#accounts.get(id);
     if (account === undefined) return undefined;
@@ -115,7 +115,7 @@ export class BucketShares implements BucketStatus {
     };
   }
 
-  /** Applies an edit of the rule. Returns whether the bucket's numbers have changed. */
+  /** Applies an edit of the rule. Returns whether the bucket's parameters have changed. */
   reshape(nowMs: number): boolean {
     const { burst, perMs } = this.#limit;
     this.free.reshape();
@@ -140,7 +140,7 @@ export class BucketShares implements BucketStatus {
     if (report.bucket > number) this.gone(id, 'permanent', nowMs, `${id} share ${number}`);
     this.#advance(nowMs);
     const account = this.#accounts.get(id) ?? this.#openAccount(id, report, nowMs);
-    // A late report of an earlier session would set the totals back.
+    // Ignore a late report from an earlier session, which would roll back the totals.
     if (report.session < account.report.session) return 0;
     this.limitShares.countReport(nowMs);
     this.granter.reported(id, nowMs);
@@ -161,7 +161,7 @@ export class BucketShares implements BucketStatus {
     return true;
   }
 
-  /** Builds the next answer to the sidecar; undefined if it has no share. */
+  /** Builds the next reply to the sidecar; undefined if it has no share. */
   answer(id: string, nowMs: number): ShareAnswer | undefined {
     const account = this.#accounts.get(id);
     if (account === undefined) return undefined;
@@ -223,7 +223,7 @@ export class BucketShares implements BucketStatus {
     if (isNewPeriod || isAwaited || this.#allowancesInUse !== this.#allowancesAside) this.#advance(nowMs);
   }
 
-  /** Closes these accounts if they hold nothing that new ones would lack. Returns whether it did. */
+  /** Closes these accounts if no state would be lost. Returns whether they were closed. */
   close(nowMs: number): boolean {
     if (this.#accounts.size > 0 || !this.#oldLeases.isEmpty) return false;
     this.#advance(nowMs);
@@ -239,10 +239,10 @@ export class BucketShares implements BucketStatus {
     if (account === undefined) return;
     this.#advance(nowMs);
     const inUse = this.allowances.inUseOf(id);
-    // It may have spent all that its allowance refilled, and will never report that.
+    // The sidecar may have spent everything its allowance refilled, and will never report that.
     if (inUse !== undefined)
       this.free.charge(Math.round(inUse.allowance * refilledIn(this.#limit, nowMs - inUse.sinceMs)));
-    // A process that resumes the share will spend it. Units that were returned too would be spent twice.
+    // A process that resumes the share will spend it, so also returning the units would spend them twice.
     const mayResume = isResumed(account.report, death);
     const returned = mayResume ? 0 : this.#certainlyUnspent(account, inUse, nowMs);
     if (this.#limit.isBudget) {
@@ -259,7 +259,7 @@ export class BucketShares implements BucketStatus {
     return this.free.limit;
   }
 
-  /** The most that missing sidecars can have of this bucket's rate. */
+  /** The maximum fraction of this bucket's rate that missing sidecars can have. */
   get #missingAllowance(): number {
     return this.limitShares.missingEqual + this.missingByUse;
   }
@@ -285,7 +285,9 @@ export class BucketShares implements BucketStatus {
     this.#headroom.record(this.free.room, nowMs);
   }
 
-  /** Tells `FreeUnits` what sidecars have. All missing sidecars together count as one that is disconnected. */
+  /**
+   * Updates `FreeUnits` with the sidecars' holdings. All missing sidecars together count as one that is disconnected.
+   */
   #updateFree(returned: number, nowMs: number): void {
     const allowance = this.#missingAllowance;
     const sinceMs = this.limitShares.missingSinceMs(nowMs);
@@ -317,7 +319,7 @@ export class BucketShares implements BucketStatus {
     const { id, leased, frozen, report } = account;
     const inUse = [this.allowances.inUseOf(id) ?? [], this.limitShares.allowances.inUseOf(id) ?? []].flat();
     const refilled = new AllowancesInUse(inUse).refilled(this.#limit, nowMs);
-    // Only a session with an answer expires. In one without, a late lease would add to the sidecar's full bucket.
+    // A session only expires once it has had a reply. Before that, a late lease would add to the sidecar's full bucket.
     const held = report.acked > 0 ? leased : Math.max(0, report.level);
     // A sidecar drops the frozen units of a rate when it starts to refill.
     const dropped = this.#limit.isBudget ? 0 : Math.min(held, frozen);
@@ -336,7 +338,7 @@ export class BucketShares implements BucketStatus {
       id,
       recentUse: new FadingSum(),
       hourlyUse: isSizedByUse ? new HourlyUse(usage, owner.tuning.budgets, nowMs) : undefined,
-      // So `#applyReport` charges the refilled units that no earlier owner has acknowledged.
+      // This way `#applyReport` charges the refilled units that no earlier owner has acknowledged.
       report: { ...report, refilled: report.refilledKnown },
       leasedTotal: report.leasedTotal,
       leased: 0,
@@ -362,7 +364,7 @@ export class BucketShares implements BucketStatus {
         ? books.confirm(this.free.slot, id, report, nowMs)
         : this.inheritance.join(id, units),
     );
-    // The bucket is full with them, so it cannot have a partly refilled unit too.
+    // Including these units the bucket is full, so it cannot also have a partially refilled unit.
     if (units > 0 && this.inheritance.roomLeft === 0) this.free.roundDown();
   }
 
@@ -372,7 +374,7 @@ export class BucketShares implements BucketStatus {
     const voided = this.#voidLostLeases(account, report);
     const refunded = this.#refundable(report.refunded - before.refunded, report, nowMs);
     const returned = Math.max(0, report.returned - before.returned + refunded + voided);
-    // In this order: an acknowledgement ends the disconnection, and `#updateFree` then releases what was set aside.
+    // Order matters: an acknowledgement ends the disconnection, and `#updateFree` then releases what was set aside.
     this.#chargeRefilled(account, report, nowMs);
     this.allowances.report(id, report, nowMs, nowMs);
     const refilled = report.refilled - before.refilled;
@@ -410,7 +412,7 @@ export class BucketShares implements BucketStatus {
     return Math.floor(this.#headroom.refund(units, sinceMs));
   }
 
-  /** Charges what the sidecar has refilled from its allowance. It counts that when it applies its first answer. */
+  /** Charges what the sidecar has refilled from its allowance. It counts that when it applies its first reply. */
   #chargeRefilled({ id, report: before }: ShareAccount, report: ShareReport, nowMs: number): void {
     const [limit, allowance] = [this.#limit, this.allowanceOf(id)];
     const sinceEmptyMs = nowMs - this.limitShares.emptyAtMs;
@@ -443,7 +445,7 @@ export class BucketShares implements BucketStatus {
     this.allowances.remove(account.id);
     this.granter.forget(account, nowMs);
     this.#accounts.delete(account.id);
-    // The saved books still have its mark.
+    // Rewrite the saved record, which still contains this share's mark.
     if (this.#limit.isBudget) this.limitShares.owner.decider.durable?.rewrite(this.free.slot);
   }
 

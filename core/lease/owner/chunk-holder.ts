@@ -1,5 +1,5 @@
-// A cluster's side of budgets over all clusters: one shard's owner draws chunks from the hub, and returns what it does
-// not need. Calls and sidecars' shares use only the chunk (chunk-rows.ts). Invariants:
+// A cluster's side of multi-cluster budgets: one shard's owner draws chunks from the hub, and returns what it does not
+// need. Calls and sidecars' shares use only the chunk (chunk-rows.ts). Invariants:
 // - Only saved totals are reported. So a unit that the hub has taken back is never spent here, even after a crash.
 // - One draw is open at a time, and only its reply counts. A late one could lease what a restored hub has forgotten.
 // - `isComplete` follows a report of every saved chunk in that session. A restored hub waits for it.
@@ -13,7 +13,7 @@ import { type ChunkContext, HeldChunk } from './held-chunk.ts';
 import type { OwnerContext } from './owner-context.ts';
 import type { CallAtOwner } from './shard-shares.ts';
 
-/** What the holder needs from its owner. */
+/** The holder's dependencies on its owner. */
 type HolderContext = OwnerContext &
   Pick<ChunkContext, 'recall'> & {
     /** The requests that wait for the hub. */
@@ -39,7 +39,7 @@ export class ChunkHolder {
   #records: readonly UseRecord[];
   readonly #due = new Set<Listed>();
   #session = '';
-  /** What has not been reported in this session; undefined once the hub knows that all has. */
+  /** The chunks not yet reported in this session. Undefined once the hub knows that the listing is complete. */
   #unlisted: Set<Listed> | undefined;
   #open: OpenDraw | undefined;
   #isCutOff = false;
@@ -73,7 +73,7 @@ export class ChunkHolder {
     this.wake(true, nowMs);
   }
 
-  /** Opens chunks, and finds those that are due. `hasChanged`: the rules or a period have. */
+  /** Opens chunks, and finds those that are due. `hasChanged`: whether the rules or a period have changed. */
   wake(hasChanged: boolean, nowMs: number): void {
     if (!this.#hasHub || this.#rules === undefined || (nowMs < this.#nextCheckMs && !hasChanged)) return;
     const { buckets } = this.#context.tables;
@@ -91,7 +91,7 @@ export class ChunkHolder {
     return nextDrawMs > afterMs ? Math.min(nextDrawMs, this.#nextCheckMs) : this.#nextCheckMs;
   }
 
-  /** From this time on `takeDraw` has a draw, once its totals are saved. */
+  /** The earliest time at which `takeDraw` returns a draw, provided that its totals are saved. */
   get #nextDrawMs(): number {
     if (!this.#hasHub || this.#rules === undefined || this.#open !== undefined)
       return Number.POSITIVE_INFINITY;
@@ -101,7 +101,7 @@ export class ChunkHolder {
     return Math.max(this.#drawnMs + pauseMs, this.#owner.takeover.reportedByMs);
   }
 
-  /** Takes the draw to send now. Call `take` or `failed` with its result. */
+  /** Consumes the draw to send now. Call `take` or `failed` with its result. */
   takeDraw(nowMs: number): Draw | undefined {
     if (nowMs < this.#nextDrawMs) return undefined;
     const reports = this.#toReports(nowMs);
@@ -134,7 +134,7 @@ export class ChunkHolder {
     this.#session = session;
   }
 
-  /** The open draw has got no reply. Calls that lack units do not wait until one has. */
+  /** Call when the pending draw gets no reply. Until a draw succeeds, calls that lack units do not wait for the hub. */
   failed(nowMs: number): void {
     this.#open = undefined;
     this.#drawnMs = nowMs;
@@ -142,8 +142,8 @@ export class ChunkHolder {
   }
 
   /**
-   * Call this before a request is decided. A decision on a short chunk would lower the call's output cap, or deny
-   * it until the period ends. So the call waits for more, unless the whole budget has no more.
+   * Call this before a request is decided. A decision on an insufficient chunk would lower the call's output cap, or
+   * deny it until the period ends. So the call waits for more, unless the whole budget has no more.
    */
   beforeRequest(requested: CallAtOwner, nowMs: number): 'decide' | 'wait' | 'unavailable' {
     if ((this.#rules?.size ?? 0) === 0) return 'decide';
@@ -189,7 +189,7 @@ export class ChunkHolder {
     if (leftMs > 0) this.#nextCheckMs = Math.min(this.#nextCheckMs, nowMs + leftMs);
   }
 
-  /** Use without a chunk comes from before the budget spanned clusters, or from shares of an earlier period. */
+  /** Usage without a chunk comes from before the budget spanned clusters, or from shares of an earlier period. */
   #openForDebts(rule: LimitRule, nowMs: number): void {
     const { buckets, keys } = this.#context.tables;
     for (const { slot, isOverflow } of keys.entriesOf(rule))
@@ -236,7 +236,7 @@ export class ChunkHolder {
     return waiting;
   }
 
-  /** Undefined while the totals are not saved. */
+  /** The chunk's report, or undefined until its totals are saved. */
   #reportOf(listed: Listed, waiting: number, nowMs: number): ChunkReport | undefined {
     if (!(listed instanceof HeldChunk)) return toReport(listed, this.#context.tables.buckets.wallMs(nowMs));
     listed.follow(nowMs);
@@ -259,7 +259,7 @@ export class ChunkHolder {
   }
 }
 
-/** The policies with each budget over all clusters as a drawn one. */
+/** Returns the policies with every multi-cluster budget marked as drawn from the hub. */
 export function toDrawn(policySet: PolicySet): PolicySet {
   const draw = (rule: LimitRule): LimitRule => ({ ...rule, shape: { ...rule.shape, isDrawn: true } });
   const rules = policySet.rules.map((rule) => {
@@ -270,7 +270,7 @@ export function toDrawn(policySet: PolicySet): PolicySet {
   return { ...policySet, rules };
 }
 
-/** The payer is no part of a key: it is whoever used the key first, and may be another one at the hub. */
+/** The payer is not part of the key: it is whoever used the key first, and may differ at the hub. */
 function toText({ ruleId, key }: BucketName): string {
   return JSON.stringify([ruleId, key]);
 }

@@ -1,4 +1,4 @@
-// The hub's side of a budget over all clusters: it leases chunks of an ordinary bucket, which nothing else spends.
+// The hub's side of a multi-cluster budget: it leases chunks of an ordinary bucket, which nothing else spends.
 // See docs/project/lease-design.md and test/models/slots.pml. For each key and period:
 //
 //   level + the sum of (leasedTotal - returned) over all accounts = amount
@@ -46,7 +46,7 @@ const LEASE_FIELDS = ['holder', 'periodEndMs', 'leasedTotal', 'returned', 'lease
 
 type Totals = Pick<ChunkAccount, 'holder' | keyof typeof NO_TOTALS>;
 
-/** An answer. It is sent once the bucket's record has `account` for its cluster. */
+/** A pending reply, sent once the bucket's saved record contains `account` for its cluster. */
 type Promised = {
   readonly answer: ChunkAnswer;
   readonly slot?: Slot;
@@ -63,7 +63,7 @@ export class ChunkLedger {
   readonly #clusters: ReadonlySet<string>;
   readonly #awaited: AwaitedClusters;
   readonly #unanswered = new Map<string, { readonly draw: Draw; readonly answers: readonly Promised[] }>();
-  /** Only the `first` cluster that is short keeps its units. Otherwise each could keep half a call for ever. */
+  /** Only the `first` cluster that runs short keeps its units. Otherwise each could keep half a call's cost forever. */
   readonly #recalls = new Map<Slot, { readonly endMs: number; readonly first?: string }>();
   readonly #seenMs = new Map<string, number>();
   #startedMs: number | undefined;
@@ -79,7 +79,10 @@ export class ChunkLedger {
     this.#awaited = new AwaitedClusters(role);
   }
 
-  /** To save whenever it is another object. It shrinks only once the totals that allow that are saved. */
+  /**
+   * The awaited clusters. Save the list whenever its identity changes. Entries are removed only after their totals are
+   * saved.
+   */
   get awaited(): Awaited {
     return this.#awaited.list;
   }
@@ -103,10 +106,10 @@ export class ChunkLedger {
     this.#unanswered.set(cluster, { draw, answers: [...answers, ...this.#recall(cluster, answers, nowMs)] });
   }
 
-  /** The reply to a cluster's last draw, once. Undefined until the totals in it are saved. */
+  /** Consumes the reply to a cluster's last draw. Returns undefined until its totals are saved. */
   takeReply(cluster: string, nowMs: number): DrawReply | undefined {
     const open = this.#unanswered.get(cluster);
-    // Only its own account counts: with many clusters, some other one is nearly always unsaved.
+    // Check only this cluster's account: with many clusters, some other account is nearly always unsaved.
     const isSaved = ({ slot, account }: Promised): boolean =>
       slot === undefined || isSameLease(account, accountIn(this.#durable.savedOf(slot)?.accounts, cluster));
     if (open === undefined || !open.answers.every(isSaved)) return undefined;
@@ -115,7 +118,7 @@ export class ChunkLedger {
     return { session, chunks: open.answers.map(({ answer }) => answer) };
   }
 
-  /** What each cluster has spent and holds in the running periods. What is set aside for it counts as held. */
+  /** Each cluster's spent and leased units in the current periods. Units set aside for a cluster count as leased. */
   spend(nowMs: number): readonly ClusterSpend[] {
     return this.#rules.flatMap((rule) =>
       [...this.#tables.keys.entriesOf(rule)].flatMap(({ slot, key }) =>
@@ -190,7 +193,7 @@ export class ChunkLedger {
     return name.kind === 'key' ? this.#budgets.find(name, nowMs) : 'overflow';
   }
 
-  /** A cluster whose clock is ahead has closed the running period, so even zeros do not show that it spent nothing. */
+  /** A cluster whose clock is ahead has closed the current period, so even zeros do not show that it spent nothing. */
   #isAhead(slot: Slot, { periodEndMs }: ChunkReport): boolean {
     const { buckets } = this.#tables;
     const { calendar } = shapeOf(buckets, slot);
@@ -218,7 +221,7 @@ export class ChunkLedger {
     return this.#promise(slot, account, share, nowMs);
   }
 
-  /** Chunks shrink with what is left, so that the last units are not scattered over all clusters. */
+  /** Chunks shrink with the remaining budget, so that the last units are not scattered over all clusters. */
   #shareOf(slot: Slot, { level, lacking, wanted }: ChunkReport): number {
     const accounts = this.#accountsAt(slot);
     const left = this.#freeIn(slot) + sum(accounts, (each) => this.#heldIn(slot, each));
@@ -237,7 +240,8 @@ export class ChunkLedger {
     const after = kept === undefined ? others : [...others, kept];
     const chargeOf = (each: ChunkAccount): number =>
       this.#isRunning(slot, each) ? each.leasedTotal - each.returned : 0;
-    // A clock that jumped ahead and back has reset the bucket within the period. It is then charged all again.
+    // A clock that jumped ahead and back has reset the bucket within the period. In that case everything is charged
+    // again.
     const charged = Math.min(sum(before, chargeOf), buckets.capacityOf(slot) - buckets.levelOf(slot));
     const more = sum(after, chargeOf) - charged;
     buckets.chargeMore(slot, more);
@@ -245,7 +249,7 @@ export class ChunkLedger {
     if (more !== 0 || !isSameLease(kept, accountIn(before, account.cluster))) this.#durable.touch([slot]);
   }
 
-  /** Shows held units as unspent in views, and recalls them if the bucket is in debt. */
+  /** Shows leased units as unspent in views, and recalls them if the bucket is in debt. */
   #changed(slot: Slot, nowMs: number): void {
     const running = this.#accountsAt(slot).filter((each) => this.#isRunning(slot, each));
     this.#tables.standings.setElsewhere(
@@ -255,7 +259,7 @@ export class ChunkLedger {
     if (this.#freeIn(slot) < 0) this.#recalls.set(slot, { endMs: nowMs + this.#tuning.recallMs });
   }
 
-  /** The answers that recall the chunks which a cluster holds and has not reported. */
+  /** The replies that recall the chunks which a cluster holds and has not reported. */
   #recall(cluster: string, reported: readonly Promised[], nowMs: number): Promised[] {
     const slots = new Set(reported.map(({ slot }) => slot));
     const accounts = [...this.#recalls.keys()].flatMap((slot) => {
@@ -277,7 +281,7 @@ export class ChunkLedger {
     return { slot, account: accountIn(accounts, cluster), answer };
   }
 
-  /** When the key's amount ends, if an override gives it. The next amount may be lower than what is leased. */
+  /** When the key's override expires, if it has one. The limit may then drop below the leased amount. */
   #untilMsOf(name: BucketName): number | undefined {
     const [rule, address] = [this.#tables.keys.ruleOf(name.ruleId), fromBucketName(name)];
     if (rule === undefined || address.kind !== 'key') return undefined;
@@ -291,7 +295,7 @@ export class ChunkLedger {
     return this.#tables.buckets.levelOf(slot) - sum(ended, (each) => this.#heldIn(slot, each));
   }
 
-  /** What a cluster may still spend in the running period. Nothing once a person has written it off. */
+  /** The units that a cluster may still spend in the current period; 0 after a manual write-off. */
   #heldIn(slot: Slot, account: ChunkAccount): number {
     if (!this.#clusters.has(account.cluster)) return 0;
     return this.#isRunning(slot, account) ? heldOf(account) : account.most;
@@ -320,7 +324,7 @@ function inPeriodOf({ holder, periodEndMs }: ChunkReport, known: ChunkAccount | 
 /** The account after a report. */
 function merge(known: Totals, report: ChunkReport, cluster: string): ChunkAccount {
   const { holder, periodEndMs } = report;
-  // A new holder cannot know what earlier ones have spent, so all that they were leased counts as spent.
+  // A new holder cannot know what earlier ones have spent, so everything leased to them counts as spent.
   const leasedBefore = holder === known.holder ? known.leasedBefore : known.leasedTotal;
   const leasedTotal = Math.max(known.leasedTotal, report.leasedTotal + report.debt);
   const returned = Math.max(known.returned, Math.min(report.returned, report.leasedTotal));

@@ -1,6 +1,6 @@
 // A sum that decays exponentially, to measure a recent rate without storing events. Invariant: it is never below 0.
 
-/** After `memoryMs`, an amount counts for 1/e of itself. */
+/** An exponentially decaying sum. An amount decays to 1/e after `memoryMs`. */
 export class FadingSum {
   #value = 0;
   #atMs = 0;

@@ -46,7 +46,7 @@ export type Elsewhere = {
   readonly oldLeases: BucketPart;
 };
 
-/** For a bucket that is entirely at the owner. */
+/** The value for a bucket with no units outside the owner. */
 export const NOTHING_ELSEWHERE: Elsewhere = {
   leased: 0,
   inUse: [],
@@ -57,7 +57,7 @@ export const NOTHING_ELSEWHERE: Elsewhere = {
 
 export class FreeUnits {
   readonly slot: Slot;
-  /** The rule and its numbers, with the amount of this bucket. */
+  /** The rule variant for this bucket, and its derived parameters. */
   rule: LimitRule;
   limit: SharedLimit;
   /** The arguments of the last `update` of a rate, and the limit at that time. Only `update` changes it. */
@@ -104,13 +104,13 @@ export class FreeUnits {
     return standings.outsideOf(this.slot) + standings.unconfirmedOf(this.slot);
   }
 
-  /** The bound of all shares together. Shares outlast their period, and the hub sets only this much aside for them. */
+  /** The cap on the sum of all shares. Shares outlive their period, and the hub sets aside only this much for them. */
   get mostLeased(): number {
     const { drawn, chunks } = this.#tables.buckets;
     return drawn.has(this.slot) ? (chunks.get(this.slot)?.most ?? 0) : Number.POSITIVE_INFINITY;
   }
 
-  /** The end of a budget's period by the wall clock; 0 for other limits. */
+  /** The end of a budget's period in wall-clock time; 0 for other limits. */
   get periodEndMs(): number {
     return this.#tables.buckets.periodEndMs(this.slot);
   }
@@ -174,7 +174,7 @@ export class FreeUnits {
     this.#setAside(Math.floor(refilled));
   }
 
-  /** What the allowances of the last update have refilled by now, plus the carried fractions. */
+  /** The units that the allowances of the last update have refilled by now, plus the carried fractions. */
   #releasable(nowMs: number): number {
     const { elsewhere, limit: before, atMs } = this.last;
     // Less is set aside for a lowered limit. The difference may have been spent, so it must not come back.
@@ -186,7 +186,7 @@ export class FreeUnits {
 
   #carryRemainder(remainder: number, refilledFraction: number): void {
     const ownLimit = this.#ownLimit;
-    // A full bucket has no room for a remainder, beside its own partly refilled unit and that of the sidecars.
+    // A full bucket has no room for a remainder, in addition to its own and the sidecars' partially refilled units.
     const isFull = this.room <= (ownLimit >= 1 ? 1 : 0);
     this.#remainder = isFull || this.#allowance === 0 ? Math.min(-refilledFraction, remainder) : remainder;
     this.#remainderPerMs = (ownLimit % 1) / this.rule.shape.windowMs;

@@ -9,7 +9,7 @@
 
 export class Headroom {
   readonly #intervalMs: number;
-  /** The least room in each of the latest intervals, as a ring buffer. */
+  /** The minimum headroom in each of the latest intervals, as a ring buffer. */
   readonly #least: Float64Array;
   #latest: number;
 

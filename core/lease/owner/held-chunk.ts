@@ -1,4 +1,4 @@
-// A cluster's chunk of one key of a budget: how much it wants, what it takes from an answer, and what it returns.
+// A cluster's chunk of one key of a budget: how much it wants, what it takes from a reply, and what it returns.
 //
 //   free + used = leasedTotal - returned
 //
@@ -21,7 +21,7 @@ import { SLACK } from '../protocol/safety.ts';
 import { HourlyUse } from './hourly-use.ts';
 import type { OwnerTuning } from './tuning.ts';
 
-/** What the chunks of one shard have in common. */
+/** State shared by all chunks of one shard. */
 export type ChunkContext = {
   readonly tables: DeciderTables;
   readonly tuning: OwnerTuning;
@@ -36,16 +36,16 @@ export class HeldChunk {
   readonly slot: Slot;
   readonly #context: ChunkContext;
   readonly #use: HourlyUse;
-  /** What was spent of the chunk when `#use` last counted, and when that last changed. */
+  /** The chunk's spent units when `#use` was last updated, and the time at which they last changed. */
   #counted: number;
   #usedAtMs: number;
   /** The usual cost of a call. */
   #typical = 0;
   #answer: (ChunkAnswer & { readonly atMs: number }) | undefined;
-  /** The level that the hub knows; undefined if it has yet to learn more than that. */
+  /** The level last reported to the hub. Undefined if there are other changes to report too. */
   #knownLevel: number | undefined;
 
-  /** An earlier owner has sized a saved chunk by an hour of use. */
+  /** A saved chunk is assumed to reflect an hour of usage, as sized by an earlier owner. */
   constructor(context: ChunkContext, name: BucketName, slot: Slot, nowMs: number) {
     this.#context = context;
     this.name = name;
@@ -60,14 +60,14 @@ export class HeldChunk {
     );
   }
 
-  /** Opens the chunk of a new period, counts the use, and returns everything once an override has ended. */
+  /** Opens the chunk of a new period, counts the usage, and returns everything once an override has ended. */
   follow(nowMs: number): void {
     const { buckets, standings } = this.#context.tables;
     const periodEndMs = buckets.periodEndMs(this.slot);
     const spent = this.#used - this.#shares;
     const last = buckets.chunks.get(this.slot);
     if (this.#isDrawn && last?.periodEndMs !== periodEndMs) {
-      // After a jump back, the same period may come again.
+      // After a backward clock jump, the same period may recur.
       const holder =
         last !== undefined && last.periodEndMs < periodEndMs ? last.holder : this.#context.nextHolder();
       this.#set({ holder, periodEndMs, leasedTotal: 0, returned: 0, most: 0 });
@@ -86,9 +86,9 @@ export class HeldChunk {
     return (this.#chunk.untilMs ?? Number.POSITIVE_INFINITY) - this.#context.tables.buckets.wallMs(nowMs);
   }
 
-  /** Notes the cost of a call. True if the chunk should be topped up now. */
+  /** Records the cost of a call. True if the chunk should be topped up now. */
   called(units: number, nowMs: number): boolean {
-    // A call that wants the whole budget is hardly typical.
+    // Exclude calls that request the entire budget from the typical cost.
     if (units < this.#context.tables.buckets.capacityOf(this.slot))
       this.#typical = this.#typical === 0 ? units : 0.9 * this.#typical + 0.1 * units;
     this.#usedAtMs = nowMs;
@@ -96,7 +96,7 @@ export class HeldChunk {
     return 2 * (this.#level - units) < (this.#answer?.share ?? 0);
   }
 
-  /** Whether the hub could bring the chunk to `units`, by a fresh answer. */
+  /** Whether the hub could top up the chunk to `units`, according to a recent reply. */
   outlook(units: number, nowMs: number): 'possible' | 'used-up' | 'refused' {
     const answer = this.#answer;
     if (answer === undefined || nowMs >= answer.atMs + this.#context.tuning.chunks.freshMs) return 'possible';
@@ -105,7 +105,7 @@ export class HeldChunk {
     return Math.max(0, this.#free) + outside < units ? 'used-up' : 'possible';
   }
 
-  /** Has the hub something to learn, or to take back? */
+  /** Whether there is anything to report or return to the hub. */
   isDue(nowMs: number): boolean {
     if (this.#isOver || this.#level !== this.#knownLevel) return true;
     return this.#answer?.refusal === undefined && this.#level > SLACK * this.#wanted(nowMs);
@@ -131,12 +131,12 @@ export class HeldChunk {
     };
   }
 
-  /** The hub has taken this report. */
+  /** Call when the hub has accepted this report. */
   reported({ periodEndMs, level, debt }: ChunkReport): void {
     if (periodEndMs === this.#chunk.periodEndMs) this.#knownLevel = level - debt;
   }
 
-  /** Applies an answer. True if the hub should get the next report at once, because units come back to it. */
+  /** Applies a reply. Returns true if units are being returned, so that the next report should be sent immediately. */
   take(answer: ChunkAnswer, nowMs: number): boolean {
     const chunk = this.#chunk;
     if (answer.holder !== chunk.holder || answer.periodEndMs !== chunk.periodEndMs) return false;
@@ -161,7 +161,7 @@ export class HeldChunk {
     return this.#keepAtMost(this.leftMs(nowMs) > 0 ? answer.share : 0, nowMs);
   }
 
-  /** Ends the chunk if neither end has anything to remember after this report. Returns whether it did. */
+  /** Closes the chunk if neither side has state to keep after this report. Returns whether it was closed. */
   close({ periodEndMs, wanted }: ChunkReport): boolean {
     const isEmpty = this.#chunk.leasedTotal + this.#chunk.most + this.#used + wanted === 0;
     // The hub sets `most` of the last period aside, until it accepts a report of this one.
@@ -175,12 +175,12 @@ export class HeldChunk {
     return this.#context.tables.buckets.chunks.get(this.slot) as Chunk; // `follow` has opened it.
   }
 
-  /** False once the rule is removed, or no longer spans clusters. */
+  /** Whether the rule still exists and spans clusters. */
   get #isDrawn(): boolean {
     return this.#context.tables.keys.ruleOf(this.name.ruleId)?.spansClusters === true;
   }
 
-  /** Only the chunk of a removed rule stays after its period. */
+  /** Whether the chunk's period has ended. Only the chunk of a removed rule outlives its period. */
   get #isOver(): boolean {
     return this.#chunk.periodEndMs !== this.#context.tables.buckets.periodEndMs(this.slot);
   }
@@ -194,7 +194,7 @@ export class HeldChunk {
     return this.#context.tables.buckets.missingOf(this.slot);
   }
 
-  /** Below 0 is debt. A removed rule makes none. */
+  /** The free units. A negative value is debt, which a removed rule never has. */
   get #free(): number {
     if (this.#isDrawn) return this.#context.tables.buckets.levelOf(this.slot);
     return this.#isOver ? 0 : Math.max(0, this.#chunk.leasedTotal - this.#chunk.returned - this.#used);

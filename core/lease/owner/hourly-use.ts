@@ -1,6 +1,6 @@
-// An hour of one sidecar's use of a budget. It sizes the sidecar's share, and so what is lost with the sidecar.
+// Tracks one sidecar's hourly usage of a budget. It sizes the sidecar's share, and so what is lost with the sidecar.
 // Invariant: once the sidecar has used the budget for an hour, the result is at most what it used in the last hour.
-// Before that, the missing part of the hour is estimated, but only from a pace that the sidecar has kept up.
+// Before that, the missing part of the hour is estimated, but only from a sustained rate.
 
 import { HOUR_MS } from '../../history/hour-sum.ts';
 import { SLACK } from '../protocol/safety.ts';
@@ -24,8 +24,8 @@ export class HourlyUse {
   #total = 0;
 
   /**
-   * Continues where an earlier owner left off. It had sized the holder's `held` units by an hour of usage, and the holder
-   * has `used` so many in all. They count as used evenly until now. Both are 0 for a new holder.
+   * Continues from an earlier owner, which sized the holder's `held` units to an hour of usage. `used` is the holder's
+   * total usage, which is assumed to be spread evenly up to now. Both are 0 for a new holder.
    */
   constructor(
     { held, used }: { readonly held: number; readonly used: number },
@@ -59,7 +59,7 @@ export class HourlyUse {
 
   /**
    * The largest share or chunk. With its slack, the holder has at most an hour of its usage or five `typical` calls,
-   * whichever is more. That is all that is lost with it.
+   * whichever is more. This bounds the loss if the holder dies.
    */
   largestShare(typical: number, nowMs: number): number {
     return Math.max(this.#unitsOfHour(typical, nowMs) / SLACK, Math.ceil(this.#tuning.fewCalls * typical));
@@ -72,8 +72,8 @@ export class HourlyUse {
   }
 
   /**
-   * The slower pace of the two halves of the observed time, so that a burst that is over has none. One call of each
-   * half does not count: a single call shows no pace.
+   * The lower of the rates in the two halves of the observed time, so that a finished burst does not count. One call
+   * per half is excluded, because a single call does not establish a rate.
    */
   #sustainedPerMs(typical: number, nowMs: number): number {
     const { atMs, total } = this.#markAfter((this.#sinceMs + nowMs) / 2, nowMs);

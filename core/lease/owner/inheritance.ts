@@ -15,13 +15,16 @@
 //   B reports a share of 70           brought 150   refilled  0   charged 50
 //   B reports that it refilled 60     brought 210   refilled 60   charged 110
 
-/** Only the methods change the terms. `join` and `settle` return the units to charge to the bucket now. */
+/**
+ * The terms of the inequalities above, which only the methods may modify. `join` and `settle` return the units to
+ * charge to the bucket now.
+ */
 export class Inheritance {
   room: number;
   brought = 0;
   refilled = 0;
   charged = 0;
-  /** What each sidecar has brought, until it reports what it refilled. */
+  /** The units that each sidecar carried over, kept until it reports its refill. */
   readonly #unsettled = new Map<string, number>();
 
   constructor(room: number) {

@@ -19,12 +19,12 @@ import { Recall, recalledUpTo } from './recall.ts';
 import { Rounds } from './rounds.ts';
 import type { OwnerTuning } from './tuning.ts';
 
-/** For an answer that denies no calls in advance. */
+/** The value for a reply that does not ask the sidecar to deny calls locally. */
 export const NOT_DENIED = { deniedUnits: 0, denyMs: 0 };
 
-/** What a reserve request can expect from one bucket. */
+/** The expected availability of one bucket for a reserve request. */
 export type BucketOutlook = {
-  /** Units that the request must leave for sidecars that have had less. */
+  /** Units that the request must leave for sidecars that have received less. */
   readonly forOthers: number;
   /** Until this time, other sidecars may return the units that are missing. */
   readonly comesByMs: number;
@@ -35,7 +35,10 @@ export type BucketOutlook = {
 /** The owner's account of one sidecar's share. */
 export type ShareAccount = {
   readonly id: string;
-  /** Fades like the sum of all sidecars, so their ratio is this sidecar's fraction of the recent usage. */
+  /**
+   * Decays at the same rate as the total over all sidecars, so their ratio is this sidecar's fraction of the recent
+   * usage.
+   */
   readonly recentUse: FadingSum;
   /** Bounds a share of a budget; undefined for a rate, and for `large` shares. */
   readonly hourlyUse: HourlyUse | undefined;
@@ -46,19 +49,19 @@ export type ShareAccount = {
   leased: number;
   /** When it last got a lease. */
   leasedMs: number;
-  /** By how much the burst has fallen since that report. The sidecar has frozen as much of its share. */
+  /** How much the burst has decreased since that report. The sidecar has frozen the same amount of its share. */
   frozen: number;
   readonly overlap: Overlap;
-  /** Goes into the sidecar's next answer. */
+  /** The local denial instruction for the next reply to the sidecar. */
   denied: typeof NOT_DENIED;
 };
 
-/** What the granter needs to know of its bucket. `BucketShares` keeps it up to date. */
+/** The bucket state that the granter reads. `BucketShares` keeps it up to date. */
 export interface BucketStatus {
   readonly free: FreeUnits;
   readonly limitShares: LimitShares;
   readonly accounts: ReadonlyMap<string, ShareAccount>;
-  /** Each sidecar's allowance from the half of the rate that is divided by recent use. */
+  /** Each sidecar's allowance from the half of the rate that is divided by recent usage. */
   readonly allowances: AllowanceTable;
   /** Units that all sidecars together may still spend. */
   readonly leased: number;
@@ -114,7 +117,7 @@ export class LeaseGranter {
     return units;
   }
 
-  /** The units that the sidecar should hold now; 0 while its share is recalled, or more is leased than there is. */
+  /** The units that the sidecar should hold now; 0 while its share is recalled, or more is leased than remains. */
   targetShare(account: ShareAccount, nowMs: number): number {
     const isRecalled =
       this.#recall.isOn(this.#limit, nowMs) && this.#recall.reaches(this.#parties.weightOf(account.id));
@@ -123,7 +126,7 @@ export class LeaseGranter {
     return isRecalled || isOverdrawn ? 0 : this.#shareOf(account, nowMs);
   }
 
-  /** Raises the sidecar's allowance by use as far as the rate is free, and returns it. */
+  /** Raises the sidecar's usage-based allowance within the unallocated rate, and returns it. */
   grow(account: ShareAccount, nowMs: number): number {
     if (this.#limit.isBudget || this.#bucket.limitShares.lacksAllowance(account.id)) return 0;
     return this.#bucket.allowances.grow(
@@ -154,7 +157,9 @@ export class LeaseGranter {
     );
   }
 
-  /** What a reserve request for `units` can expect. Recalls shares if the bucket lacks the units. */
+  /**
+   * Returns the expected availability for a reserve request of `units`. Recalls shares if the bucket lacks the units.
+   */
   beforeRequest(id: string, units: number, nowMs: number): BucketOutlook {
     const account = this.#bucket.accounts.get(id);
     // The sidecar itself may hold units, if a lease reached it after it had sent this request.
@@ -223,7 +228,7 @@ export class LeaseGranter {
     if (this.#bucket.accounts.has(id)) this.#parties.note(id, call, isRequested);
   }
 
-  /** Have recent calls used less than half of the rate, as far as this owner knows? */
+  /** Whether recent calls have used less than half of the rate, as far as this owner knows. */
   isLight(nowMs: number): boolean {
     const limit = this.#limit;
     return limit.isBudget || 2 * this.#recentUse.valueAt(this.memoryMs, nowMs) < limit.perMs * this.memoryMs;
@@ -233,7 +238,7 @@ export class LeaseGranter {
   reported(id: string, nowMs: number): void {
     this.#beginOrEndRounds(nowMs);
     const { level, room } = this.#bucket.free;
-    // The sidecar may have been given a long wait, behind others that no longer want anything.
+    // The sidecar may have been given a long wait, behind others that no longer have demand.
     if (level > this.#tuning.rounds.nearlyFull * (level + room)) this.#rounds?.forget(id);
   }
 
@@ -301,7 +306,7 @@ export class LeaseGranter {
     return Math.max(0, Math.floor(bounded - othersHold));
   }
 
-  /** The allowance by use that the sidecar should have. */
+  /** The usage-based allowance that the sidecar should have. */
   #wantedAllowance({ recentUse }: ShareAccount, nowMs: number): number {
     const all = this.#recentUse.valueAt(this.memoryMs, nowMs);
     return (

@@ -5,7 +5,7 @@
 //
 // That holds because the earlier owner kept all equal allowances within 1/2. This one does too: it gives no part of
 // `missingEqual` to another sidecar. A sidecar without an equal allowance never gets one by use. So once the whole half
-// is reported, no missing sidecar has any allowance. The half that is divided by use is bounded alike, for each key.
+// is reported, no missing sidecar has any allowance. The half that is divided by usage is bounded alike, for each key.
 // Only while no sidecar has reported an allowance is the bound 1/2 × `missingFraction`, which is a guess after a timeout.
 //
 // Example: A, B, C and D had 1/8 each, and D is disconnected when the owner changes.
@@ -35,7 +35,7 @@ import { AllowanceTable } from './allowance-table.ts';
 import { FadingSum } from './fading-sum.ts';
 import type { OwnerContext } from './owner-context.ts';
 
-/** `lastSent` is the allowance in the last answer. For `isNewAmongOld` see the method. */
+/** `lastSent` is the allowance in the last reply. See also the `isNewAmongOld` method. */
 type Member = { isIdle: boolean; lastSent: number; readonly isNewAmongOld: boolean };
 
 export class LimitShares {
@@ -70,18 +70,20 @@ export class LimitShares {
     return this.#rule;
   }
 
-  /** The numbers of the largest bucket. Units that may have been spent from every bucket are counted for that one. */
+  /**
+   * The parameters of the largest bucket. Units that may have been spent from every bucket are counted for that one.
+   */
   get limit(): SharedLimit {
     return this.#limit;
   }
 
-  /** The numbers of a bucket with this variant of the rule. */
+  /** The parameters of a bucket with this variant of the rule. */
   limitOf(variant: LimitRule): SharedLimit {
     if (this.#rule.overrides === undefined || this.#limit.burst === 0) return this.#limit;
     return toSharedLimit(variant);
   }
 
-  /** Scales units of the largest bucket to a bucket with these numbers. */
+  /** Scales units of the largest bucket to a bucket with these parameters. */
   scaledTo(limit: SharedLimit, units: number): number {
     return Math.ceil(units * scaleOf(limit, this.#limit));
   }
@@ -103,7 +105,10 @@ export class LimitShares {
     return inherited < HALF_OF_RATE - ROUNDING ? HALF_OF_RATE - inherited : 0;
   }
 
-  /** The same for the allowances by use of one bucket, of which other sidecars have `reported` this much. */
+  /**
+   * Like `missingEqual`, for one bucket's usage-based allowances. `reported` is the sum that other sidecars have
+   * reported.
+   */
   missingByUse(reported: number): number {
     if (this.missingEqual === 0) return 0;
     const most = this.allowances.inherited === 0 ? HALF_OF_RATE * this.missingFraction : HALF_OF_RATE;
@@ -111,8 +116,8 @@ export class LimitShares {
   }
 
   /**
-   * Since when a missing sidecar may have refilled units that the buckets do not account for. A bucket that started
-   * empty accounts for everything before that.
+   * The time since which a missing sidecar may have refilled units that the buckets do not account for. A bucket that
+   * started empty accounts for everything before that.
    */
   missingSinceMs(nowMs: number): number {
     return this.missingFraction === 0
@@ -120,7 +125,7 @@ export class LimitShares {
       : Math.min(nowMs, Math.max(this.#outageSinceMs, this.emptyAtMs));
   }
 
-  /** How long an answer is valid. */
+  /** How long a reply is valid. */
   validityMs(isIdle: boolean): number {
     if (isIdle) return IDLE_VALIDITY_MS;
     const forAllMs = this.owner.tuning.shares.validityPerSidecarMs * this.#members.size;
@@ -137,7 +142,10 @@ export class LimitShares {
     this.#reports.increase(1, 1_000, nowMs);
   }
 
-  /** True if the sidecar's equal allowance is 0. It must then get none by use: the next owner would not miss it. */
+  /**
+   * Whether the sidecar's equal allowance is 0. If so, it must not get a usage-based one, which the next owner would
+   * not detect as missing.
+   */
   lacksAllowance(id: string): boolean {
     return this.#members.has(id) && this.allowances.allowanceOf(id) <= ROUNDING;
   }
@@ -147,7 +155,10 @@ export class LimitShares {
     return this.#members.get(id)?.isNewAmongOld === true;
   }
 
-  /** Applies the changed rule; undefined if it was removed. Sidecars may hold nothing of one that is not leasable. */
+  /**
+   * Applies the changed rule, or undefined if it was removed. Sidecars may not keep shares of a rule that is not
+   * leasable.
+   */
   reshape(rule: LimitRule | undefined): void {
     this.#rule = rule ?? this.#rule;
     this.#limit =
@@ -161,7 +172,7 @@ export class LimitShares {
     const isNewAmongOld =
       known?.isNewAmongOld ?? (report.part === 0 && this.missingEqual + this.allowances.inherited > 0);
     this.#members.set(id, { isIdle: report.isIdle, lastSent: known?.lastSent ?? report.part, isNewAmongOld });
-    // A sidecar that was missing continues as a disconnected one, until it acknowledges an answer.
+    // A sidecar that was missing continues as a disconnected one, until it acknowledges a reply.
     const sinceMs = known === undefined ? this.missingSinceMs(nowMs) : nowMs;
     this.allowances.report(id, report, report.part > 0 ? sinceMs : undefined, nowMs);
     this.#isChanged = true;
@@ -170,7 +181,7 @@ export class LimitShares {
       : 0;
   }
 
-  /** Builds the answer with a sidecar's equal allowance; undefined if the sidecar has not reported. */
+  /** Builds the reply with a sidecar's equal allowance; undefined if the sidecar has not reported. */
   answer(id: string, isCalm: boolean, nowMs: number): EqualAllowanceAnswer | undefined {
     const member = this.#members.get(id);
     if (member === undefined) return undefined;
@@ -186,7 +197,7 @@ export class LimitShares {
     return { ...answer, rule: this.#rule.id, isCalm, silentMs: nowMs - sinceMs };
   }
 
-  /** The sidecars to notify now of a changed allowance. If there are many, they get it with their next answer. */
+  /** The sidecars to notify now of a changed allowance. If there are many, they get it with their next reply. */
   takeChanged(): readonly string[] {
     if (!this.#isChanged || !this.#hasFewMembers) return [];
     this.#isChanged = false;
@@ -228,7 +239,7 @@ export class LimitShares {
     this.#lost = { units: Math.min(this.#limit.burst, this.lostUnits(nowMs) + units), atMs: nowMs };
   }
 
-  /** The units that such an unseen bucket lacks of being full. */
+  /** How far below its capacity a bucket that the owner has never seen is assumed to be. */
   lostUnits(nowMs: number): number {
     return Math.max(0, Math.ceil(this.#lost.units - refilledIn(this.#limit, nowMs - this.#lost.atMs)));
   }
@@ -241,11 +252,14 @@ export class LimitShares {
     return this.allowances.grow(id, HALF_OF_RATE / this.#members.size, this.missingEqual);
   }
 
-  /** A sidecar repeats what the earlier owner told it: nobody was disconnected for longer than `silentMs`. */
+  /**
+   * Bounds the outage using a value relayed from the earlier owner: no sidecar was disconnected for longer than
+   * `silentMs`.
+   */
   #boundOutage(silentMs: number, nowMs: number): void {
     if (silentMs >= LONGEST_OUTAGE_MS) return;
     this.#isOutageKnown = true;
-    // The margin of one validity covers the report's time in transit, and answers that expired a little earlier.
+    // The margin of one validity covers the report's time in transit, and replies that expired a little earlier.
     this.#outageSinceMs = Math.max(this.#outageSinceMs, nowMs - silentMs - this.#limit.validityMs);
   }
 }

@@ -1,4 +1,4 @@
-// Sums up what sidecars have leased and reserved of each budget, for its saved books.
+// Totals the leased and reserved units of each budget, for its saved record.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Decider } from '../../decide/decider.ts';

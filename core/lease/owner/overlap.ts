@@ -20,9 +20,9 @@ import { ROUNDING } from '../protocol/safety.ts';
 export class Overlap {
   /** The last overlap; Infinity from `settle` until the next `update` or `endReport`. */
   #last = 0;
-  /** How much it has grown with time. The owner's bucket may have refilled that many units. */
+  /** How much the overlap has grown over time. The owner's bucket may have refilled that many units. */
   #grown = 0;
-  /** The most that was set aside for the sidecar's refill. */
+  /** The peak amount set aside for the sidecar's refill. */
   #refilled = 0;
 
   /** Records the current overlap, and what is set aside. */
@@ -39,7 +39,9 @@ export class Overlap {
     return Math.ceil(Math.min(this.#grown, returned) - ROUNDING);
   }
 
-  /** The same for a connected sidecar. Ending a disconnection also frees what was set aside and not `refilled`. */
+  /**
+   * Like `settle`, for a connected sidecar. Ending a disconnection also frees what was set aside and not `refilled`.
+   */
   end(returned: number, refilled: number): number {
     const units = this.settle(returned + Math.max(0, this.#refilled - refilled));
     this.#last = 0;
@@ -48,7 +50,10 @@ export class Overlap {
     return units;
   }
 
-  /** Call this after the report is applied. If no overlap was assumed meanwhile, all of the next one frees room. */
+  /**
+   * Call this after the report is applied. If no overlap was assumed in the meantime, the entire next overlap frees
+   * room.
+   */
   endReport(): void {
     if (this.#last === Number.POSITIVE_INFINITY) this.#last = 0;
   }

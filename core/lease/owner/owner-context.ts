@@ -1,4 +1,4 @@
-// What all parts of one `ShardOwner` share.
+// State shared by all components of one `ShardOwner`.
 
 import type { Decider } from '../../decide/decider.ts';
 import type { LimitRule } from '../../policy/plan.ts';

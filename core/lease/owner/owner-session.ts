@@ -1,5 +1,5 @@
 // The owner's session with one sidecar: its open reserve requests, and the next reply to it. Invariants:
-// - No lease is sent, and no end of a granted call is acknowledged, before its use is saved.
+// - No lease is sent, and no end of a granted call is acknowledged, before its usage is saved.
 // - The session is among the `PendingSessions` while it has anything to send.
 
 import type { Chain } from '../../chain/chain.ts';
@@ -8,10 +8,12 @@ import type { OwnerReply, ReserveReply } from '../protocol/reserve-messages.ts';
 import { NO_SHARE_ANSWERS, type ShareAnswers } from '../protocol/share-messages.ts';
 import { ReserveRequests } from './reserve-requests.ts';
 
-/** The sessions with a reply pending, now or after a save. It spares each report a scan of thousands. */
+/**
+ * The sessions with a reply pending, now or after a save. This avoids scanning thousands of sessions on every report.
+ */
 export type PendingSessions = Set<OwnerSession>;
 
-/** The buckets that a finished call used, and the version of the saved use when it was settled. */
+/** The buckets that a finished call used, and the version of the saved usage when it was settled. */
 export type UnsavedEnd = { readonly slots: Chain['slots']; readonly version: number };
 
 /** Collects what goes into the next reply. */
@@ -24,7 +26,7 @@ export class OwnerSession {
   seq = 0;
   /** The revision of the sidecar's policies. */
   revision = 0;
-  /** As the sidecar reports them; unverified. */
+  /** The priorities as reported by the sidecar; unverified. */
   priorities = NORMAL;
   lastSeenMs: number;
   readonly #pending: PendingSessions;
@@ -35,7 +37,7 @@ export class OwnerSession {
   #holdsMs = 0;
   readonly #answers: ReserveReply[] = [];
   readonly #ended: number[] = [];
-  /** Ends to acknowledge once their use is saved. */
+  /** Call completions to acknowledge once their usage is saved. */
   readonly #unsavedEnds = new Map<number, UnsavedEnd>();
 
   constructor(sidecar: string, number: number, pending: PendingSessions, nowMs: number) {
@@ -70,15 +72,17 @@ export class OwnerSession {
     this.#pending.add(this);
   }
 
-  /** Queues the acknowledgement of an end. With `spent`, it waits until the use of those buckets is saved. */
+  /**
+   * Queues the acknowledgement of a call completion. With `spent`, it waits until the usage of those buckets is saved.
+   */
   end(id: number, spent: UnsavedEnd | undefined): void {
     if (spent !== undefined) this.#unsavedEnds.set(id, spent);
-    // A repeated end must not be acknowledged before the first one is saved.
+    // A duplicate completion must not be acknowledged before the first one is saved.
     else if (!this.#unsavedEnds.has(id)) this.#ended.push(id);
     this.#pending.add(this);
   }
 
-  /** Queues the acknowledgements whose use is now saved. */
+  /** Queues the acknowledgements whose usage is now saved. */
   acknowledge(isUnsaved: (spent: UnsavedEnd) => boolean): void {
     for (const [id, spent] of this.#unsavedEnds) {
       if (isUnsaved(spent)) continue;
@@ -88,7 +92,7 @@ export class OwnerSession {
   }
 
   /**
-   * Takes the pending reply; undefined if there is none. `findShares` returns the sidecar's shares in answer to its
+   * Consumes the pending reply; undefined if there is none. `findShares` returns the sidecar's shares in reply to its
    * newest report, or undefined while they are not saved.
    */
   takeReply(

@@ -1,21 +1,21 @@
 // Groups the sidecars of a bucket by the party whose calls they decide, for fairness.
-// Invariant: a sidecar's use counts as its party's, divided by the weight of its priority. So more pods gain nothing.
+// Invariant: a sidecar's usage counts as its party's, divided by the weight of its priority. So more pods gain nothing.
 
 import type { Call } from '../../call/call.ts';
 import { agentPartyOf, partyOf } from '../../call/subject.ts';
 import type { OwnerTuning } from './tuning.ts';
 
-/** A sidecar's recent use plus the units that it holds, and the usual cost of its calls. */
+/** A sidecar's recent usage plus the units that it holds, and the usual cost of its calls. */
 export type RecentUnits = { readonly units: number; readonly typical: number };
 
-/** What the owner knows of sidecars. */
+/** The owner's sources of information about sidecars. */
 type PartySources = {
   readonly tuning: OwnerTuning['parties'];
   weightOf(id: string, namespace: string): number;
   recentUnitsOf(id: string, nowMs: number): RecentUnits;
 };
 
-/** Sums over the sidecars of a party. `squares / units` is the use of each busy sidecar. */
+/** Sums over the sidecars of a party. `squares / units` is the usage of each busy sidecar. */
 type Sums = { readonly weight: number; units: number; squares: number };
 
 type Member = { readonly first: Call; party: string; sums: Sums | undefined; isRequested: boolean };
@@ -27,7 +27,7 @@ export class Parties {
   #summedMs = Number.NEGATIVE_INFINITY;
   /** True if all sidecars are of one party, or if each is its own party and all have the same weight. */
   #isEven = true;
-  /** The highest use of any party: per unit of weight, and in total. */
+  /** The highest usage of any party: per unit of weight, and in total. */
   #mostForWeight = 1;
   #mostUnits = 1;
   /** The mean weight per busy sidecar. */
@@ -59,7 +59,7 @@ export class Parties {
     return this.#sources.weightOf(id, this.#members.get(id)?.first.tenant ?? '');
   }
 
-  /** The use that counts against a sidecar when the remaining units are divided. */
+  /** The usage that counts against a sidecar when the remaining units are divided. */
   countedUnits(id: string, nowMs: number): number {
     const { units, typical } = this.#sources.recentUnitsOf(id, nowMs);
     const sums = this.#sumsOf(id, nowMs);
@@ -81,12 +81,12 @@ export class Parties {
     return slowness < frequent ? slowness * this.#nearness(sums) ** steepness : slowness;
   }
 
-  /** The party's use per weight, relative to the highest: from 0 to 1. */
+  /** The party's usage per weight, relative to the highest: from 0 to 1. */
   #nearness({ units, weight }: Sums): number {
     return units / weight / this.#mostForWeight;
   }
 
-  /** The sums of the sidecar's party; undefined if only its own use counts. */
+  /** The sums of the sidecar's party; undefined if only its own usage counts. */
   #sumsOf(id: string, nowMs: number): Sums | undefined {
     if (nowMs >= this.#summedMs + this.#sources.tuning.cacheMs + this.#members.size / 4) this.#sum(nowMs);
     const sums = this.#isEven ? undefined : this.#members.get(id)?.sums;
@@ -116,7 +116,7 @@ export class Parties {
   }
 }
 
-/** The effective number of busy sidecars in a party. Those with little use count for little. */
+/** The effective number of busy sidecars in a party. Those with little usage count for little. */
 function busyOf({ units, squares }: Sums): number {
   return units ** 2 / squares;
 }

@@ -16,7 +16,10 @@ export class Recall {
     this.#tuning = tuning;
   }
 
-  /** Recalls the shares of sidecars with a weight of at most `upTo`. Returns until when the call waits for them. */
+  /**
+   * Recalls the shares of sidecars with a weight of at most `upTo`. Returns the deadline until which the call waits for
+   * them.
+   */
   begin(id: string, limit: SharedLimit, upTo: number, nowMs: number): number {
     this.#atMs = nowMs;
     this.#upTo = upTo;
@@ -24,7 +27,7 @@ export class Recall {
     return nowMs + this.#waitMsOf(limit);
   }
 
-  /** Did the last recall include sidecars of this weight? */
+  /** Whether the last recall included sidecars of this weight. */
   reaches(weight: number): boolean {
     return weight <= this.#upTo;
   }
@@ -33,14 +36,17 @@ export class Recall {
     this.#cameBackAtMs = nowMs;
   }
 
-  /** Is a recall running? Returned units then go to reserve requests, not to new leases. */
+  /** Whether a recall is in progress. Returned units then go to reserve requests, not to new leases. */
   isOn({ isSlow }: SharedLimit, nowMs: number): boolean {
     return (
       nowMs < this.#atMs + (isSlow && !this.#hasComeBack ? this.#tuning.slowWaitMs : this.#tuning.waitMs)
     );
   }
 
-  /** Until when a call of this sidecar waits for the current recall; undefined if it is time to `begin` a new one. */
+  /**
+   * The deadline until which a call of this sidecar waits for the current recall; undefined if it is time to `begin` a
+   * new one.
+   */
   comesByMs(id: string, limit: SharedLimit, nowMs: number): number | undefined {
     const waitMs = this.#waitMsOf(limit);
     const nextMs = this.#atMs + this.#tuning.pauseMs;

@@ -16,7 +16,7 @@ import type { WriteOffCause } from '../../budgets/write-off.ts';
 import type { SavedBooks, ShareMark } from '../../key/saved-books.ts';
 import { type ShareReport, settledOf } from '../protocol/share-messages.ts';
 
-/** Units to write off. `holder` is set if they are known to be those of one sidecar or cluster. */
+/** Units to write off. `holder` is set if they are known to belong to one sidecar or cluster. */
 export type Remainder = {
   readonly cause: WriteOffCause;
   readonly units: number;
@@ -24,24 +24,24 @@ export type Remainder = {
 };
 
 export class Reconciliation {
-  /** The earliest time to close it. A sidecar that is not known to be missing may still report. */
+  /** The earliest time to close the reconciliation. A sidecar that is not known to be missing may still report. */
   notBeforeMs = Number.NEGATIVE_INFINITY;
-  /** The shares that no report has continued, by sidecar. */
+  /** The shares that no report has confirmed yet, by sidecar. */
   readonly #marks: Map<string, ShareMark>;
   /** True if the record had a mark for every share. A share without one is then newer than the record. */
   readonly #hasAllMarks: boolean;
   readonly #margin: number;
-  /** What the units that belong to no sidecar are written off for. */
+  /** The write-off cause for units that belong to no sidecar. */
   readonly #cause: WriteOffCause;
   #units: number;
   /**
-   * True while all that no sidecar confirms is certainly unspent. That needs a complete record that is final: its owner
-   * could account for every unit, and no other has served since.
+   * Whether all unconfirmed units are known to be unspent. This requires a complete and final record: its owner could
+   * account for every unit, and no other owner has served since.
    */
   #isExact: boolean;
-  /** What shares without a mark have used. They may have been counted before, so they never cause a charge. */
+  /** Units used by shares without a mark. They may have been counted before, so they never cause a charge. */
   #claimed = 0;
-  /** What shares without a mark hold. A restarted sidecar has resumed those units. */
+  /** Units leased to shares without a mark. A restarted sidecar has resumed those units. */
   #resumed = 0;
 
   /** `isFinal`: no owner has changed the budget since its record of `used` units was written. */
@@ -58,7 +58,7 @@ export class Reconciliation {
     return Math.max(0, this.#units - this.#claimed);
   }
 
-  /** What the next owner needs in order to continue. */
+  /** The state that the next owner needs to continue the reconciliation. */
   get books(): Omit<SavedBooks, 'settled'> {
     return {
       marks: this.#hasAllMarks ? [...this.#marks.values()] : undefined,
@@ -102,7 +102,7 @@ export class Reconciliation {
 
   /** Removes the share of a sidecar that died without reporting. Returns how many of its `units` are unconfirmed. */
   removeLost(sidecar: string, units: number): number {
-    // Its share was closed and settled after `units` were last saved.
+    // The sidecar's share was closed and settled after `units` were last saved.
     if (!this.#marks.delete(sidecar) && this.#hasAllMarks) return 0;
     this.#isExact = false;
     const lost = Math.min(units, this.#units);

@@ -1,4 +1,4 @@
-// The reserve requests that an owner has granted. A grant is charged at once, but its sidecar uses it later:
+// The reserve requests that an owner has granted. A grant is charged immediately, but its sidecar uses it later:
 //
 //   `granted` in free-units.ts = the cost of the grants that are neither acknowledged nor expired
 //
@@ -27,7 +27,7 @@ export class ReserveGrants {
   readonly #manyRecords: number;
   readonly #shares: Pick<ShardShares, 'settled'>;
   readonly #books: ShardBooks;
-  /** Grants that have not been sent yet, each with the version of the saved use when it was charged. */
+  /** Grants that have not been sent yet, each with the version of the saved usage when it was charged. */
   readonly #unsaved = new Map<OpenRequest, number>();
   /** Grants in flight, in the order in which they expire. */
   readonly #inFlight: { readonly open: OpenRequest; readonly untilMs: number }[] = [];
@@ -68,14 +68,14 @@ export class ReserveGrants {
     return open.state.kind === 'granted' && !this.#unsaved.has(open) ? open.state.answer : undefined;
   }
 
-  /** Frees the room of a grant that the sidecar has used or never will. */
+  /** Releases the capacity withheld for a grant that the sidecar has used or will never use. */
   release(open: OpenRequest | undefined, nowMs: number): void {
     if (open?.isWithheld !== true || open.state.kind !== 'granted') return;
     open.isWithheld = false;
     this.#decider.reservations.release(open.state.reservation, nowMs);
   }
 
-  /** Frees the room of grants that have expired. */
+  /** Releases the capacity withheld for expired grants. */
   releaseExpired(nowMs: number): void {
     while (this.#inFlight[0] !== undefined && this.#inFlight[0].untilMs <= nowMs)
       this.release((this.#inFlight.shift() as { open: OpenRequest }).open, nowMs);
@@ -89,7 +89,7 @@ export class ReserveGrants {
     this.#decider.reservations.renew(open.state.reservation, ttlMs, nowMs);
   }
 
-  /** Writes off what a call has reserved of budgets. Call it before the call is settled without a report. */
+  /** Writes off a call's budget reservations. Call it before the call is settled without a report. */
   writeOff(open: OpenRequest, occasion: string): void {
     for (const { slot, units } of budgetChargesOf(open, this.#decider))
       this.#books.writeOff(slot, { cause: 'sidecar-lost', holder: open.sidecar, occasion, units });
@@ -105,7 +105,7 @@ export class ReserveGrants {
     this.#countUse(state.chain, open, used, nowMs);
   }
 
-  /** Returns the grants whose use is now saved, each once. `seqOf` gives the number of a sidecar's newest report. */
+  /** Returns the grants whose usage is now saved, each once. `seqOf` gives the number of a sidecar's newest report. */
   takeSaved(seqOf: (sidecar: string) => number, nowMs: number): readonly OpenRequest[] {
     const isLongSave = this.#isSaving && (this.#due?.records.length ?? 0) > this.#manyRecords;
     if (!isLongSave) this.#due = this.#decider.durable?.due(nowMs);
@@ -137,7 +137,10 @@ export class ReserveGrants {
     this.#decider.durable?.written(due);
   }
 
-  /** Call this after the write has failed. Returns the waiting grants that must end: all but those of running calls. */
+  /**
+   * Call this after the write has failed. Returns the waiting grants that must end: all except grants for running
+   * calls.
+   */
   useNotSaved(): readonly OpenRequest[] {
     this.#isSaving = false;
     return [...this.#unsaved.keys()].filter(({ request }) => !request.isRunning);

@@ -39,7 +39,7 @@ export class ReserveHandler {
   readonly #early = new Set<OpenRequest>();
   /** By this time sidecars should have applied the active policies. */
   #appliedByMs = Number.NEGATIVE_INFINITY;
-  /** By this time requests need no longer wait for recalled units. */
+  /** The time after which requests stop waiting for recalled units. */
   #comesByMs = Number.NEGATIVE_INFINITY;
   /** The revision of the active policies; -1 before the first. */
   #revision = -1;
@@ -49,8 +49,8 @@ export class ReserveHandler {
   }
 
   /**
-   * Applies the requests, top-ups and ends in a report. Running calls go first, because they may end in the same
-   * report. Ends go before new requests, which can use the freed slots.
+   * Applies the requests, top-ups and completions in a report. Running calls go first, because they may end in the same
+   * report. Completions go before new requests, which can use the freed slots.
    */
   take(
     sidecar: string,
@@ -159,8 +159,8 @@ export class ReserveHandler {
   }
 
   /**
-   * Can the request be decided now? The owner needs the sidecar's policies, or the sidecar must have had time to apply
-   * newer ones. A new owner must also know what is still in use.
+   * Whether the request can be decided now. The owner needs the sidecar's policies, or the sidecar must have had time
+   * to apply newer ones. A new owner must also know what is still in use.
    */
   #canDecide(open: OpenRequest, nowMs: number): boolean {
     const { sidecar, request, state } = open;
@@ -179,8 +179,8 @@ export class ReserveHandler {
   }
 
   /**
-   * Does the request name a removed limit because the sidecar has older policies? A current sidecar decides again by
-   * itself, unless the limit is in a policy that this owner cannot read.
+   * Whether the request names a removed limit because the sidecar has older policies. An up-to-date sidecar decides
+   * again by itself, unless the limit is in a policy that this owner cannot read.
    */
   #isOutdated({ sidecar, request }: OpenRequest): boolean {
     const isPartial = this.#owner.decider.policySet?.isPartial === true;
@@ -245,7 +245,10 @@ export class ReserveHandler {
     return decision;
   }
 
-  /** Until when the request waits for the hub. Sets `drawsUntilMs` if the request cannot be decided without it. */
+  /**
+   * The deadline until which the request waits for the hub. Sets `drawsUntilMs` if the request cannot be decided
+   * without it.
+   */
   #drawnByMs(open: OpenRequest, requested: CallAtOwner, nowMs: number): number {
     const outlook = this.#owner.holder?.beforeRequest(requested, nowMs) ?? 'decide';
     open.drawsUntilMs =
@@ -258,7 +261,7 @@ export class ReserveHandler {
     return open.drawsUntilMs;
   }
 
-  /** Was a held call denied, or its output cap lowered, while its chunk has run short? */
+  /** Whether a held call was denied, or had its output cap lowered, while its chunk was insufficient. */
   #lacksChunk(open: OpenRequest, decision: Woken['decision'], nowMs: number): boolean {
     if (this.#owner.holder === undefined) return false;
     const cap = decision.kind === 'allow' ? decision.cap?.tokens : undefined;

@@ -22,16 +22,16 @@ export type OpenRequest = {
   /** `notBeforeMs`: checking it again sooner would be wasted work. */
     | { readonly kind: 'early'; readonly notBeforeMs?: number }
     | { readonly kind: 'held'; readonly held: HeldCall }
-    /** The units are reserved. `answer` is sent once their use is saved. */
+    /** The units are reserved. `answer` is sent once their usage is saved. */
     | {
         readonly kind: 'granted';
         readonly reservation: ReservationId;
         readonly chain: Chain;
         readonly answer: GrantedReply;
       };
-  /** The grant still takes room in its buckets, because the sidecar may not have used it yet. */
+  /** Whether the grant still withholds capacity in its buckets, because the sidecar may not have used it yet. */
   isWithheld: boolean;
-  /** Set while its cluster's chunk lacks units: until when it waits for the hub. */
+  /** The deadline for waiting on the hub. Set while the cluster's chunk has insufficient units. */
   drawsUntilMs?: number | undefined;
 };
 
@@ -40,7 +40,7 @@ export function heldMsOf({ state }: OpenRequest, nowMs: number): number {
   return state.kind === 'held' ? nowMs - state.held.joinedAtMs : 0;
 }
 
-/** What a granted request has reserved of budgets. Nothing once its reservation has expired. */
+/** The budget reservations of a granted request. Empty once the reservation has expired. */
 export function budgetChargesOf(
   { state }: OpenRequest,
   { reservations }: Decider,
@@ -54,7 +54,10 @@ export function budgetChargesOf(
 /** The numbers of running and waiting calls that a sidecar has under one rule. */
 export type RequestCount = { readonly running: number; readonly waiting: number };
 
-/** The most open requests and unacknowledged denials of one sidecar: enough for a full queue and the running calls. */
+/**
+ * Maximum number of open requests and unacknowledged denials of one sidecar: enough for a full queue and the running
+ * calls.
+ */
 export const MAX_OPEN_REQUESTS = 2 * MAX_HELD + 16_384;
 
 /** The reserve requests of one sidecar. */
@@ -64,7 +67,7 @@ export class ReserveRequests {
   /** The denials that the sidecar has not acknowledged, by id. */
   readonly denied = new Map<number, DeniedReply>();
 
-  /** True if the sidecar has so many requests that it must be broken. Further ones are then ignored. */
+  /** Whether the sidecar has more requests than a working one could have. Further requests are then ignored. */
   get isFull(): boolean {
     return this.open.size + this.denied.size >= MAX_OPEN_REQUESTS;
   }

@@ -9,12 +9,12 @@ import type { OwnerTuning } from './tuning.ts';
 export type NextRound = {
   /** Units that the sidecar will want next. */
   readonly units: number;
-  /** The sidecar uses so much that it must wait even though it lacked nothing. */
+  /** Whether the sidecar's usage is so high that it must wait even though it did not run short. */
   readonly isBusy: boolean;
-  /** Units available to the sidecar, and units that the bucket lacks of being full. */
+  /** The units available to the sidecar, and the bucket's headroom. */
   readonly level: number;
   readonly room: number;
-  /** The factor by which it waits longer than other sidecars that got as much. */
+  /** The sidecar's wait multiplier, relative to other sidecars that received the same amount. */
   readonly slowness: number;
 };
 
@@ -49,7 +49,7 @@ export class Rounds {
     return nowMs >= this.#lastAtMs + this.#tuning.rounds.endMs;
   }
 
-  /** How long the sidecar must still wait; 0 if its round has come or it has none. */
+  /** How long the sidecar must still wait; 0 if its round is due or it has none. */
   waitMs(id: string, nowMs: number): number {
     const waitMs = (this.#rounds.get(id)?.atMs ?? nowMs) - nowMs;
     return waitMs > this.#tuning.rounds.earlyMs ? waitMs : 0;
@@ -104,7 +104,7 @@ export class Rounds {
     this.#tallies.delete(id);
   }
 
-  /** Rescales the waits and drops missed rounds. `fullness` is that of the bucket, from 0 to 1. */
+  /** Rescales the waits and drops missed rounds. `fullness` is the bucket's fill ratio, from 0 to 1. */
   #sweep(fullness: number, nowMs: number): void {
     const { scalingMs, minScale, lateMs } = this.#tuning.rounds;
     const steps = Math.min(1, (nowMs - this.#sweptMs) / scalingMs);

@@ -29,7 +29,7 @@ export type KeyLoss = Loss & {
   readonly figures: BudgetFigures;
 };
 
-/** What the owner knows to be leased or reserved of one budget. */
+/** The known leased and reserved units of one budget. */
 export type Outstanding = {
   readonly units: number;
   readonly marks: readonly ShareMark[];
@@ -37,7 +37,7 @@ export type Outstanding = {
   readonly isComplete: boolean;
 };
 
-/** One period of a budget. Its eviction, or a reset for idleness, replaces the object `budget`. */
+/** One period of a budget. Its eviction, or an idle reset, replaces the object `budget`. */
 type Period = { readonly budget: object | undefined; readonly endMs: number };
 
 type OpenReconciliation = {
@@ -49,7 +49,7 @@ type OpenReconciliation = {
 /** The interval at which reconciliations are closed. */
 const RECONCILE_MS = 250;
 
-/** A longer gap between two calls of `reconcile` means that the owner could not take reports. */
+/** A longer gap between two calls of `reconcile` means that the owner could not process reports. */
 const PAUSE_MS = 3_000;
 
 export class ShardBooks {
@@ -61,7 +61,9 @@ export class ShardBooks {
   /** The saved records of budgets that have not been active here yet, by rule. */
   readonly #unopened: Map<string, UseRecord[]>;
   readonly #open = new Map<Slot, OpenReconciliation>();
-  /** Budgets whose record has no books for this period. What missing sidecars hold of them is already charged. */
+  /**
+   * Budgets whose record has no breakdown for this period. The shares of missing sidecars are already charged to them.
+   */
   readonly #unbooked = new Set<Slot>();
   /** The shares of sidecars that died without reporting, until the policies are known. */
   readonly #lostShares: HeldShare[] = [];
@@ -80,7 +82,10 @@ export class ShardBooks {
     this.#unopened = Map.groupBy(budgets, ({ ruleId }) => ruleId);
   }
 
-  /** Opens the books of the budgets that have just become active. Call it after each change of the decider's rules. */
+  /**
+   * Starts the accounting for the budgets that have just become active. Call it after each change of the decider's
+   * rules.
+   */
   apply(nowMs: number): void {
     for (const [ruleId, records] of this.#unopened) {
       if (this.#tables.keys.ruleOf(ruleId) === undefined) continue;
@@ -95,18 +100,19 @@ export class ShardBooks {
     const { buckets } = this.#tables;
     const reconciliation = this.#reconciliationOf(slot);
     const [held, open] = [Math.max(0, report.level), report.open ?? 0];
-    // A share that never had an answer has no period.
+    // A share that never had a reply has no period.
     const isOfPeriod = report.periodEndMs === 0 || report.periodEndMs === buckets.periodEndMs(slot);
     if (!isOfPeriod && reconciliation?.hasMark(sidecar, report) !== true) return held + report.spentUnknown;
     if (this.#unbooked.has(slot) && reconciliation === undefined) return 0;
-    // The hub has charged all that a restored cluster had drawn. Open calls are charged anyway, since they may refund.
+    // The hub has charged everything that a restored cluster had drawn. Open calls are charged anyway, since they may
+    // refund.
     if (reconciliation === undefined) return (buckets.drawn.has(slot) ? 0 : held) + open;
     // The refund of a call of the previous period must not enlarge this one.
     if (buckets.wallMs(nowMs - report.refundAgeMs) < periodStartMs(buckets, slot, nowMs))
       reconciliation.doubt();
     const uncovered = reconciliation.confirm(sidecar, report);
     this.#show(slot);
-    // Finished calls put no budget into debt here: after a restore, its percentage may have counted them already.
+    // Finished calls must not cause debt here: after a restore, the assumed spent percentage may already include them.
     return Math.min(uncovered, Math.max(0, buckets.levelOf(slot)) + held + open);
   }
 
@@ -120,7 +126,7 @@ export class ShardBooks {
     this.#show(slot);
   }
 
-  /** Lists units that stay charged although no call is known to have used them. */
+  /** Records units that stay charged although no call is known to have used them. */
   writeOff(slot: Slot, loss: Loss): void {
     if (loss.units <= 0) return;
     this.#durable.rewrite(slot);
@@ -168,7 +174,7 @@ export class ShardBooks {
     return this.#open.size < size;
   }
 
-  /** Takes the losses that are not listed yet. Each is returned once. */
+  /** Consumes the losses that have not been published yet. */
   takeLosses(nowMs: number): readonly KeyLoss[] {
     const taken = [...this.#losses].flatMap(([slot, { period, losses }]) => {
       // The store may have been unavailable until the period was over. A refund would enlarge the next one.
@@ -181,7 +187,10 @@ export class ShardBooks {
     return taken;
   }
 
-  /** The books to save with a budget's record, with at most `maxMarks` marks. Returns undefined if they are unknown. */
+  /**
+   * The usage breakdown to save with a budget's record, with at most `maxMarks` marks. Returns undefined if it is
+   * unknown.
+   */
   toSaved(slot: Slot, outstanding: Outstanding, maxMarks: number): SavedBooks | undefined {
     if (this.#unbooked.has(slot)) return undefined;
     const reconciliation = this.#reconciliationOf(slot);
@@ -245,7 +254,7 @@ export class ShardBooks {
     this.#durable.rewrite(slot);
   }
 
-  /** Views count unconfirmed units as left, as they do leases. */
+  /** Views count unconfirmed units as remaining, like leased units. */
   #show(slot: Slot): void {
     this.#tables.standings.setUnconfirmed(slot, this.#open.get(slot)?.reconciliation.unconfirmed ?? 0);
   }

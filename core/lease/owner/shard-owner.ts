@@ -1,7 +1,7 @@
-// The owner of one shard: it takes the reports of sidecars and produces the replies. Start reading here. It passes
+// The owner of one shard: it processes reports from sidecars and produces the replies. Start reading here. It passes
 // reserve requests to `ReserveHandler`, and reports about shares to `ShardShares` and `SlotLeases`. Invariants:
 // - Only reports of this epoch and of the adopted session are applied: each at most once, in ascending order.
-// - A sidecar gets only units that were taken from their bucket before. Of slow limits they are saved before, too.
+// - A sidecar gets only units that were already deducted from their bucket and, for slow limits, persisted.
 //
 // For a change of owner, read takeover.ts, limit-shares.ts, bucket-shares.ts and free-units.ts, in that order.
 
@@ -35,7 +35,7 @@ import { OWNER_TUNING, type OwnerTuning } from './tuning.ts';
 export type SidecarAtOwner = {
   readonly sidecar: string;
   readonly silentMs: number;
-  /** By rule. */
+  /** Keyed by rule. */
   readonly counts: ReadonlyMap<string, RequestCount>;
 };
 
@@ -44,7 +44,7 @@ const BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072, maxChains: 0 };
 
 /** All shared limits of one shard. Callers pass the time, and for budgets also the wall clock. */
 export class ShardOwner {
-  /** For budgets over all clusters: a hub leases chunks, and every other owner holds them. */
+  /** For multi-cluster budgets: a hub leases chunks, and every other owner holds them. */
   readonly holder: ChunkHolder | undefined;
   readonly ledger: ChunkLedger | undefined;
   readonly #shard: number;
@@ -61,7 +61,7 @@ export class ShardOwner {
   readonly #sessions = new Map<string, OwnerSession>();
   readonly #pending: PendingSessions = new Set();
   readonly #takeover: Takeover;
-  /** What missing sidecars hold of budgets from an earlier owner, by sidecar. */
+  /** The budget shares that missing sidecars have from an earlier owner, by sidecar. */
   readonly #inherited = new Map<string, readonly HeldShare[]>();
   readonly #books: ShardBooks;
   #wokenAtMs: number;
@@ -114,7 +114,7 @@ export class ShardOwner {
     return this.#decider.policySet?.rules ?? [];
   }
 
-  /** Everything that accounts for units, to be read only. The simulations assert its equations after every step. */
+  /** Read-only access to all accounting state. The simulations assert its equations after every step. */
   get accounts() {
     return { decider: this.#decider, shares: this.#shares, slots: this.#slots, sessions: this.#sessions };
   }
@@ -150,8 +150,8 @@ export class ShardOwner {
   }
 
   /**
-   * What sidecars hold of slots and budgets, to save now, one write at a time. With it, the next owner knows what is in
-   * use or lost if one of them never reports.
+   * Returns the sidecars' slot and budget shares to save, one write at a time. They tell the next owner what is in use
+   * or lost if a sidecar never reports.
    */
   takeHeldShares(nowMs: number): readonly HeldShare[] {
     const budgets = [...this.#shares.heldShares, ...[...this.#inherited.values()].flat()];
@@ -187,7 +187,7 @@ export class ShardOwner {
       session.adopt();
       return;
     }
-    // A duplicated or overtaken report could repeat a request that has ended.
+    // A duplicated or reordered report could repeat a request that has ended.
     if (report.seq <= session.seq) return;
     session.seq = report.seq;
     session.revision = report.revision;
@@ -226,7 +226,7 @@ export class ShardOwner {
     const inherited = this.#inherited.get(sidecar) ?? [];
     const lost = inherited.filter((share) => !isResumed(share, death));
     this.#books.writeOffShares(lost, nowMs);
-    // Its next process may not have reported yet.
+    // The sidecar's next process may not have reported yet.
     if (lost.length < inherited.length) this.#books.postpone(nowMs);
     this.#markReported(sidecar, nowMs);
     const session = this.#sessions.get(sidecar);
@@ -241,19 +241,19 @@ export class ShardOwner {
 
   /**
    * Returns or writes off the units of budgets that no sidecar has confirmed. Call it at least every second, but only
-   * while reports are taken.
+   * while reports are being processed.
    */
   reconcile(nowMs: number): void {
     if (this.#books.reconcile(nowMs)) this.#decideAndReply(nowMs);
   }
 
-  /** Takes what was written off of budgets, each loss once. Save them with the use that is due. */
+  /** Consumes the budget write-offs. Save them together with the due usage. */
   takeLosses(nowMs: number): readonly KeyLoss[] {
     return this.#books.takeLosses(nowMs);
   }
 
   /**
-   * Changes a budget at once; `isBudgetSaved` shows when the change is durable. The outcome `pending` means that
+   * Changes a budget immediately; `isBudgetSaved` shows when the change is durable. The outcome `pending` means that
    * nothing has changed: retry in a moment. That happens before the first policies, and with `mayWait` while sidecars
    * return the units that an undo takes back.
    */
@@ -279,7 +279,7 @@ export class ShardOwner {
     this.#decideAndReply(nowMs);
   }
 
-  /** Are all changes to this budget saved for the next owner? */
+  /** Whether all changes to this budget are saved for the next owner. */
   isBudgetSaved(name: BucketName, nowMs: number): boolean {
     return this.#decider.budgets.isSaved(name, nowMs);
   }
@@ -295,7 +295,7 @@ export class ShardOwner {
     if (nowMs >= this.#nextSweepMs) {
       this.#nextSweepMs = nowMs + this.#tuning.shard.sweepMs;
       this.#renew(nowMs);
-      // After a long freeze, the sweep would end reservations that still take room in their buckets.
+      // After a long process pause, the sweep would end reservations that still withhold capacity in their buckets.
       this.#grants.releaseExpired(nowMs);
       this.#decider.sweep(nowMs);
     }
@@ -316,7 +316,7 @@ export class ShardOwner {
     );
   }
 
-  /** Takes the replies to send now, by sidecar. Each is returned once. */
+  /** Consumes the replies to send now, by sidecar. Each is returned once. */
   takeReplies(nowMs: number): ReadonlyMap<string, OwnerReply> {
     const replies = new Map<string, OwnerReply>();
     const from = {
@@ -334,7 +334,7 @@ export class ShardOwner {
   }
 
   /**
-   * The use to write atomically before the replies that depend on it can be sent. Undefined if there is none, or if a
+   * The usage to write atomically before the replies that depend on it can be sent. Undefined if there is none, or if a
    * write is running. After the write, call `useSaved` or `useNotSaved`.
    */
   takeDueUse(): DueUse | undefined {
@@ -354,13 +354,13 @@ export class ShardOwner {
     this.#decideAndReply(nowMs);
   }
 
-  /** The exact use of slow limits and budgets, to save when the ownership ends gracefully. */
+  /** The exact usage of slow limits and budgets, to save when the ownership ends gracefully. */
   exactUse(nowMs: number): DueUse | undefined {
     const exact = this.#decider.durable?.exact(nowMs);
     return exact && this.#withBooks(exact, true);
   }
 
-  /** The use of all other buckets, for the next owner only. Undefined while this owner does not know all of it. */
+  /** The usage of all other buckets, for the next owner only. Undefined while this owner does not know all of it. */
   handover(nowMs: number): readonly UseRecord[] | undefined {
     return nowMs < this.#takeover.knowsAllFromMs
       ? undefined
@@ -383,7 +383,7 @@ export class ShardOwner {
     return { ...due, records };
   }
 
-  /** The timer may be late, so that reports are read first. */
+  /** The timer may fire late, in which case reports are processed before it. */
   #catchUp(nowMs: number): void {
     if (nowMs >= this.#nextExpiryMs) this.wake(nowMs, this.#decider.wallClock.wallMs(nowMs));
     if (nowMs >= this.#shares.nextSweepMs) this.#shares.sweep(this.#sessions.size, nowMs);
@@ -425,7 +425,7 @@ export class ShardOwner {
 
   #takeShares(sidecar: string, report: SidecarReport, nowMs: number): void {
     this.#shares.report(sidecar, report, nowMs);
-    // They have accounts now, and must not be written off twice.
+    // The inherited shares have accounts now, and must not be written off twice.
     if (report.shares.length > 0) this.#inherited.delete(sidecar);
   }
 
@@ -460,7 +460,7 @@ export class ShardOwner {
     return isLast;
   }
 
-  /** Queues the grants and acknowledgements whose use is saved. */
+  /** Queues the grants and acknowledgements whose usage is saved. */
   #answer(nowMs: number): void {
     const seqOf = (sidecar: string): number => this.#sessions.get(sidecar)?.seq ?? 0;
     const saved = this.#grants.takeSaved(seqOf, nowMs);
@@ -490,7 +490,7 @@ function withRunning(
  */
 export class CappedPriority {
   readonly #rules: readonly PriorityRule[];
-  /** By namespace. */
+  /** Keyed by namespace. */
   readonly #highest = new Map<string, Priorities>();
 
   constructor(rules: readonly PriorityRule[] = []) {

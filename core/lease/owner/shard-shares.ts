@@ -1,6 +1,6 @@
 // All shares of one shard at its owner. Routes reports to the accounts of limits and buckets. Invariants:
 // - A bucket with accounts is pinned, so its slot never goes to another key.
-// - A sidecar gets no answer about shares while one of its leases is not saved.
+// - A sidecar gets no reply about shares while one of its leases is not saved.
 // - Units that may have been spent from an unknown bucket are charged to every bucket of the limit.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
@@ -49,22 +49,23 @@ export type CallAtOwner = Pick<ReserveRequest, 'rules' | 'cost'> & {
   readonly call: Call;
 };
 
-/** What a reserve request can expect from the buckets that are leased as shares. */
+/** The expected availability of leased buckets for a reserve request. */
 export type SharesOutlook = {
-  /** By slot: units that the request must leave for other sidecars. */
+  /** Keyed by bucket row: units that the request must leave for other sidecars. */
   readonly forOthers: ReadonlyMap<Slot, number>;
   /** Until this time, other sidecars may return the units that are missing. */
   readonly comesByMs: number;
   /**
-   * A new sidecar's request lacks units of a lightly used rate, and a new owner does not know yet what is left. Older
-   * sidecars can use their allowances meanwhile. A denial could be for use that never happened.
+   * Whether a new sidecar's request lacks units of a lightly used rate while a new owner is still learning what
+   * remains. Older sidecars can use their allowances in the meantime. A denial could be based on usage that never
+   * happened.
    */
   readonly isUnknown: boolean;
 };
 
-/** The shares of one sidecar, and the answers that are due to it. */
+/** The shares of one sidecar, and the replies that are due to it. */
 type SidecarAccount = {
-  /** By the sidecar's number for the share. */
+  /** Keyed by the sidecar's number for the share. */
   readonly buckets: Map<number, BucketShares>;
   readonly oldLeases: Set<BucketShares>;
   readonly dueBuckets: Set<BucketShares>;
@@ -72,16 +73,16 @@ type SidecarAccount = {
   /** From its last report: closed shares, and allowances of limits that do not exist here. */
   closed: readonly number[];
   unknown: readonly EqualAllowanceReport[];
-  /** Answers for keys that have no bucket of their own here. */
+  /** Replies for keys that have no bucket of their own here. */
   overflowed: ShareAnswer[];
-  /** The version of the saved use at its last report or lease. Its answers wait for a later one. */
+  /** The version of the saved usage at its last report or lease. Its replies wait for a later one. */
   version: number;
 };
 
 export class ShardShares {
   readonly #ownerBuckets: OwnerBuckets;
   readonly #owner: OwnerContext;
-  /** By rule; undefined before the first policies. */
+  /** Keyed by rule; undefined before the first policies. */
   #limits: ReadonlyMap<string, LimitShares> | undefined;
   /** Removed rules, for as long as a sidecar has a share of them. A rule may be added again. */
   readonly #retired = new Map<string, LimitShares>();
@@ -125,7 +126,7 @@ export class ShardShares {
     );
   }
 
-  /** What sidecars hold of budgets. */
+  /** The sidecars' budget shares. */
   get heldShares(): HeldShare[] {
     return [...this.#buckets.values()].flatMap((bucket) =>
       [...bucket.accounts.keys()].flatMap((sidecar) => this.#heldOf(sidecar, bucket) ?? []),
@@ -138,7 +139,7 @@ export class ShardShares {
     );
   }
 
-  /** Applies new rules. Sidecars are notified at once of changed limits; their share of a removed one becomes 0. */
+  /** Applies new rules. Sidecars are notified immediately of changed limits; their share of a removed one becomes 0. */
   apply(rules: readonly LimitRule[], nowMs: number): void {
     this.#replaceLimits(rules);
     const changed = new Set([...this.#buckets.values()].filter((bucket) => bucket.reshape(nowMs)));
@@ -188,7 +189,7 @@ export class ShardShares {
       bucket.granter.granted(requested.sidecar, units, nowMs);
   }
 
-  /** Counts what a granted call has used in the end. */
+  /** Records the final usage of a granted call. */
   settled(sidecar: string, slot: Slot, units: number, nowMs: number): void {
     this.#ownerBuckets.countUse(slot, units, nowMs);
     this.#buckets.get(slot)?.accounts.get(sidecar)?.hourlyUse?.add(units, nowMs);
@@ -239,7 +240,7 @@ export class ShardShares {
     }
   }
 
-  /** Takes the answers that are due to this sidecar. Undefined while any of its leases is not saved. */
+  /** Consumes the replies that are due to this sidecar. Undefined while any of its leases is not saved. */
   takeAnswers(sidecar: string, nowMs: number): ShareAnswers | undefined {
     const account = this.#accountOf(sidecar);
     const { dueBuckets, dueLimits, closed, unknown } = account;
@@ -297,7 +298,7 @@ export class ShardShares {
     return this.#owner.decider.durable?.version ?? 0;
   }
 
-  /** What the sidecar holds of a budget; undefined for a rate, or if it holds nothing. */
+  /** The sidecar's share of a budget. Undefined for a rate, or if the share is empty. */
   #heldOf(sidecar: string, shares: BucketShares): HeldShare | undefined {
     const [bucket, account] = [this.#budgetNames.get(shares), shares.accounts.get(sidecar)];
     if (bucket === undefined || account === undefined || account.leased === 0) return undefined;
@@ -335,7 +336,7 @@ export class ShardShares {
     for (const [id, limitShares] of this.#retired) if (!used.has(limitShares)) this.#retired.delete(id);
   }
 
-  /** Do sidecars report shares of this overflow bucket? Its accounts do not track those. */
+  /** Whether sidecars report shares of this overflow bucket, which its accounts do not track. */
   #isOverflowing(bucket: BucketShares): boolean {
     return this.#sweptMs < (this.#overflowedMs.get(bucket) ?? Number.NEGATIVE_INFINITY) + IDLE_VALIDITY_MS;
   }
@@ -370,7 +371,10 @@ export class ShardShares {
       this.#budgetNames.set(bucket, bucketOfCall(bucket.limitShares.rule, call));
   }
 
-  /** Under a slow limit: until when a call waits for units that are set aside for sidecars that should report soon. */
+  /**
+   * Under a slow limit: the deadline until which a call waits for units that are set aside for sidecars that should
+   * report soon.
+   */
   #releasedByMs({ limitShares, free }: BucketShares, units: number, nowMs: number): number {
     if (!free.limit.isSlow || free.level >= units || free.level + free.aside < units)
       return Number.NEGATIVE_INFINITY;
@@ -489,7 +493,7 @@ export class ShardShares {
   }
 }
 
-/** An answer without a share, so that every call is reserved at the owner. It also clears the sidecar's debt. */
+/** A reply without a share, so that every call is reserved at the owner. It also clears the sidecar's debt. */
 function toNoShare(
   { bucket, session, acked, seq, leasedTotal, level }: ShareReport,
   free: FreeUnits,

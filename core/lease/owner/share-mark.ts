@@ -1,4 +1,4 @@
-// What the books of a budget record of one share.
+// The snapshot of one share that is stored in a budget's saved record.
 
 import type { ShareMark } from '../../key/saved-books.ts';
 import { settledOf } from '../protocol/share-messages.ts';

@@ -33,9 +33,9 @@ export type SlotAccount = {
   returned: number;
   /** The slots that the sidecar may keep. */
   share: number;
-  /** The saved state has at least this many slots for it. */
+  /** A lower bound on the slots that are persisted for this sidecar. */
   saved: number;
-  /** The number of the last answer. */
+  /** The number of the last reply. */
   answered: number;
   /** The slots that views show as free. */
   idle: number;
@@ -48,7 +48,7 @@ export class SlotBucket {
   readonly accounts = new Set<SlotAccount>();
   readonly #tables: DeciderTables;
   readonly #tuning: OwnerTuning['slots'];
-  /** Accounts whose share was lowered, with the number of the first answer that says so. */
+  /** Accounts whose share was lowered, with the number of the first reply that says so. */
   readonly #unacknowledged = new Map<SlotAccount, number>();
   #leased = 0;
   #idle = 0;
@@ -73,7 +73,7 @@ export class SlotBucket {
     if (slots < 0) this.#tables.freed(this.slot, nowMs);
   }
 
-  /** Opens an account from the first report of a share. What it holds is from an earlier owner, who saved that. */
+  /** Opens an account from the first report of a share. Its slots were leased and persisted by an earlier owner. */
   open(sidecar: string, report: SlotReport, nowMs: number): SlotAccount {
     const { leasedTotal, returned } = report;
     const held = leasedTotal - returned;
@@ -109,7 +109,7 @@ export class SlotBucket {
     return isNew;
   }
 
-  /** Until when recalled slots may come back. */
+  /** The deadline for recalled slots to be returned. */
   get comesByMs(): number {
     return this.#unacknowledged.size > 0
       ? this.#recalledMs + this.#tuning.recallMs
@@ -123,7 +123,7 @@ export class SlotBucket {
     return Math.min(equal, Math.max(this.#tuning.minShare, 2 * report.largest), MOST_SLOTS);
   }
 
-  /** Moves a share towards its target, and with `mayLease` leases more. Returns true if the sidecar needs an answer. */
+  /** Moves a share towards its target, and with `mayLease` leases more. Returns true if the sidecar needs a reply. */
   adjust(account: SlotAccount, mayLease: boolean, nowMs: number): boolean {
     const isConnected = nowMs < account.reportedMs + this.#tuning.disconnectedMs;
     const before = account.share;
@@ -150,7 +150,7 @@ export class SlotBucket {
     return this.#tables.buckets.levelOf(this.slot);
   }
 
-  /** The most that all shares hold together. Keys that share an overflow bucket get none. */
+  /** The cap on the sum of all shares. Keys that share an overflow bucket get none. */
   get #half(): number {
     const { keys } = this.#tables;
     const rule = keys.ruleOf(this.name.ruleId);

@@ -15,9 +15,9 @@ import type { OwnerContext } from './owner-context.ts';
 import type { CallAtOwner } from './shard-shares.ts';
 import { heldOf, runningOf, type SlotAccount, SlotBucket } from './slot-bucket.ts';
 
-/** The shares of one sidecar, and the answers that are due to it. */
+/** The shares of one sidecar, and the replies that are due to it. */
 type SidecarSlots = {
-  /** By the sidecar's number for the share. */
+  /** Keyed by the sidecar's number for the share. */
   readonly accounts: Map<number, SlotAccount>;
   readonly due: Set<SlotAccount>;
   /** From its last report: shares that are closed, or whose limit does not exist here. */
@@ -34,7 +34,7 @@ export class SlotLeases {
   readonly #owner: OwnerContext;
   readonly #buckets = new Map<Slot, SlotBucket>();
   readonly #sidecars = new Map<string, SidecarSlots>();
-  /** By sidecar. */
+  /** Keyed by sidecar. */
   readonly #setAside = new Map<string, SetAside[]>();
   /** The entries of the write that began last. */
   #saving = new Map<HeldShare, SlotAccount>();
@@ -118,7 +118,10 @@ export class SlotLeases {
     this.#sidecars.delete(sidecar);
   }
 
-  /** Recalls the shares of the buckets in which the request lacks a slot. Returns until when it waits for them. */
+  /**
+   * Recalls the shares of the buckets in which the request lacks a slot. Returns the deadline until which it waits for
+   * them.
+   */
   beforeRequest({ rules, call, cost }: CallAtOwner, nowMs: number): number {
     if (this.#buckets.size === 0) return nowMs;
     const { keys, buckets } = this.#ownerBuckets.tables;
@@ -138,7 +141,7 @@ export class SlotLeases {
     this.#adjust(this.#sidecars.get(sidecar)?.due ?? [], nowMs);
   }
 
-  /** Takes the answers that are due to this sidecar. */
+  /** Consumes the replies that are due to this sidecar. */
   takeAnswers(sidecar: string): SlotAnswer[] {
     const own = this.#sidecars.get(sidecar);
     if (own === undefined) return [];
@@ -160,7 +163,10 @@ export class SlotLeases {
     }
   }
 
-  /** What each sidecar holds or is about to be leased. Slots that are held come first, in case not all fit the write. */
+  /**
+   * Returns each sidecar's current and upcoming leases. Current leases come first, in case the write cannot fit them
+   * all.
+   */
   beginSave(nowMs: number): HeldShare[] {
     this.isSaveDue = false;
     this.#saving = new Map();
@@ -176,7 +182,7 @@ export class SlotLeases {
     return [...this.accounts.setAside.map(({ share }) => share), ...this.#saving.keys()];
   }
 
-  /** The store now has these of the entries of the last `beginSave`. */
+  /** Call with the entries from the last `beginSave` that were stored. */
   saved(shares: readonly HeldShare[], nowMs: number): void {
     const written = new Set(shares);
     for (const [share, account] of this.#saving) account.saved = written.has(share) ? share.units : 0;

@@ -1,5 +1,5 @@
-// What a new owner does not know yet: the last grants of earlier owners, and which of those calls still run.
-// Invariant: no new call is granted until those grants have expired. A rate whose use is unknown then starts empty.
+// Tracks what a new owner does not know yet: the last grants of earlier owners, and which of those calls still run.
+// Invariant: no new call is granted until those grants have expired. A rate whose usage is unknown then starts empty.
 
 import { RESERVATION_DEADLINE_MS } from '../../chain/engine.ts';
 import { SLOW_MS, type UseRecord } from '../../key/durable-use.ts';
@@ -11,35 +11,37 @@ import type { HeldShare } from './held-share.ts';
 import type { BudgetShares } from './hourly-use.ts';
 import type { OwnerTuning } from './tuning.ts';
 
-/** How an ownership begins. */
+/** The initial state of a shard owner. */
 export type OwnerStart = {
   readonly shard: number;
-  /** Higher than that of any earlier owner. Those have stopped replying: see operator/shards/owned-shard.ts. */
+  /**
+   * Higher than the epoch of any earlier owner, all of which have stopped replying. See operator/shards/owned-shard.ts.
+   */
   readonly epoch: number;
-  /** The shard has never had an owner, so every bucket is full. */
+  /** Whether the shard has never had an owner, so every bucket is full. */
   readonly isFirst: boolean;
-  /** Use that earlier owners saved. */
+  /** Usage that earlier owners saved. */
   readonly saved: readonly UseRecord[];
-  /** The previous owner saved its exact use, and no other has served the shard since. */
+  /** Whether the previous owner saved its exact usage, and no other owner has served the shard since. */
   readonly isFinal?: boolean | undefined;
-  /** All other use, if the previous owner ended gracefully. Buckets that are not listed are full. */
+  /** All other usage, if the previous owner ended gracefully. Buckets that are not listed are full. */
   readonly handedOver?: readonly UseRecord[] | undefined;
   /**
    * Every sidecar that may have an allowance, a share or a running call from an earlier owner. A sidecar is registered
    * in etcd before any owner reads its reports: see operator/sidecars/sidecar-register.ts.
    */
   readonly expected: ReadonlySet<string>;
-  /** The owner may lease shares, because every replica supports them. */
+  /** Whether the owner may lease shares, because every replica supports them. */
   readonly supportsShares?: boolean;
   /** How shares of budgets are sized. Default: `by-use`. */
   readonly budgetShares?: BudgetShares | undefined;
   /** Whether slots of concurrency limits are leased too. Default: `on`. */
   readonly concurrencyShares?: 'on' | 'off' | undefined;
-  /** What sidecars held of budgets and slots when an earlier owner last saved that. */
+  /** The sidecars' budget and slot shares, as last saved by an earlier owner. */
   readonly heldShares?: readonly HeldShare[];
   /** Counts the buckets of the replica's other shards. */
   readonly bucketsElsewhere?: KeyBounds['bucketsElsewhere'];
-  /** Without a role, budgets over all clusters get no units. */
+  /** Without a role, multi-cluster budgets get no units. */
   readonly chunks?: ChunkRole | undefined;
   /** Default: OWNER_TUNING. */
   readonly tuning?: OwnerTuning | undefined;
@@ -50,7 +52,7 @@ const RESERVATIONS_EXPIRE_MS = atOwnerMs(RESERVATION_DEADLINE_MS);
 
 /** Tracks the missing sidecars: those that are expected and have not reported. */
 export class Takeover {
-  /** The use that the buckets start with. */
+  /** The usage that the buckets start with. */
   readonly past: Past;
   /**
    * By this time all grants of earlier owners are used or expired. The new owner grants no reserve request
@@ -58,14 +60,14 @@ export class Takeover {
    * saved, or had expired before the handover, or the bucket starts empty.
    */
   readonly grantsFromMs: number;
-  /** From this time on, the owner knows the use of every bucket. */
+  /** From this time on, the owner knows the usage of every bucket. */
   readonly knowsAllFromMs: number;
   readonly startedAtMs: number;
   readonly budgetShares: BudgetShares;
   /** Sidecars that may hold something from an earlier owner and have not reported. */
   readonly #missing: Set<string>;
 
-  /** Handed-over use of limits that have not been active here yet. */
+  /** Handed-over usage of limits that have not been active here yet. */
   #unclaimed: readonly UseRecord[];
 
   constructor({ isFirst, saved, handedOver, expected, budgetShares }: OwnerStart, nowMs: number) {
@@ -99,13 +101,13 @@ export class Takeover {
     return this.#missing.delete(sidecar) && this.#missing.size === 0;
   }
 
-  /** Records that these limits are active, so their buckets have taken the handed-over use. */
+  /** Records that these limits are active, so their buckets have taken the handed-over usage. */
   claim(rules: readonly LimitRule[]): void {
     const ids = new Set(rules.map(({ id }) => id));
     this.#unclaimed = this.#unclaimed.filter(({ ruleId }) => !ids.has(ruleId));
   }
 
-  /** The handed-over use that no limit has taken, for the next owner. Empty once those buckets would be full. */
+  /** The handed-over usage that no limit has taken, for the next owner. Empty once those buckets would be full. */
   unclaimed(nowMs: number): readonly UseRecord[] {
     return nowMs < this.startedAtMs + SLOW_MS ? this.#unclaimed : [];
   }
@@ -120,7 +122,10 @@ export class Takeover {
     return nowMs < this.#waitsUntilMs(failureMode) && size > 0 ? 1 : size / Math.max(1, size + reported);
   }
 
-  /** Could a missing sidecar still hold concurrency slots of this limit? Call it only while sidecars are missing. */
+  /**
+   * Whether a missing sidecar could still hold concurrency slots of this limit. Call it only while sidecars are
+   * missing.
+   */
   isInDoubt({ shape, failureMode }: LimitRule, nowMs: number): boolean {
     return shape.windowMs === 0 && nowMs < this.#waitsUntilMs(failureMode);
   }

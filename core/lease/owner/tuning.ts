@@ -1,6 +1,6 @@
 // The owner's tuning: how fast, how fairly and how fully a limit is used, and at what cost in messages and memory.
-// No limit is exceeded under other values, and sidecars need not know them: see test/core/lease/tuning.slow.test.ts.
-// The constants that do keep a limit are in protocol/safety.ts.
+// Changing these values cannot cause a limit to be exceeded, and sidecars need not know them: see
+// test/core/lease/tuning.slow.test.ts. The safety-critical constants are in protocol/safety.ts.
 
 /** The defaults. */
 export const OWNER_TUNING = {
@@ -17,7 +17,10 @@ export const OWNER_TUNING = {
   requests: {
     /** The time that sidecars get to apply changed policies. It is shorter than their timeout for an owner. */
     applyTimeoutMs: 1_500,
-    /** The longest wait for a new owner to learn what is left. A call waits as long for its allowance to fill. */
+    /**
+     * The longest wait for a new owner to learn the remaining units. A call waits equally long for its allowance to
+     * fill.
+     */
     unknownHoldMs: 15_000,
     /** How often such a request is checked. There may be thousands of reports a second. */
     unknownRetryMs: 100,
@@ -25,15 +28,15 @@ export const OWNER_TUNING = {
     missingTimeoutMs: 120_000,
     /** The longest wait for the hub. It is enough to recall the chunks of other clusters. */
     drawHoldMs: 3_000,
-    /** The most requests that wait for either. */
+    /** Maximum number of requests that wait for a new owner or for the hub. */
     maxWaiting: 1_024,
   },
   shares: {
     /** Work that costs a message or a step for each sidecar is done for at most this many sidecars. */
     fewSidecars: 32,
-    /** Each sidecar adds this much to the validity of answers, so that renewing them takes 200 reports a second. */
+    /** Each sidecar adds this much to the validity of replies, so that renewing them takes 200 reports a second. */
     validityPerSidecarMs: 15,
-    /** The most unacknowledged answers that are tracked separately. Further ones are merged. */
+    /** Maximum number of unacknowledged replies that are tracked separately. Further ones are merged. */
     maxUnacknowledged: 32,
     /** Recent usage is averaged over this many fill times of the bucket. */
     memoryFills: 4,
@@ -43,23 +46,25 @@ export const OWNER_TUNING = {
     refundIntervals: 64,
     /** A sidecar denies calls by itself, or waits for its round, for at most this long. */
     maxDeniedMs: 15_000,
-    /** Its denials also end after this fraction of the fill time. */
+    /** Local denials also end after this fraction of the fill time. */
     deniedFillFraction: 0.25,
   },
-  /** What a busy sidecar leaves in the bucket for others, if calls do not queue. */
+  /** How much a busy sidecar leaves in the bucket for others, if calls do not queue. */
   forOthers: {
     /** The fraction of the bucket that a sidecar leaves if it used the whole rate. */
     fraction: 0.4,
     /** The exponent of its fraction of the rate. It is small, so that a small sidecar leaves much less. */
     exponent: 0.25,
-    /** What the others hold beyond this fraction of the bucket is deducted. */
+    /** Units that other sidecars have beyond this fraction of the bucket are deducted. */
     heldFraction: 0.2,
-    /** It leaves at most what refills in this time, so that any sidecar can have the last units of a slow limit. */
+    /**
+     * A sidecar leaves at most what refills in this time, so that any sidecar can have the last units of a slow limit.
+     */
     refillMs: 60_000,
   },
-  /** The size of a share or a chunk of a budget, which is lost with its holder; and the books. */
+  /** Sizing of budget shares and chunks, which are lost if their holder dies, and bounds on saved accounting state. */
   budgets: {
-    /** A holder that uses little may have this many calls: five, with its slack. */
+    /** The share of a low-usage holder, in calls. Including slack, this is five calls. */
     fewCalls: 4.5,
     /** Usage is recorded in intervals of this fraction of the observed time, within the next two bounds. */
     intervalFraction: 0.125,
@@ -71,14 +76,14 @@ export const OWNER_TUNING = {
     manyCalls: 64,
     topUpMs: 30_000,
     topUpBelow: 2 / 3,
-    /** The most shares whose state is saved with a budget: in each write, and in the last one of an owner. */
+    /** Maximum number of shares whose state is saved with a budget: in each write, and in the last one of an owner. */
     maxMarks: 128,
     maxFinalMarks: 4_096,
   },
   recall: {
-    /** The longest that a call waits for recalled units. */
+    /** The maximum time that a call waits for recalled units. */
     waitMs: 120,
-    /** The same for slow limits, where a denial would last hours. */
+    /** Like `waitMs`, for slow limits, where a denial would last hours. */
     slowWaitMs: 1_000,
     /** The shortest time between two recalls. */
     pauseMs: 250,
@@ -98,7 +103,7 @@ export const OWNER_TUNING = {
     lateMs: 150,
     /** Rounds end this long after the last wait. */
     endMs: 2_000,
-    /** A sidecar that got nothing waits as if it had got this fraction of a round. */
+    /** A sidecar that received nothing waits as if it had received this fraction of a round. */
     minTaken: 0.25,
     /** Waits halve in about this time while the bucket is full. Faster scaling makes sidecars arrive in waves. */
     scalingMs: 1_100,
@@ -117,24 +122,24 @@ export const OWNER_TUNING = {
   slots: {
     /** A share is twice its sidecar's peak, but at least this. That bounds what a lost sidecar blocks. */
     minShare: 8,
-    /** The longest that a call waits for recalled slots. */
+    /** The maximum time that a call waits for recalled slots. */
     recallMs: 1_000,
     /** Nothing is leased for this long after a call lacked a slot. The owner's queue orders the calls meanwhile. */
     busyMs: 5_000,
-    /** A sidecar without a report for this long, which is three heartbeats, is leased nothing. */
+    /** A sidecar gets no leases after this long (three heartbeats) without a report. */
     disconnectedMs: 30_000,
     /** How often shares are adjusted, and recalls repeated. */
     sweepMs: 250,
   },
-  /** A cluster's side of budgets over all clusters. */
+  /** A cluster's side of multi-cluster budgets. */
   chunks: {
     /** The shortest time between two draws. */
     pauseMs: 100,
-    /** How often all chunks are checked and the hub is asked, which can recall a chunk only in a reply. */
+    /** How often all chunks are checked and the hub is polled. The hub can only recall a chunk in a reply. */
     checkMs: 1_000,
-    /** A shard without such a budget draws this often: a new hub waits for every shard. */
+    /** The draw interval of a shard without multi-cluster budgets. Needed because a new hub waits for every shard. */
     quietMs: 30_000,
-    /** An answer shows for this long what the other clusters have left. */
+    /** How long a reply's figure for the other clusters' remaining units is considered current. */
     freshMs: 2_000,
     /** A chunk is returned after this long without a call. */
     unusedMs: 86_400_000,

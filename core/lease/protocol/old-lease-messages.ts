@@ -19,7 +19,7 @@ export type HeldLease = {
   readonly floor: BucketPart;
 };
 
-/** The status of a bucket at a sidecar that has a timed lease of it, or enough calls to want one. */
+/** The status of a bucket at a sidecar that has a timed lease of it, or enough calls to qualify for one. */
 export type LeaseReport = {
   /** The sidecar's number for the bucket. Numbers are never reused. */
   readonly bucket: number;

@@ -13,7 +13,7 @@ import type { SharedCall } from './shared-call.ts';
 
 /** A request to reserve the cost of one call under some limits of one shard. */
 export type ReserveRequest = {
-  /** Ascends from 1 over the sidecar's requests to this shard. A retry has the same id. */
+  /** A sequence number per sidecar and shard, starting at 1. A retry has the same id. */
   readonly id: number;
   /** Ids of the rules that the sidecar has matched to the call. */
   readonly rules: readonly string[];
@@ -49,8 +49,8 @@ export type ReserveTopUp = {
 };
 
 /**
- * The most entries of each kind in one report. `text` bounds the characters of all reserve requests, if there are
- * several. The rest goes into the next report at once. Shares and allowances, and their names (`shareText`,
+ * Maximum number of entries of each kind in one report. `text` bounds the characters of all reserve requests, if there
+ * are several. The rest goes into the next report immediately. Shares and allowances, and their names (`shareText`,
  * `slotText`, `equalText`), always fit one report.
  */
 export const REPORT_BOUNDS = {
@@ -67,15 +67,18 @@ export const REPORT_BOUNDS = {
   slotText: 16_384,
 } as const;
 
-/** The most top-ups that a sidecar sends in one report. Owners accept more, but the report must not get too large. */
+/**
+ * Maximum number of top-ups that a sidecar sends in one report. Owners accept more, but the report must not get too
+ * large.
+ */
 export const SENT_TOP_UPS = 500;
-/** The same in a report that has shares of slots, which need the room. */
+/** Like SENT_TOP_UPS, for a report that also needs space for slot shares. */
 export const SENT_TOP_UPS_BESIDE_SLOTS = 250;
 
 /** The number of characters in a reserve request. */
 export function textLengthOf({ rules, call }: Pick<ReserveRequest, 'rules' | 'call'>): number {
   const { tenant, agent, user, session, tool, model, upstream, pod, keys } = call;
-  // The name counts twice, for the bytes that frame an entry.
+  // The name is counted twice to cover the framing overhead of an entry.
   const custom = keys === undefined ? [] : [...Object.keys(keys), ...Object.entries(keys).flat()];
   return [...rules, ...custom, tenant, agent, user, session, tool, model, upstream, pod].reduce(
     (sum, text) => sum + text.length,
@@ -94,7 +97,7 @@ export type SidecarReport = ShareReports & {
   /** Epoch and session as adopted from the owner. Both are 0 before the first reply. */
   readonly epoch: number;
   readonly session: number;
-  /** Ascends over all reports of this sidecar to this shard. */
+  /** The report's sequence number, per sidecar and shard. */
   readonly seq: number;
   /** The revision of the sidecar's active policies. An owner with older policies replies once it has this revision. */
   readonly revision: number;
@@ -117,7 +120,7 @@ export type SidecarReport = ShareReports & {
    * then knows all concurrency slots in use. Those calls may need several reports.
    */
   readonly toldRunning: boolean;
-  /** The sidecar is shutting down. It holds no shares and sends no more requests. */
+  /** Whether the sidecar is shutting down. It holds no shares and sends no more requests. */
   readonly leaving: boolean;
 };
 
@@ -143,11 +146,11 @@ export type SharedDenial = {
   /** As in `Denial`. */
   readonly waitMs: number;
   /**
-   * The limits that the call did not fit, the binding one first. OWNER_MISSING has some only if the hub is the cause:
-   * the call's budgets over all clusters.
+   * The limits that the call did not fit, the binding one first. For OWNER_MISSING it is empty unless the hub is the
+   * cause, and then lists the call's multi-cluster budgets.
    */
   readonly shorts: readonly Shortfall[];
-  /** The binding bucket is an overflow bucket, shared by the keys that did not fit into the key table. */
+  /** Whether the binding bucket is an overflow bucket, shared by the keys that did not fit into the key table. */
   readonly isOverflow: boolean;
 };
 
@@ -188,11 +191,11 @@ export type OwnerReply = ShareAnswers & {
    */
   readonly inReplyTo: number;
   readonly answers: readonly ReserveReply[];
-  /** Ids of the ends that the owner acknowledges. */
+  /** Ids of the call completions that the owner acknowledges. */
   readonly ended: readonly number[];
   /**
-   * The owner may hold requests this long, beyond what their limits allow: see `SharesOutlook.isUnknown`. Left out if
-   * it holds none.
+   * The owner may hold requests this long, beyond what their limits allow: see `SharesOutlook.isUnknown`. Omitted if it
+   * holds none.
    */
   readonly holdsMs?: number;
 };

@@ -1,6 +1,6 @@
 // The constants on which "a shared limit is never exceeded" depends. Owners and sidecars of all versions rely on each
 // other's values, so changing one changes the protocol. Constants that only affect speed, fairness or how fully a limit
-// is used are in owner/tuning.ts and sidecar/tuning.ts. Times are whole monotonic milliseconds.
+// is used are in owner/tuning.ts and sidecar/tuning.ts. Times are integer monotonic milliseconds.
 
 // ---- Clocks. Each end measures a timeout with its own clock. A grant must expire later at the owner. ----
 
@@ -32,8 +32,8 @@ export const REPORT_TIMEOUT_MS = atOwnerMs(10_000);
 // ---- Fallback allowances. The owner must set one aside before its sidecar starts to use it. ----
 
 /**
- * The equal allowances of a rate add up to at most this, and so do the allowances by use of each key. Together they
- * never exceed the rate. A new owner bounds the allowances of missing sidecars by what is left of each half.
+ * The equal allowances of a rate add up to at most this, and so do the usage-based allowances of each key. Together
+ * they never exceed the rate. A new owner bounds the allowances of missing sidecars by what is left of each half.
  */
 export const HALF_OF_RATE = 0.5;
 
@@ -41,8 +41,8 @@ export const HALF_OF_RATE = 0.5;
 export const ROUNDING = 1e-9;
 
 /**
- * How long an answer is valid: the bucket's fill time within the first two bounds, or the third for an idle sidecar.
- * The sidecar uses its allowance only after that. The lower bound leaves room for the delays below.
+ * How long a reply is valid: the bucket's fill time within the first two bounds, or the third for an idle sidecar. The
+ * sidecar uses its allowance only after that. The lower bound leaves room for the delays below.
  */
 export const MIN_VALIDITY_MS = 1_500;
 export const MAX_VALIDITY_MS = 10_000;
@@ -63,7 +63,7 @@ export const LONGEST_OUTAGE_MS = 86_400_000;
 
 /**
  * A dead sidecar's allowance is charged to every bucket of its limit. Above this number of tracked buckets, the charge
- * of the others is not saved at once. docs/kubernetes/guarantees.md lists that exception.
+ * of the others is not saved immediately. docs/kubernetes/guarantees.md lists that exception.
  */
 export const MAX_CHARGED_BUCKETS = 4_096;
 
@@ -72,7 +72,10 @@ export const MAX_CHARGED_BUCKETS = 4_096;
 /** Sidecars together hold this fraction of the unspent units of a fast rate. */
 export const LEASED_FRACTION = 0.9;
 
-/** The lower bound of that, as a fraction of the burst. It is also the upper bound for a slow rate or a budget. */
+/**
+ * The lower bound on the leased amount, as a fraction of the burst. It is also the upper bound for a slow rate or a
+ * budget.
+ */
 export const SMALL_LEASED_FRACTION = 0.25;
 
 /** A share is lost with its sidecar, so a slow rate leases only what refills in this time. */
@@ -86,11 +89,11 @@ export const SLACK = 1.1;
 /** A connected sidecar spends at most this fraction of its share, or one call, before the owner acknowledges it. */
 export const UNREPORTED_FRACTION = 1 / 64;
 
-/** The fill time assumed for a budget. It must make a budget a slow limit, whose answers have MAX_VALIDITY_MS. */
+/** The fill time assumed for a budget. It must make a budget a slow limit, whose replies have MAX_VALIDITY_MS. */
 export const BUDGET_FILL_MS = 360_000;
 
 /**
- * A sidecar spends its whole share unreported once its answer has expired. That is 2 s after it counts as disconnected,
+ * A sidecar spends its whole share unreported once its reply has expired. That is 2 s after it counts as disconnected,
  * of which this much remains after clock drift.
  */
 export const BUDGET_MARGIN_MS = 1_900;

@@ -5,7 +5,7 @@ import { hashString } from '../../common/hash-string.ts';
 import { policyLabel } from '../../denial/denial.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 
-/** The number of shards, however many replicas there are. It must never change: saved use is stored by shard. */
+/** The number of shards, however many replicas there are. It must never change: saved usage is stored by shard. */
 export const SHARDS = 64;
 
 /** The shard of a rule, 0 to SHARDS - 1. */

@@ -13,32 +13,32 @@ export type BucketOfCall = Pick<HeldLease, 'rule' | 'call'>;
 
 /** A sidecar's report of one fallback allowance. */
 export type AllowanceReport = {
-  /** The sidecar begins a new session with each owner, and whenever an answer expires. */
+  /** The sidecar begins a new session with each owner, and whenever a reply expires. */
   readonly session: number;
-  /** The number of the last answer that the sidecar applied in this session; 0 for none. */
+  /** The number of the last reply that the sidecar applied in this session; 0 for none. */
   readonly acked: number;
   /** The allowance, from 0 to 1. */
   readonly part: number;
-  /** The sidecar has had no call for a minute. */
+  /** Whether the sidecar has had no call for a minute. */
   readonly isIdle: boolean;
 };
 
-/** The owner's answer about one fallback allowance. */
+/** The owner's reply about one fallback allowance. */
 export type AllowanceAnswer = {
   readonly session: number;
-  /** Ascends with each answer. */
+  /** The reply's sequence number. */
   readonly number: number;
   readonly part: number;
-  /** The answer is valid this long from its receipt. After that the sidecar falls back to its allowance. */
+  /** The reply is valid this long from its receipt. After that the sidecar falls back to its allowance. */
   readonly goodMs: number;
-  /** Less than half of the limit is in use. */
+  /** Whether less than half of the limit is in use. */
   readonly isCalm: boolean;
 };
 
 /** A report of the equal allowance. It applies to every bucket of a rate, used or not. */
 export type EqualAllowanceReport = AllowanceReport & {
   readonly rule: string;
-  /** A bound on the longest outage of any sidecar: `silentMs` of the last answer, plus the time since then. */
+  /** A bound on the longest outage of any sidecar: `silentMs` of the last reply, plus the time since then. */
   readonly silentMs: number;
   /** The most that an earlier process of this sidecar spent from any one bucket while it was disconnected. */
   readonly spentBefore: number;
@@ -50,13 +50,16 @@ export type EqualAllowanceAnswer = AllowanceAnswer & {
   readonly silentMs: number;
 };
 
-/** A sidecar's report of its share of one bucket. `part` is the allowance by use, which adds to the equal allowance. */
+/**
+ * A sidecar's report of its share of one bucket. `part` is the usage-based allowance, which adds to the equal
+ * allowance.
+ */
 export type ShareReport = AllowanceReport & {
-  /** The sidecar's number for the share. It ascends: a share that is opened again gets a new number. */
+  /** The sidecar's number for the share. It only increases: a share that is opened again gets a new number. */
   readonly bucket: number;
-  /** Identifies the bucket. Sent until the sidecar has applied an answer of this session. */
+  /** Identifies the bucket. Sent until the sidecar has applied a reply of this session. */
   readonly of: BucketOfCall | undefined;
-  /** Ascends over the reports of this share. */
+  /** The report's sequence number within this share. */
   readonly seq: number;
   readonly leasedTotal: number;
   readonly returned: number;
@@ -69,26 +72,26 @@ export type ShareReport = AllowanceReport & {
   readonly spentUnknown: number;
   /** Units that finished calls reserved and did not use. */
   readonly refunded: number;
-  /** The time since the oldest call was allowed whose refund the owner may not have received. */
+  /** The age of the oldest call whose refund the owner may not have received. */
   readonly refundAgeMs: number;
   /**
-   * For a budget: what calls have been charged in all, from the share and through grants, is `settled + open`. Running
-   * calls may still refund `open`. Sidecars of earlier versions send neither.
+   * For a budget: the total charged to calls, from the share and through grants, is `settled + open`. Running calls may
+   * still refund `open`. Sidecars of earlier versions send neither.
    */
   readonly settled?: number | undefined;
   readonly open?: number | undefined;
   /** The usual and the largest cost of a call. */
   readonly typical: number;
   readonly largest: number;
-  /** As in the last answer. */
+  /** As in the last reply. */
   readonly periodEndMs: number;
-  /** The sidecar keeps its share across a restart. */
+  /** Whether the sidecar keeps its share across a restart. */
   readonly persists: boolean;
-  /** The sidecar has closed the share and returned all its units. */
+  /** Whether the sidecar has closed the share and returned all its units. */
   readonly isOver: boolean;
 };
 
-/** The owner's answer about the share of one bucket. */
+/** The owner's reply about the share of one bucket. */
 export type ShareAnswer = AllowanceAnswer & {
   /** As in ShareReport. */
   readonly bucket: number;
@@ -110,14 +113,14 @@ export type ShareAnswer = AllowanceAnswer & {
 
 /**
  * A report of a share of a concurrency limit. The sidecar holds `leasedTotal - returned` slots, of which `level` are
- * idle. `largest` is the most calls that it has wanted to run on them at once. Such a share does not expire.
+ * idle. `largest` is its peak demand in concurrent calls. Such a share does not expire.
  */
 export type SlotReport = Pick<
   ShareReport,
   'bucket' | 'of' | 'seq' | 'acked' | 'leasedTotal' | 'returned' | 'level' | 'largest' | 'isOver'
 >;
 
-/** The answer to a `SlotReport`. With `number` 0 the owner does not count the share, so no call may start on it. */
+/** The reply to a `SlotReport`. With `number` 0 the owner does not count the share, so no call may start on it. */
 export type SlotAnswer = Pick<
   ShareAnswer,
   'bucket' | 'number' | 'asOf' | 'leasedTotal' | 'share' | 'elsewhere'
@@ -127,7 +130,7 @@ export type SlotAnswer = Pick<
 export type ShareReports = {
   readonly equalParts: readonly EqualAllowanceReport[];
   readonly shares: readonly ShareReport[];
-  /** Left out if there are none. */
+  /** The reports on slot shares. Omitted if there are none. */
   readonly slotShares?: readonly SlotReport[];
 };
 
@@ -137,11 +140,11 @@ export type ShareAnswers = {
   readonly shares: readonly ShareAnswer[];
   /** Numbers of the shares whose closing the owner acknowledges. */
   readonly closed: readonly number[];
-  /** Left out if there are none. */
+  /** The replies on slot shares. Omitted if there are none. */
   readonly slotShares?: readonly SlotAnswer[];
 };
 
-/** For a reply that has nothing about shares. */
+/** The value for a reply without share updates. */
 export const NO_SHARE_ANSWERS: ShareAnswers = { equalParts: [], shares: [], closed: [] };
 
 /** The leased units that a sidecar has spent. */

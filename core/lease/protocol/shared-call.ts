@@ -21,8 +21,8 @@ export type SharedCall = Pick<
 > & { readonly keys?: CustomValues | undefined };
 
 /**
- * Copies only the fields of `SharedCall`. Of the custom parts, only those in the `per` of `rules` are sent. An owner
- * knows no lists: all `rules` must have the same `members`, which are sent in their place.
+ * Copies only the fields of `SharedCall`. Of the custom parts, only those in the `per` of `rules` are sent. Owners do
+ * not handle list claims: all `rules` must have the same `members`, which are sent in their place.
  */
 export function toSharedCall(call: Call, rules: readonly LimitRule[]): SharedCall {
   const { tenant, agent, agentListed, user, userVerified, session, tool, model, upstream, pod } = call;

@@ -1,5 +1,5 @@
 // Which limits can be leased as shares, and how much of them.
-// Invariant: owner and sidecar derive the same numbers, from the rule alone.
+// Invariant: owner and sidecar derive the same parameters, from the rule alone.
 
 import { SLOW_MS } from '../../key/durable-use.ts';
 import { largestOf, variantsOf } from '../../key/overrides.ts';
@@ -24,32 +24,35 @@ export type SharedLimit = {
   /** The refill rate; 0 for a budget. */
   readonly perMs: number;
   readonly fillMs: number;
-  /** How long an answer of the owner is valid. */
+  /** How long a reply of the owner is valid. */
   readonly validityMs: number;
   readonly isBudget: boolean;
-  /** Lost units take long to refill, so the owner saves the use. Also true for budgets. */
+  /** Whether lost units are slow to refill, so that the owner persists usage. Always true for budgets. */
   readonly isSlow: boolean;
-  /** Calls that do not fit wait in a queue. Otherwise they are denied. */
+  /** Whether calls that do not fit are queued rather than denied. */
   readonly queues: boolean;
   readonly failureMode: FailureMode;
 };
 
 /**
- * Can units of the rule be leased as shares? Those of rates and budgets can. Strict windows, sessions, sums of arguments,
- * budgets with a pace and limits in Shadow mode are always reserved at the owner. For concurrency, see below.
+ * Whether the rule's units can be leased as shares, as for rates and budgets. Strict windows, sessions, sums of
+ * arguments, budgets with a pace and limits in Shadow mode are always reserved at the owner. For concurrency, see
+ * below.
  */
 export function isLeasable({ shape, shadow, unit, headStartPercent }: LimitRule): boolean {
   const isAtOwner = unit === 'ArgumentSum' || headStartPercent !== undefined;
   return !shadow && !isAtOwner && shape.side === undefined && shape.windowMs > 0;
 }
 
-/** Is it a concurrency limit whose slots can be leased? Under `Open` a sidecar needs none to outlast an outage. */
+/**
+ * Whether this is a concurrency limit with leasable slots. Under `Open`, a sidecar needs no lease to survive an outage.
+ */
 export function hasLeasableSlots(rule: LimitRule): boolean {
   const { shape, shadow, failureMode } = largestOf(rule);
   return shape.windowMs === 0 && shape.capacity >= 2 && !shadow && failureMode !== 'Open';
 }
 
-/** Derives the numbers of a rule that can be leased. */
+/** Derives the parameters of a leasable rule. */
 export function toSharedLimit({ shape, maxWaitMs, failureMode }: LimitRule): SharedLimit {
   const perMs = shape.limit / shape.windowMs;
   const fillMs = perMs === 0 ? BUDGET_FILL_MS : (Math.max(1, shape.capacity) * shape.windowMs) / shape.limit;
@@ -65,7 +68,7 @@ export function toSharedLimit({ shape, maxWaitMs, failureMode }: LimitRule): Sha
   };
 }
 
-/** The numbers for what concerns all buckets of a rule: those of its largest, and the fill time of its slowest. */
+/** Parameters that cover all buckets of a rule: the size of the largest, and the fill time of the slowest. */
 export function toWidestLimit(rule: LimitRule): SharedLimit {
   const largest = toSharedLimit(largestOf(rule));
   const others = variantsOf(rule).filter(({ quota }) => quota > 0);
@@ -94,9 +97,9 @@ export function leasable(limit: SharedLimit, left: number): number {
 }
 
 /**
- * The most units that sidecars with this `allowance` can hold, beside the whole units that they refilled while
- * disconnected for this long. Under a fast rate they may have filled their buckets before that time. Each sidecar
- * keeps within this bound (`Share.returnExcess`), so a new owner can assume it for the missing ones.
+ * Maximum number of units that sidecars with this `allowance` can hold, in addition to the whole units that they
+ * refilled while disconnected for this long. Under a fast rate they may have filled their buckets before that time.
+ * Each sidecar keeps within this bound (`Share.returnExcess`), so a new owner can assume it for the missing ones.
  */
 export function mostHeld(limit: SharedLimit, allowance: number, disconnectedMs: number): number {
   const refilled = refilledIn(limit, disconnectedMs);

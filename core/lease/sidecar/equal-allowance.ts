@@ -1,5 +1,5 @@
 // A sidecar's equal allowance of one shared limit. It applies to every bucket, even those that it has never used.
-// Invariant: after a disconnection, no answer is acknowledged until the owner knows what was spent without it. So the
+// Invariant: after a disconnection, no reply is acknowledged until the owner knows what was spent without it. So the
 // owner keeps the allowance set aside until then.
 
 import type { LimitRule } from '../../policy/plan.ts';
@@ -24,10 +24,12 @@ export class EqualAllowance {
   limit: SharedLimit;
   /** The time of the last call under the limit. */
   calledAtMs = Number.NEGATIVE_INFINITY;
-  /** This process has had an answer. Before that it may not go into debt: an earlier process may have done so. */
+  /**
+   * Whether this process has received a reply. Until then it may not go into debt, because an earlier process may have.
+   */
   isAnswered = false;
   readonly #tuning: SidecarTuning;
-  /** The sidecar has reconnected, and the owner does not know yet what it refilled. */
+  /** Whether the sidecar has reconnected but its refill is not yet known to the owner. */
   #isSettling = false;
   #outageSinceMs: number;
   /** The most spent from one bucket while disconnected: by earlier processes, and by this one (rounded up). */
@@ -52,7 +54,7 @@ export class EqualAllowance {
     this.limit = toWidestLimit(rule);
   }
 
-  /** Records a call. Returns whether the owner must be notified: answers to an idle sidecar are valid for longer. */
+  /** Records a call. Returns whether the owner must be notified: replies to an idle sidecar are valid for longer. */
   called(nowMs: number): boolean {
     const wasIdle = nowMs - this.calledAtMs >= this.#tuning.idleMs;
     this.calledAtMs = nowMs;
@@ -62,7 +64,7 @@ export class EqualAllowance {
 
   /** Records the units spent since the disconnection from a bucket whose share is not saved. */
   spentAlone(spent: number, limit: SharedLimit): void {
-    // The owner scales it back, for each bucket.
+    // Normalize to the widest bucket. The owner scales it back for each bucket.
     const units = Math.ceil(spent / (scaleOf(limit, this.limit) || 1));
     if (units > this.#spent && this.limit.isSlow) this.#spent = spentAhead(units, this.#tuning);
   }
@@ -82,7 +84,7 @@ export class EqualAllowance {
     };
   }
 
-  /** Applies an answer. Returns false if it is stale. */
+  /** Applies a reply. Returns false if it is stale. */
   take(answer: EqualAllowanceAnswer, nowMs: number): boolean {
     this.fallback.expire(nowMs);
     const { allowance: part, acked } = this.fallback;
@@ -95,7 +97,7 @@ export class EqualAllowance {
     return true;
   }
 
-  /** Call this once the owner knows everything that was spent without it. */
+  /** Call once the owner knows all spending from the disconnection. */
   settled(): void {
     this.#isSettling = false;
     this.#spent = 0;
@@ -109,7 +111,7 @@ export class EqualAllowance {
     this.#saved = saved;
   }
 
-  /** Would a restart from the saved state take more than this sidecar has? */
+  /** Whether restarting from the saved state would restore more than this sidecar has. */
   get mustSave(): boolean {
     const saved = this.#saved;
     const { allowance: part, goodMs } = this.fallback;
@@ -119,7 +121,7 @@ export class EqualAllowance {
     );
   }
 
-  /** Would a restart from the saved state take less? */
+  /** Whether restarting from the saved state would restore less than this sidecar has. */
   get maySave(): boolean {
     const { allowance: part, goodMs, isCalm } = this.fallback;
     const saved = this.#saved;

@@ -1,6 +1,6 @@
 // A sidecar's fallback allowance: the fraction of a rate that it may use while the owner is unavailable. This file
-// tracks the owner's last answer, when it expires and when to renew it. `Share` spends the allowance.
-// Invariant: only a newer answer of the current session is applied. An answer that expires ends its session.
+// tracks the owner's last reply, when it expires and when to renew it. `Share` spends the allowance.
+// Invariant: only a newer reply of the current session is applied. A reply that expires ends its session.
 
 import type { AllowanceAnswer } from '../protocol/share-messages.ts';
 import type { SidecarTuning } from './tuning.ts';
@@ -13,22 +13,25 @@ export type SavedAllowance = {
   readonly isCalm: boolean;
 };
 
-/** What the allowances of one shard have in common. */
+/** State shared by all allowances of one shard. */
 export type AllowanceContext = {
   readonly tuning: SidecarTuning;
-  /** Ascends over all allowances: the owner may remember a session of a limit that was removed and added again. */
+  /**
+   * Returns a session number that increases across all allowances: the owner may remember a session of a limit that was
+   * removed and added again.
+   */
   nextSession(): number;
 };
 
 export class FallbackAllowance {
   session: number;
-  /** The number of the last answer applied in this session; 0 for none. */
+  /** The number of the last reply applied in this session; 0 for none. */
   acked = 0;
   allowance = 0;
   isCalm = false;
-  /** The validity of the last answer; 0 once it has expired. */
+  /** The validity of the last reply; 0 once it has expired. */
   goodMs = 0;
-  /** When the last answer expires. The owner has set the allowance aside by then. */
+  /** When the last reply expires. The owner has set the allowance aside by then. */
   validUntilMs = Number.NEGATIVE_INFINITY;
   reportedMs = Number.NEGATIVE_INFINITY;
   readonly #context: AllowanceContext;
@@ -48,26 +51,26 @@ export class FallbackAllowance {
     this.validUntilMs = nowMs + goodMs;
   }
 
-  /** Begins a new session. Answers to earlier reports are ignored from now on. */
+  /** Begins a new session. Replies to earlier reports are ignored from now on. */
   beginSession(): void {
     this.session = this.#context.nextSession();
     this.acked = 0;
     this.hurry();
   }
 
-  /** Ends the session if the last answer has expired. */
+  /** Ends the session if the last reply has expired. */
   expire(nowMs: number): void {
     if (this.goodMs === 0 || nowMs < this.validUntilMs) return;
     this.goodMs = 0;
     this.beginSession();
   }
 
-  /** Applies an answer. Returns false if it is stale. */
+  /** Applies a reply. Returns false if it is stale. */
   take(answer: AllowanceAnswer, nowMs: number): boolean {
     this.expire(nowMs);
-    // A late answer of an ended session would add its lease to what the allowance has refilled since.
+    // A late reply of an ended session would add its lease to what the allowance has refilled since.
     if (answer.session !== this.session || answer.number <= this.acked) return false;
-    // The owner relies on the previous answer until this one is acknowledged.
+    // The owner relies on the previous reply until this one is acknowledged.
     const wasSetAside = this.acked === 0 && this.validUntilMs > Number.NEGATIVE_INFINITY;
     if (wasSetAside || (this.acked > 0 && answer.goodMs > this.goodMs)) this.hurry();
     this.#isAnswered = true;
@@ -79,12 +82,15 @@ export class FallbackAllowance {
     return true;
   }
 
-  /** Makes a report due at once. */
+  /** Makes a report due immediately. */
   hurry(): void {
     this.#isUrgent = true;
   }
 
-  /** Must the allowance be reported now? With `isSending`, a report is sent anyway and includes what is due soon. */
+  /**
+   * Whether the allowance must be reported now. With `isSending`, a report is sent anyway and includes what is due
+   * soon.
+   */
   isDue(isSending: boolean, nowMs: number): boolean {
     if (this.#isUrgent) return true;
     const sinceMs = nowMs - this.reportedMs;

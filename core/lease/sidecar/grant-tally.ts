@@ -10,7 +10,10 @@ import type { CostVector } from '../../call/unit.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { Share } from './share.ts';
 
-/** What an owner has charged one budget for the call. `findShare` gives the share of that key, if there is one now. */
+/**
+ * The amount that an owner has charged to one budget for the call. `findShare` gives the share of that key, if there is
+ * one now.
+ */
 export type BudgetCharge = {
   readonly rule: LimitRule;
   readonly reserved: number;
@@ -26,13 +29,13 @@ type Entry = BudgetCharge & {
   held: number;
 };
 
-/** What a call used in total; undefined means as reserved. */
+/** A call's total usage. Undefined means that it equals the reservation. */
 export type FinalUsage = { readonly used: CostVector | undefined };
 
 export class GrantTally {
   readonly #entries: readonly Entry[];
   readonly #sinceMs: number;
-  /** `ended`: the present owner has been sent the end. */
+  /** `ended`: the completion has been sent to the current owner. */
   #state: 'granted' | 'inherited' | 'ended' = 'granted';
 
   /** The call began at `sinceMs`. */
@@ -46,8 +49,8 @@ export class GrantTally {
   }
 
   /**
-   * Call this each time that the call's end goes into a report, before the shares do. `charged` is what that end makes
-   * the owner charge an inherited call.
+   * Call whenever the call's completion is added to a report, before the shares are. `charged` is the amount that the
+   * owner will charge for it if the call is inherited.
    */
   sendEnd({ used }: FinalUsage, charged: CostVector | undefined, nowMs: number): void {
     this.#findShares(nowMs);
@@ -64,7 +67,9 @@ export class GrantTally {
     this.#state = 'ended';
   }
 
-  /** Call this when the owner changes. `continues`: the new owner is told of the call, and will get its end. */
+  /**
+   * Call this when the owner changes. `continues`: the new owner is told of the call, and will receive its completion.
+   */
   changeOwner(end: FinalUsage | undefined, continues: boolean, nowMs: number): void {
     if (end !== undefined) this.sendEnd(end, undefined, nowMs);
     if (!continues) return;

@@ -1,4 +1,4 @@
-// Paces a sidecar's reports to one owner. If the owner answers late, the sidecar reports less often. A grant is valid
+// Paces a sidecar's reports to one owner. If the owner replies late, the sidecar reports less often. A grant is valid
 // for only a second, so an owner with a long backlog of reports would allow nothing at all.
 // Invariant: no pause is longer than `maxPauseMs`. Pacing only delays reports, so it cannot exceed a limit.
 
@@ -6,7 +6,7 @@ import type { SidecarTuning } from './tuning.ts';
 
 export class ReportPace {
   readonly #tuning: SidecarTuning;
-  /** Reports that have no answer yet, oldest first. */
+  /** Reports that have no reply yet, oldest first. */
   #sent: { readonly seq: number; readonly atMs: number }[] = [];
   #last = { seq: 0, atMs: Number.NEGATIVE_INFINITY, isAwaited: false };
   #lateMs = 0;
@@ -27,7 +27,7 @@ export class ReportPace {
     return pauseMs === 0 ? Number.NEGATIVE_INFINITY : atMs + pauseMs;
   }
 
-  /** Records that a report is sent. `isAwaited`: the owner answers it as soon as it has read it. */
+  /** Records that a report is sent. `isAwaited`: the owner replies as soon as it has read it. */
   sent(seq: number, isAwaited: boolean, nowMs: number): void {
     this.#last = { seq, atMs: nowMs, isAwaited };
     const [oldest] = this.#sent;
@@ -35,7 +35,7 @@ export class ReportPace {
     if (isAwaited && this.#sent.length < this.#tuning.maxUnanswered) this.#sent.push({ seq, atMs: nowMs });
   }
 
-  /** The owner has read all reports up to this one. */
+  /** Records that the owner has read all reports up to this one. */
   answered(seq: number, nowMs: number): void {
     const newest = this.#sent.findLast((sent) => sent.seq <= seq);
     if (newest !== undefined) {
@@ -44,18 +44,19 @@ export class ReportPace {
     }
     if (seq < this.#last.seq) return;
     this.#last.isAwaited = false;
-    // An owner may hold a call, so other answers can only lower the lateness. Some sidecars get only such answers.
+    // An owner may hold a call, so replies that are not awaited may only lower the delay estimate. Some sidecars get no
+    // other replies.
     this.#lateMs = Math.min(this.#lateMs, this.#latenessOf(this.#last, nowMs));
   }
 
-  /** A new owner has read the first report. It will not answer the reports that were sent since. */
+  /** Call when a new owner has read the first report. It will not reply to the reports sent since then. */
   adopted(nowMs: number): void {
     this.answered(this.#sent[0]?.seq ?? 0, nowMs);
     this.#sent = [];
     this.#last.isAwaited = false;
   }
 
-  /** Lets the next report go out at once. */
+  /** Lets the next report go out immediately. */
   reset(): void {
     this.#sent = [];
     this.#last.isAwaited = false;

@@ -1,6 +1,6 @@
 // The sidecar's side of reserve requests to one shard. Invariants:
-// - Each request and its end take effect once, even if messages are lost or the owner changes.
-// - A grant is used within GRANT_MS after the report that it answers was sent, or not at all.
+// - Each request and its completion take effect once, even if messages are lost or the owner changes.
+// - A grant is used within GRANT_MS after the report that it replies to was sent, or not at all.
 
 import { type CallCost, createRequestCost, NOTHING } from '../../call/cost.ts';
 import { type CostVector, createCostVector, UNIT_INDEX, VECTOR_LENGTH } from '../../call/unit.ts';
@@ -24,21 +24,21 @@ import { ReportPace } from './report-pace.ts';
 import type { ShareHolder } from './share-holder.ts';
 import { SIDECAR_TUNING, type SidecarTuning } from './tuning.ts';
 
-/** What a call wants to reserve. */
+/** A reserve request before it is assigned an id. */
 export type Wanted = Omit<ReserveRequest, 'id' | 'isRunning'>;
 
 type SentRequest = {
   /** The id that the caller knows. It stays the same when the request is sent under a new number. */
   readonly id: number;
   readonly wanted: Wanted;
-  /** When the call first requested. Its hold counts from then, across retries and owners. */
+  /** When the call was first requested. Its hold time is measured from then, across retries and owners. */
   readonly sinceMs: number;
   /** The request as it is sent. A new owner gets a new one. */
   request: ReserveRequest;
   isGranted: boolean;
   /** When it was last sent. */
   sentMs: number;
-  /** What earlier owners have charged. That cannot be refunded. */
+  /** The amounts charged by earlier owners, which cannot be refunded. */
   charged: CostVector | undefined;
   /** Set if the call has ended before the new owner acknowledged it as running. */
   over: FinalUsage | undefined;
@@ -46,7 +46,7 @@ type SentRequest = {
   tally?: GrantTally | undefined;
 };
 
-/** `isUrgent`: the end frees or costs units. Other ends wait for the next report. */
+/** A pending call completion. `isUrgent`: it frees or charges units. Other completions wait for the next report. */
 type OpenEnd = {
   readonly open: SentRequest;
   readonly isUrgent: boolean;
@@ -56,7 +56,7 @@ type OpenEnd = {
   isCounted?: boolean;
 };
 
-/** Not sent yet, or to be sent again at once. */
+/** Marks an item that is unsent, or must be resent immediately. */
 const DUE = Number.NEGATIVE_INFINITY;
 
 /** The reserve requests of one sidecar to one shard. */
@@ -114,13 +114,14 @@ export class ReserveClient {
   end(id: number, used: CostVector | undefined): void {
     const open = this.#open.get(id);
     if (open === undefined) return;
-    // The new owner does not know the call yet. It would drop the end, and with it the use beyond the reservation.
+    // The new owner does not know the call yet. It would drop the completion, and with it the usage beyond the
+    // reservation.
     if (open.request.isRunning && !open.isGranted) {
       open.over = { used };
       return;
     }
     this.#drop(open);
-    // No owner knows this request. While the owner is unavailable, such ends would pile up.
+    // No owner knows this request. While the owner is unavailable, such completions would pile up.
     if (open.request.id > this.#lastSent) return;
     const isUrgent = !open.isGranted || this.#shares?.canWait(open.wanted, used) !== true;
     const end = { id: open.request.id, used: beyond(used, open.charged) };
@@ -145,7 +146,7 @@ export class ReserveClient {
    */
   take(reply: OwnerReply, nowMs: number): readonly ReserveReply[] {
     const isOlder = reply.epoch === this.#epoch ? reply.session < this.#session : reply.epoch < this.#epoch;
-    // An earlier owner must not be obeyed: the new one may have granted the same units.
+    // Ignore an earlier owner, because the new one may have granted the same units.
     if (isOlder) return [];
     this.#pace.answered(reply.inReplyTo, nowMs);
     this.#shares?.setOwnerLeases(reply.spreads, nowMs);
@@ -159,7 +160,7 @@ export class ReserveClient {
     return reply.answers.flatMap((answer) => this.#answered(answer, nowMs) ?? []);
   }
 
-  /** Takes the report to send now; undefined if none is due. `revision` is that of the active policies. */
+  /** Consumes the report to send now; undefined if none is due. `revision` is the active policy revision. */
   takeReport(revision: number, nowMs: number): SidecarReport | undefined {
     if (nowMs < this.nextReportMs) return undefined;
     this.#seq += 1;
@@ -206,7 +207,7 @@ export class ReserveClient {
     return due;
   }
 
-  /** The ends for the next report. One that a share has counted is repeated in every report: see `GrantTally`. */
+  /** The completions for the next report. Those counted by a share are repeated in every report: see `GrantTally`. */
   #takeEnds(nowMs: number): ReserveEnd[] {
     if (this.#ends.size === 0) return [];
     const all = [...this.#ends.values()];
@@ -228,7 +229,7 @@ export class ReserveClient {
     return topUps;
   }
 
-  /** The requests that are due, as far as their texts fit one report. */
+  /** The due requests, up to the size limit of one report. */
   *#dueRequests(nowMs: number): Iterable<SentRequest> {
     let length = 0;
     for (const open of this.#waiting.values()) {
@@ -254,7 +255,7 @@ export class ReserveClient {
     return Math.max(nextMs, this.#pace.quietUntilMs);
   }
 
-  /** Call this on a new stream to the owner. Sends a report at once, with everything that is unanswered. */
+  /** Call this on a new stream to the owner. Sends a report immediately, with everything that is unanswered. */
   repeat(): void {
     this.#pace.reset();
     this.#decidedDueMs = DUE;
@@ -311,7 +312,7 @@ export class ReserveClient {
       return request.isRunning ? undefined : { ...answer, id };
     }
     const isGood = nowMs < (this.#sentMs.get(answer.asOf) ?? DUE) + GRANT_MS;
-    // The owner may have given the room of this grant to others. Using it could exceed the burst.
+    // The owner may have given this grant's capacity to others. Using it could exceed the burst.
     if (!isGood && !request.isRunning) {
       this.end(id, createCostVector());
       this.#add({ id, wanted, sinceMs, charged: undefined, over: undefined }, false);
@@ -362,12 +363,12 @@ export class ReserveClient {
   }
 }
 
-/** Has any owner granted the call? */
+/** Whether any owner has granted the call. */
 function isRunning({ isGranted, request }: SentRequest): boolean {
   return isGranted || request.isRunning;
 }
 
-/** What owners have charged for a call so far. */
+/** The amounts that owners have charged for a call so far. */
 function chargedOf(open: SentRequest): CostVector | undefined {
   return isRunning(open)
     ? (open.charged ?? createCostVector().map((_, at) => open.wanted.cost[at] as number))
@@ -381,12 +382,12 @@ function slotsOf(cost: CallCost): CallCost {
   );
 }
 
-/** Did a finished call use more than earlier owners charged? False for a call that never ran. */
+/** Whether a finished call used more than earlier owners charged. False for a call that never ran. */
 function hasMore({ used }: FinalUsage, charged: CostVector | undefined): boolean {
   return charged !== undefined && beyond(used, charged)?.some((amount) => amount > 0) === true;
 }
 
-/** What was used beyond what earlier owners charged. */
+/** The usage in excess of the earlier owners' charges. */
 function beyond(used: CostVector | undefined, charged: CostVector | undefined): CostVector | undefined {
   return charged === undefined
     ? used

@@ -1,5 +1,5 @@
-// The state of a share that persists across restarts. Invariant: it is written ahead, and never shows more than the
-// sidecar has. It shows somewhat less, so that most calls and answers need no write.
+// The state of a share that persists across restarts. Invariant: it is written ahead, and never records more than the
+// sidecar has. It records somewhat less, so that most calls and replies need no write.
 
 import { type Call, CLEAN_ID, UNKNOWN } from '../../call/call.ts';
 import { isFixedPart } from '../../call/custom-parts.ts';
@@ -10,7 +10,7 @@ import type { SharedLimit } from '../protocol/shared-limit.ts';
 import type { SavedAllowance } from './fallback-allowance.ts';
 import type { SidecarTuning } from './tuning.ts';
 
-/** What a sidecar has of one bucket. */
+/** A sidecar's state for one bucket. */
 export type ShareState = SavedAllowance & {
   readonly level: number;
   /** For a slow limit: units spent or refilled while disconnected that no owner has acknowledged. */
@@ -50,7 +50,7 @@ export function spentAhead(units: number, tuning: SidecarTuning): number {
   return Math.floor(units / tuning.savedSlow);
 }
 
-/** Would a restart from `saved` take more than the sidecar has? */
+/** Whether restarting from `saved` would restore more than the sidecar has. */
 export function isTooMuch(saved: ShareState | undefined, state: ShareState): boolean {
   if (state.spent > (saved?.spent ?? 0)) return true;
   if (saved === undefined) return false;
@@ -58,7 +58,7 @@ export function isTooMuch(saved: ShareState | undefined, state: ShareState): boo
   return saved.part > state.part || saved.level > Math.max(0, state.level) || saved.goodMs < state.goodMs;
 }
 
-/** Would a restart from `saved` take much less than one from `ahead`? */
+/** Whether restarting from `saved` would restore much less than restarting from `ahead`. */
 export function isTooLittle(
   saved: ShareState | undefined,
   ahead: ShareState,

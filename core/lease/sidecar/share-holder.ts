@@ -1,6 +1,7 @@
 // A sidecar's shares and allowances in one shard. Opens and closes shares, reports them and saves them. Invariants:
 // - One report has room for all open shares, apart from `#extra`. So a new owner learns of all of them at once.
-// - What a report gives up leaves the saved state before the report is sent. Otherwise a restart would spend it again.
+// - Anything that a report returns is removed from the saved state before the report is sent. Otherwise a restart would
+//   spend it again.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
@@ -26,7 +27,7 @@ import { SlotHolder } from './slot-holder.ts';
 import type { SlotShare } from './slot-share.ts';
 import type { SidecarTuning } from './tuning.ts';
 
-/** What persists across restarts. */
+/** The state that persists across restarts. */
 export type SavedShares = {
   readonly equalParts: readonly SavedEqualAllowance[];
   readonly shares: readonly SavedShare[];
@@ -35,7 +36,7 @@ export type SavedShares = {
 /** The tables that the holders of all shards have in common. */
 export type HolderTables = Pick<ShareContext, 'buckets' | 'standings' | 'reservedOf'> & {
   readonly keys: Pick<KeyTable, 'slotOf' | 'ruleOf' | 'ruleAt'>;
-  /** By slot. */
+  /** Keyed by bucket row. */
   readonly shares: (Share | undefined)[];
   readonly slotShares: Map<Slot, SlotShare>;
 };
@@ -51,9 +52,9 @@ export class ShareHolder {
   equalAllowances: readonly EqualAllowance[] = [];
   readonly #tables: HolderTables;
   readonly #context: ShareContext;
-  /** By rule. */
+  /** Keyed by rule. */
   #limits = new Map<string, EqualAllowance>();
-  /** By number. All of them fit one report. */
+  /** Keyed by number. All of them fit one report. */
   readonly #shares = new Map<number, Share>();
   /** Shares that do not fit a report, opened while the owner was unavailable. Each is reported only when it closes. */
   readonly #extra = new Set<Share>();
@@ -62,15 +63,15 @@ export class ShareHolder {
   #lastNumber = 0;
   #lastSession = 0;
   #sweptMs = 0;
-  /** The characters of the bucket names of all `#shares`. */
+  /** The total length of the bucket names in `#shares`. */
   #textLength = 0;
   #isReportDue = false;
   #isOn = false;
-  /** The owner may have changed. A new one would reject reports of the last session. */
+  /** Whether the owner may have changed. A new one would reject reports of the last session. */
   #isInDoubt = false;
   #save: ((saved: SavedShares) => void) | undefined;
   #savedMs = Number.NEGATIVE_INFINITY;
-  /** The saved state has something that this sidecar has given up. */
+  /** Whether the saved state includes something that this sidecar has since returned. */
   #isStale = false;
 
   constructor(tables: HolderTables, tuning: SidecarTuning) {
@@ -93,12 +94,12 @@ export class ShareHolder {
     this.slots = new SlotHolder({ ...this.#context, slotShares: tables.slotShares });
   }
 
-  /** Must a report be sent now? */
+  /** Whether a report must be sent now. */
   get isReportDue(): boolean {
     return this.#isReportDue;
   }
 
-  /** Does the owner lease shares? False until it has replied or saved shares are restored. */
+  /** Whether the owner leases shares. False until it has replied or saved shares are restored. */
   get isOn(): boolean {
     return this.#isOn;
   }
@@ -159,8 +160,8 @@ export class ShareHolder {
   }
 
   /**
-   * Can the acknowledgement or end of a granted call wait for the next report? It can if the call took few units, only
-   * of rates, and used what it reserved. An undefined `used` means as reserved.
+   * Whether the acknowledgement or completion of a granted call can wait for the next report. It can if the call took
+   * few units, only of rates, and used what it reserved. An undefined `used` means as reserved.
    */
   canWait({ rules, cost }: Pick<ReserveRequest, 'rules' | 'cost'>, used: CostVector | undefined): boolean {
     return rules.every((id) => {
@@ -202,7 +203,7 @@ export class ShareHolder {
     if (maySave || this.#mustSave(nowMs)) this.#write(nowMs);
   }
 
-  /** Takes the share reports for the next report, which must be sent now. */
+  /** Consumes the share reports for the next report, which must be sent now. */
   takeReports(nowMs: number): ShareReports {
     const shares: ShareReport[] = [];
     for (const share of this.#shares.values())
@@ -353,7 +354,7 @@ export class ShareHolder {
     return !this.all.some((share) => share.equal === equal && share.totals.refilledUnknown > 0);
   }
 
-  /** Closes an unused share. Only right after an answer: without an owner, its units could not be returned. */
+  /** Closes an unused share. Only right after a reply: without an owner, its units could not be returned. */
   #forget(share: Share | undefined, nowMs: number): void {
     if (share === undefined) return;
     const isCrowded =

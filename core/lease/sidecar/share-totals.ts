@@ -1,5 +1,5 @@
 // The running totals of one share, and how much of them the owner has acknowledged. `Share` has their equation.
-// Invariant: a refund is reported as no younger than its call, until the owner has acknowledged it.
+// Invariant: a refund's reported age is at least the age of its call, until the owner has acknowledged it.
 
 import { type ShareReport, spentOf } from '../protocol/share-messages.ts';
 
@@ -11,12 +11,15 @@ export class ShareTotals {
   returned = 0;
   refilled = 0;
   refunded = 0;
-  /** For a budget: what granted calls are counted with, and the reservations of earlier owners among that. */
+  /** For a budget: the units counted for granted calls, and the portion that was reserved at earlier owners. */
   granted = 0;
   inherited = 0;
-  /** What the other totals count and the books do not: an earlier process's spending, less refunds of earlier periods. */
+  /**
+   * Units that are in the other totals but not in the budget accounting: an earlier process's spending, minus refunds
+   * for earlier periods.
+   */
   excluded = 0;
-  /** When the oldest call was allowed whose refund has not been reported yet. */
+  /** The start time of the oldest call with an unreported refund. */
   #refundSinceMs = NEVER;
   /** The last report, the unacknowledged ones, and the last acknowledged one. */
   #last: ShareReport | undefined;
@@ -28,7 +31,7 @@ export class ShareTotals {
     return this.#last?.seq ?? 0;
   }
 
-  /** The largest call that the owner has acknowledged; undefined before its first answer. */
+  /** The largest call that the owner has acknowledged; undefined before its first reply. */
   get largestKnown(): number | undefined {
     return this.#known?.largest;
   }
@@ -43,7 +46,7 @@ export class ShareTotals {
     return this.refilled - (this.#last?.refilled ?? 0);
   }
 
-  /** Returned and refunded units that the owner's last answer does not include. */
+  /** Returned and refunded units that the owner's last reply does not include. */
   get backUnknown(): number {
     const { returned = 0, refunded = 0 } = this.#known ?? {};
     return this.returned - returned + this.refunded - refunded;
@@ -53,7 +56,7 @@ export class ShareTotals {
     return Math.max(0, this.leasedTotal - this.returned - level - (this.#known ? spentOf(this.#known) : 0));
   }
 
-  /** Has the share been spent from, returned or refunded since the last report? */
+  /** Whether any units were spent, returned or refunded since the last report. */
   hasChanged(level: number): boolean {
     const last = this.#last;
     return (
@@ -105,7 +108,7 @@ export class ShareTotals {
     this.#last = report;
   }
 
-  /** The owner has counted the report with this number. */
+  /** Records that the owner has counted the report with this number. */
   acknowledge(seq: number): void {
     this.#known = this.#sent.findLast(({ report }) => report.seq <= seq)?.report ?? this.#known;
     this.#sent = this.#sent.filter(({ report }) => report.seq > seq);

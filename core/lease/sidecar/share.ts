@@ -7,17 +7,17 @@
 // sidecar reconnects it adds that refill to `refilled`, but at most one such bucket. The limit has made up for anything
 // older, since the owner did not refill at that part of the rate.
 //
-// Example: 600 a minute, an allowance of 0.25, and answers that are valid for 10 s.
+// Example: 600 a minute, an allowance of 0.25, and replies that are valid for 10 s.
 //
 //    0 s   the owner leases 100, and calls use 70       level 30   leasedTotal 100   refilled  0
-//   10 s   the answer expires                           level 30
+//   10 s   the reply expires                            level 30
 //   30 s   20 s at 2.5 a second, and calls use 60       level 20
-//   30 s   an owner answers                             level 20   leasedTotal 100   refilled 50
+//   30 s   an owner replies                             level 20   leasedTotal 100   refilled 50
 //
 // Further invariants, apart from what `failureMode` allows (`#owe`, `takeOver`):
 // - While connected, at most one call or UNREPORTED_FRACTION of a budget's share is spent without an acknowledgement.
 // - The saved state is lowered before a call spends units that it shows.
-// - When the bucket's amount falls by d, d units of the share are frozen until the owner has answered a later report.
+// - When the bucket's amount falls by d, d units of the share are frozen until the owner has replied a later report.
 //   So all shares together fall by d at least, or to 0, whether or not their sidecars are connected.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
@@ -46,7 +46,7 @@ import { SidecarRound } from './sidecar-round.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** What all shares of one sidecar in one shard have in common. */
+/** State shared by all of a sidecar's shares in one shard. */
 export type ShareContext = AllowanceContext & {
   readonly buckets: BucketTable;
   readonly standings: Standings;
@@ -54,9 +54,9 @@ export type ShareContext = AllowanceContext & {
   readonly reservedOf: LimitTables['reservedOf'];
   /** True while the owner may have changed. */
   isInDoubt(): boolean;
-  /** Is state saved for the next start? */
+  /** Whether state is saved for the next start. */
   persists(): boolean;
-  /** Makes a report due at once. */
+  /** Makes a report due immediately. */
   hurry(): void;
   /** Saves the state for the next start, synchronously. */
   saveNow(nowMs: number): void;
@@ -67,7 +67,7 @@ export type ShareName = {
   readonly number: number;
   readonly slot: Slot;
   readonly of: BucketOfCall;
-  /** The share did not fit into reports or into the saved state. */
+  /** Whether the share did not fit into reports or into the saved state. */
   readonly isExtra: boolean;
 };
 
@@ -84,14 +84,14 @@ type Fallback = {
 export class Share {
   readonly name: ShareName;
   readonly equal: EqualAllowance;
-  /** The allowance by use, which adds to the equal allowance. */
+  /** The usage-based allowance, which adds to the equal allowance. */
   readonly byUse: FallbackAllowance;
   readonly totals = new ShareTotals();
   calledAtMs: number;
-  /** True from the one extra call that `failureMode: Share` allows until the next answer. */
+  /** True from the one extra call that `failureMode: Share` allows until the next reply. */
   hasOwed = false;
   readonly #context: ShareContext;
-  /** The rule and its numbers, with the amount of this bucket. */
+  /** The rule variant for this bucket, and its derived parameters. */
   #rule: LimitRule;
   #limit: SharedLimit;
   /** The units that may not be spent, and the number of the last report before the amount fell. */
@@ -126,12 +126,12 @@ export class Share {
     this.calledAtMs = nowMs;
   }
 
-  /** True from the start of an outage at this share until an owner answers. */
+  /** True from the start of an outage at this share until an owner replies. */
   get isAlone(): boolean {
     return this.#fallback !== undefined;
   }
 
-  /** The end of a budget's period as of the last answer; 0 before the first. */
+  /** The end of a budget's period as of the last reply; 0 before the first. */
   get periodEndMs(): number {
     return this.#periodEndMs;
   }
@@ -149,7 +149,7 @@ export class Share {
     if (this.#fallback !== undefined) this.#sizeFallback(this.#fallback, nowMs);
   }
 
-  /** Is a call of this size decided locally? Otherwise it must be reserved at the owner. */
+  /** Whether a call of this size is decided locally rather than reserved at the owner. */
   isLocal(units: number, nowMs: number): boolean {
     if (nowMs >= this.byUse.validUntilMs) this.#fallBackIfExpired(nowMs);
     if (this.#fallback !== undefined) this.#owe(units, nowMs);
@@ -205,7 +205,7 @@ export class Share {
   passRefund(units: number, sinceMs: number): void {
     if (units === 0) return;
     this.totals.refund(units, sinceMs);
-    // The owner gives nothing back for a call of an earlier period.
+    // The owner does not refund calls from an earlier period.
     if (sinceMs < this.#periodSinceMs) this.totals.excluded -= units;
   }
 
@@ -223,7 +223,7 @@ export class Share {
     return this.totals.hasChanged(level) && (sinceMs >= this.#context.tuning.reportMs || (isLow && mayGet));
   }
 
-  /** Builds the report to send now. `mayReturn`: it goes to the owner that answered last, so units can be returned. */
+  /** Builds the report to send now. `mayReturn`: it goes to the owner that replied last, so units can be returned. */
   report(mayReturn: boolean, nowMs: number): ShareReport {
     // A lease may have arrived since. Returning all of it would leave the next calls short again.
     if (this.#short > 0 && mayReturn && this.byUse.acked > 0)
@@ -236,7 +236,7 @@ export class Share {
     return report;
   }
 
-  /** Applies the owner's answer, unless it is stale. Returns to the owner what exceeds the share that it names. */
+  /** Applies the owner's reply, unless it is stale. Returns units above the target share to the owner. */
   take(answer: ShareAnswer, nowMs: number): void {
     this.#fallBackIfExpired(nowMs);
     if (!this.byUse.take(answer, nowMs)) return;
@@ -253,20 +253,21 @@ export class Share {
     if (answer.deniedUnits > 0) this.#denied = { units: answer.deniedUnits, untilMs: nowMs + answer.denyMs };
     this.#round.apply(answer, nowMs);
     const returned = this.levelAt(nowMs) > SLACK * answer.share ? this.#giveBack(answer.share, nowMs) : 0;
-    // Report at once: a call is waiting for these units, or they would be lost for long if the owner died.
+    // Report immediately: a call is waiting for these units, or they would be unavailable for a long time if the owner
+    // died.
     if (returned > 0 && (answer.share === 0 || this.#limit.isSlow)) this.#hurry();
     this.#context.standings.setElsewhere(this.name.slot, answer.elsewhere + this.totals.backUnknown);
     this.#expect();
   }
 
-  /** Returns what exceeds the most that a new owner would assume for this allowance. Call it after each reply. */
+  /** Returns units above the maximum that a new owner would assume for this allowance. Call it after each reply. */
   returnExcess(nowMs: number): void {
     if (this.#limit.isBudget || this.#fallback !== undefined) return;
     const most = mostHeld(this.#limit, this.#allowance, 0);
     if (this.levelAt(nowMs) > most) this.#giveBack(most, nowMs);
   }
 
-  /** Ends the fallback, because an owner has answered. The bucket stops refilling by itself. */
+  /** Ends the fallback, because an owner has replied. The bucket stops refilling by itself. */
   reconnect(nowMs: number): void {
     this.#answeredMs = nowMs;
     if (this.#fallback === undefined) return;
@@ -281,7 +282,7 @@ export class Share {
     this.#setBucket(0, this.#limit.burst, nowMs);
   }
 
-  /** Follows an edit of the rule. */
+  /** Applies an edit of the rule. */
   reshape(nowMs: number): void {
     const before = this.#limit;
     this.#rule = this.#context.keys.ruleAt(this.equal.rule, this.name.slot);
@@ -291,7 +292,7 @@ export class Share {
     this.#frozen = Math.max(0, this.#frozen + before.burst - burst);
     this.#frozenSeq = this.totals.seq;
     this.#hurry();
-    // A budget returns nothing unasked: if the owner has changed, the units would be lost for the period.
+    // Budget units are only returned on request: if the owner has changed, the units would be lost for the period.
     if (this.#fallback === undefined && !isBudget) this.#giveBack(burst, nowMs);
     if (this.#fallback !== undefined && !isBudget) this.#sizeFallback(this.#fallback, nowMs);
     else if (this.#hasBucket) this.#setBucket(0, burst + this.#frozen, nowMs);
@@ -316,7 +317,7 @@ export class Share {
     this.#giveBack(0, nowMs);
   }
 
-  /** Is it the same as a new share? It is if it is full and has been unused for the fill time of the whole bucket. */
+  /** Whether the share is equivalent to a new one: full, and unused for the fill time of the entire bucket. */
   isAsNew(nowMs: number): boolean {
     return (
       nowMs - this.calledAtMs >= this.#limit.fillMs && this.levelAt(nowMs) >= (this.#fallback?.burst ?? 0)
@@ -335,7 +336,7 @@ export class Share {
   /** Restores the state that an earlier process saved. */
   resume(saved: ShareState, nowMs: number): void {
     const { isBudget, burst } = this.#limit;
-    // The owner never takes back a saved share of a budget, so it can be spent at once.
+    // The owner never takes back a saved share of a budget, so it can be spent immediately.
     this.byUse.resume(isBudget ? { ...saved, goodMs: 0 } : saved, nowMs);
     this.#saved = saved;
     this.#periodEndMs = saved.periodEndMs;
@@ -357,12 +358,12 @@ export class Share {
     this.#sizeFallback(this.#fallback, nowMs);
   }
 
-  /** Would a restart from the saved state take more than this sidecar has? */
+  /** Whether restarting from the saved state would restore more than this sidecar has. */
   mustSave(nowMs: number): boolean {
     return isTooMuch(this.#saved, this.#stateAt(nowMs));
   }
 
-  /** Would a restart from the saved state take much less? */
+  /** Whether restarting from the saved state would restore much less than this sidecar has. */
   maySave(nowMs: number): boolean {
     const { tuning } = this.#context;
     return isTooLittle(this.#saved, aheadOf(this.#stateAt(nowMs), this.#limit, tuning), tuning);
@@ -439,7 +440,7 @@ export class Share {
     return false;
   }
 
-  /** Bounds the unacknowledged use of a budget. If this sidecar dies, the owner leases the rest to others. */
+  /** Bounds the unacknowledged usage of a budget. If this sidecar dies, the owner leases the rest to others. */
   #maySpend(units: number, level: number): boolean {
     if (!this.#limit.isBudget || this.#fallback !== undefined || units === 0) return true;
     const largest = this.totals.largestKnown;
@@ -469,7 +470,7 @@ export class Share {
     this.#add(units - level);
   }
 
-  /** Starts using the fallback allowance once both answers have expired. By then the owner has set it aside. */
+  /** Starts using the fallback allowance once both replies have expired. By then the owner has set it aside. */
   #fallBackIfExpired(nowMs: number): void {
     this.byUse.expire(nowMs);
     const sinceMs = this.#fallbackAtMs;
@@ -489,7 +490,7 @@ export class Share {
   #sizeFallback(fallback: Fallback, fromMs: number): void {
     const { burst, isBudget, failureMode } = this.#limit;
     if (isBudget) return;
-    // No answer will come, and the allowance must be usable.
+    // No reply will come, and the allowance must be usable.
     const level = this.levelAt(fromMs);
     this.#add(this.#usableOf(level) - level);
     this.#frozen = 0;

@@ -5,18 +5,18 @@ import type { ShareAnswer } from '../protocol/share-messages.ts';
 
 /** The round of one share. */
 export class SidecarRound {
-  /** Undefined while the sidecar may send requests at any time. */
+  /** The time of the next round, or undefined if the sidecar may send requests at any time. */
   #atMs: number | undefined;
-  /** The units that a round brings. */
+  /** The units granted per round. */
   #share = 0;
   #hasReservedAhead = false;
 
-  /** Must the sidecar still wait for its round? */
+  /** Whether the sidecar must still wait for its round. */
   isAhead(nowMs: number): boolean {
     return this.#atMs !== undefined && nowMs < this.#atMs;
   }
 
-  /** Applies the owner's answer. */
+  /** Applies the owner's reply. */
   apply({ turnMs, share }: Pick<ShareAnswer, 'turnMs' | 'share'>, nowMs: number): void {
     this.#atMs = turnMs > 0 ? nowMs + turnMs : undefined;
     this.#share = share;
@@ -27,14 +27,16 @@ export class SidecarRound {
     this.#atMs = undefined;
   }
 
-  /** Call this when the share is reported. If the round has come, that report uses it for up to `answerMs`. */
+  /** Call this when the share is reported. If the round is due, that report uses it for up to `answerMs`. */
   use(answerMs: number, nowMs: number): void {
     if (this.#atMs === undefined || nowMs < this.#atMs) return;
     this.#atMs = nowMs + answerMs;
     this.#hasReservedAhead = false;
   }
 
-  /** May a call be reserved before the round? Once per round, if the call is larger than what a round brings. */
+  /**
+   * Whether a call may be reserved before the round. Allowed once per round, for a call larger than the round's grant.
+   */
   reservesAhead(units: number): boolean {
     if (this.#hasReservedAhead || this.#share === 0 || units <= this.#share) return false;
     this.#hasReservedAhead = true;

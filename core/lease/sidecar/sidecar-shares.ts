@@ -14,7 +14,7 @@ export class SidecarShares implements SharedBuckets {
   readonly #tables: HolderTables & LimitTables;
   readonly #tuning: SidecarTuning;
   readonly #holders = new Map<number, ShareHolder>();
-  /** By the id of each active rule that can be leased. */
+  /** Keyed by the id of each active rule that can be leased. */
   readonly #byRule = new Map<string, ShareHolder>();
   /** The levels of a call's buckets before it is settled. */
   readonly #levels: number[] = [];
@@ -46,7 +46,7 @@ export class SidecarShares implements SharedBuckets {
   /** Opens a share of the bucket if there is none yet. */
   isLocal(rule: LimitRule, slot: Slot, { call, cost, isNew }: SharedDemand, nowMs: number): boolean {
     if (rule.shape.windowMs === 0) {
-      // Keys that share an overflow bucket here may have buckets of their own at the owner.
+      // Keys that share an overflow bucket here may have their own buckets at the owner.
       const holder = this.#tables.keys.isOverflow(slot) ? undefined : this.#byRule.get(rule.id);
       return holder?.slots.isLocal({ rule, slot, call }, unitsOf(rule, cost), nowMs) === true;
     }
@@ -86,7 +86,7 @@ export class SidecarShares implements SharedBuckets {
     return seen;
   }
 
-  /** Does this process have a share of the bucket, or want one? */
+  /** Whether this process has or has requested a share of the bucket. */
   isPinned(slot: Slot): boolean {
     return this.#tables.shares[slot] !== undefined || this.#tables.slotShares.has(slot);
   }

@@ -11,10 +11,10 @@ import { type ReportRunning, type SlotContext, SlotShare } from './slot-share.ts
 
 export class SlotHolder {
   readonly #context: SlotContext;
-  /** By number. A closed share stays until the owner has acknowledged that. */
+  /** Keyed by number. A closed share stays until the owner has acknowledged that. */
   readonly #shares = new Map<number, SlotShare>();
   #rules = new Map<string, LimitRule>();
-  /** Undefined before the first reply. */
+  /** Whether the owner leases slots. Undefined before the first reply. */
   #ownerLeases: boolean | undefined;
   #lastNumber = 0;
   #textLength = 0;
@@ -23,7 +23,7 @@ export class SlotHolder {
     this.#context = context;
   }
 
-  /** Does this sidecar hold slots of the rule, under any key? */
+  /** Whether this sidecar has leased slots of the rule, under any key. */
   holds({ id }: LimitRule): boolean {
     return (
       this.#rules.has(id) &&
@@ -37,13 +37,13 @@ export class SlotHolder {
     for (const share of this.all) {
       const id = share.name.of.rule;
       if (!this.#rules.has(id)) share.recall();
-      // Even if it is leased no more: the bucket gets this shape when the share closes.
+      // Look up the rule even if it is no longer leasable: the bucket gets this shape when the share closes.
       const rule = this.#context.keys.ruleOf(id);
       if (rule !== undefined) share.reshape(this.#context.keys.ruleAt(rule, share.name.slot));
     }
   }
 
-  /** Can the call start on a leased slot of this bucket? Opens a share of it if there is none yet. */
+  /** Whether the call can start on a leased slot of this bucket. Opens a share if there is none yet. */
   isLocal(
     { rule, slot, call }: { readonly rule: LimitRule; readonly slot: Slot; readonly call: Call },
     units: number,
@@ -73,7 +73,7 @@ export class SlotHolder {
     }
   }
 
-  /** Takes the reports for the next report, which must be sent now. */
+  /** Consumes the slot reports for the next message, which must be sent now. */
   takeReports(nowMs: number): SlotReport[] {
     if (this.#ownerLeases !== true) return [];
     const due = [...this.#shares.values()].filter((share) => share.isDue(true, nowMs));
@@ -85,7 +85,7 @@ export class SlotHolder {
       const share = this.#shares.get(answer.bucket);
       if (share?.take(answer) !== true) continue;
       if (share.isOver) this.#delete(share);
-      // Only right after an answer: without an owner, the next call would get no new share.
+      // Close only right after a reply: without an owner, the next call would get no new share.
       else if (nowMs >= share.calledAtMs + this.#forgetMs) this.#closeIfUnused(share);
     }
   }

@@ -3,7 +3,7 @@
 //   idle + running = leasedTotal - returned
 //
 // `idle` is the level of its bucket. A slot is returned only while it is idle, and an idle slot above the owner's `share`
-// is returned at once. The adopted owner knows every running call: by the share's reports, or by a reserve request.
+// is returned immediately. The adopted owner knows every running call: by the share's reports, or by a reserve request.
 //
 // Example:
 //
@@ -31,7 +31,7 @@ type SlotShareName = { readonly number: number; readonly slot: Slot; readonly of
 export class SlotShare {
   readonly name: SlotShareName;
   calledAtMs: number;
-  /** Closed: it holds nothing, and its bucket may belong to another share. */
+  /** Whether the share is closed. It then has no slots, and its bucket may belong to another share. */
   isOver = false;
   readonly #context: SlotContext;
   #rule: LimitRule;
@@ -68,7 +68,7 @@ export class SlotShare {
     return this.#leasedTotal - this.#returned - this.idle;
   }
 
-  /** Can a call that needs this many slots start on the share? */
+  /** Whether a call that needs this many slots can start on the share. */
   isLocal(units: number, nowMs: number): boolean {
     this.calledAtMs = nowMs;
     this.#largest = Math.max(this.#largest, this.running + units);
@@ -87,7 +87,7 @@ export class SlotShare {
     this.#hurry();
   }
 
-  /** Starts no more calls until the next answer. */
+  /** Starts no more calls until the next reply. */
   recall(): void {
     this.#share = 0;
     this.returnExcess();
@@ -108,7 +108,7 @@ export class SlotShare {
     while (this.#requests.length < this.running) this.#requests.push(reportRunning(this.name.of));
   }
 
-  /** Must it be reported now? With `isSending`, a report is sent anyway. */
+  /** Whether the share must be reported now. `isSending`: a report is being sent anyway. */
   isDue(isSending: boolean, nowMs: number): boolean {
     // A new owner assumes that the first report lists everything that the sidecar has.
     if (this.#isUrgent || (isSending && this.#acked === 0)) return true;
@@ -118,7 +118,7 @@ export class SlotShare {
     return nowMs >= atMs + (isKnown ? slotHeartbeatMs : slotReportMs);
   }
 
-  /** Takes the report, which must be sent now. */
+  /** Builds the report, which must be sent now. */
   report(nowMs: number): SlotReport {
     this.#seq += 1;
     this.#reported = { atMs: nowMs, running: this.running, largest: this.#largest };
@@ -137,7 +137,7 @@ export class SlotShare {
     };
   }
 
-  /** Applies an answer. Returns true if the owner has counted the last report, and nothing waits to be reported. */
+  /** Applies a reply. Returns true if the owner has counted the last report, and nothing waits to be reported. */
   take(answer: SlotAnswer): boolean {
     this.#isAnswered ||= answer.asOf === this.#seq;
     if (answer.number === 0) this.recall();

@@ -1,14 +1,14 @@
 // A sidecar's tuning: how often it reports, retries and saves, and how long its calls wait.
-// No limit is exceeded under other values, as long as fractions stay fractions, and owners need not know them.
-// See test/core/lease/tuning.slow.test.ts. The constants that do keep a limit are in protocol/safety.ts.
+// Changing these values cannot cause a limit to be exceeded, provided that fractions stay within [0, 1]. Owners need
+// not know them. See test/core/lease/tuning.slow.test.ts. The safety-critical constants are in protocol/safety.ts.
 
 /** The defaults. */
 export const SIDECAR_TUNING = {
   /** How often a sidecar checks what is due. */
   tickMs: 50,
-  /** The retry interval for requests, ends and closed shares, and for allowances whose answer has expired. */
+  /** The retry interval for requests, completions and closed shares, and for allowances whose reply has expired. */
   retryMs: 1_000,
-  /** The most unanswered reports that are tracked separately. */
+  /** Maximum number of unanswered reports that are tracked separately. */
   maxUnanswered: 16,
 
   // ---- Reserve requests ----
@@ -16,9 +16,9 @@ export const SIDECAR_TUNING = {
   waitingHeartbeatMs: 250,
   /** The heartbeat while granted calls run. */
   runningHeartbeatMs: 1_000,
-  /** A grant is acknowledged within this time. Until then it takes room in the owner's bucket. */
+  /** A grant is acknowledged within this time. Until then it withholds capacity in the owner's bucket. */
   acknowledgeMs: 100,
-  /** The same for a grant so small that `smallGrants` of them fit into the burst. */
+  /** Like `acknowledgeMs`, for a grant so small that `smallGrants` of them fit into the burst. */
   acknowledgeSmallMs: 300,
   smallGrants: 10,
 
@@ -28,18 +28,20 @@ export const SIDECAR_TUNING = {
   /** The pause between two reports is this multiple of the lateness, up to a bound that is shorter than GRANT_MS. */
   pausePerLateness: 4,
   maxPauseMs: 900,
-  /** After the sidecar uses its round, other calls wait at most this long for the answer. */
+  /** After the sidecar uses its round, other calls wait at most this long for the reply. */
   roundAnswerMs: 2_000,
 
   // ---- Allowances ----
-  /** An answer is renewed this many times during its validity. */
+  /** A reply is renewed this many times during its validity. */
   renewals: 3,
   /** An unanswered renewal is retried this many times during the validity, but no sooner than the second value. */
   renewalRetries: 10,
   minRenewalRetryMs: 250,
-  /** A limit is idle after this long without a call. Its answers are then valid for longer. */
+  /** A limit is idle after this long without a call. Its replies are then valid for longer. */
   idleMs: 60_000,
-  /** A reduction this large is acknowledged at once: others wait for it. One more sidecar among dozens causes one. */
+  /**
+   * A reduction this large is acknowledged immediately: others wait for it. One more sidecar among dozens causes one.
+   */
   urgentReduction: 0.0005,
   /** An allowance starts empty. Under a lightly used limit, calls wait this long for it, as they would for the owner. */
   fillingWaitMs: 15_000,
@@ -58,7 +60,7 @@ export const SIDECAR_TUNING = {
   slotHeartbeatMs: 10_000,
   slotReportMs: 500,
 
-  // ---- The saved state. It shows less than the sidecar has, so that most calls and answers need no write. ----
+  // ---- The saved state. It shows less than the sidecar has, so that most calls and replies need no write. ----
   /** The shortest interval between writes that a restart does not depend on. */
   saveMs: 500,
   /**

@@ -1,9 +1,9 @@
-// The policy description as a CustomResourceDefinition: the texts of `kubectl explain`, and the checks that an API
-// server makes by itself. The operator's webhook reports the parser's other findings.
+// The policy description as a CustomResourceDefinition: the descriptions for `kubectl explain`, and the checks that an
+// API server makes by itself. The operator's webhook reports the parser's other findings.
 //
-// In `spec`, only `mode` has its default in the schema, because `kubectl get` shows it. The parser fills in all other defaults. An
-// API server would store them in the policy, and the parser rejects many of them as having no effect (`maxWait` of a
-// limit that denies).
+// In `spec`, only `mode` has its default in the schema, because `kubectl get` shows it. The parser fills in all other
+// defaults. An API server would store them in the policy, and the parser rejects many of them as having no effect
+// (`maxWait` of a limit that denies).
 
 import { API_VERSION, type PolicyKind } from '../description.ts';
 import { type SchemaNode, schemaOf } from '../json-schema.ts';

@@ -24,7 +24,7 @@ export function customPartsOf(spec: Fields): CustomPart[] {
   return [...new Set([...inLimits, ...inExpressions])].sort();
 }
 
-/** Findings for a `spec` as written. */
+/** Validates the key parts in a raw `spec`. */
 export function checkKeys(spec: Fields): Finding[] {
   const { length } = customPartsOf(spec);
   const tooMany = `names ${length} labels, claims and tags, but a policy may name ${MAX_CUSTOM_PARTS}: name fewer`;

@@ -1,4 +1,4 @@
-// Validates one limit: which bound goes with which unit, and the ranges of amounts and durations.
+// Validates one limit: which bound is valid for which unit, and the ranges of amounts and durations.
 
 import { METERED_UNITS, UNITS, type Unit } from '../../call/unit.ts';
 import { attempt } from '../../common/attempt.ts';
@@ -22,7 +22,7 @@ const NOT_STRICT: ReadonlySet<Unit> = new Set(['Concurrency', 'Sessions']);
 
 const BOUNDS = ['rates', 'budget', 'max'] as const;
 
-/** Abbreviations that Intl does not know, or takes for a place that few people mean, such as BST for Dhaka. */
+/** Abbreviations that Intl does not recognize, or resolves to an unexpected location, such as BST for Dhaka. */
 const PLACES: readonly (readonly [RegExp, string])[] = [
   [/^P[SD]?T$/i, 'America/Los_Angeles'],
   [/^M[SD]?T$/i, 'America/Denver'],
@@ -186,7 +186,7 @@ function checkScope({ budget, onLimit }: Fields, path: Path): Finding[] {
   ];
 }
 
-/** Findings for an `until` that has the form of a time, but names none, such as 30 February. */
+/** Findings for an `until` that is well-formed but not a real date, such as 30 February. */
 export function checkUntil({ until }: Fields, path: Path): Finding[] {
   if (typeof until !== 'string' || parseTimestamp(until) !== undefined) return [];
   return [invalid([...path, 'until'], 'must be a time with its zone, such as 2027-01-31T18:00:00Z')];
@@ -293,7 +293,7 @@ export function checkBucket(limit: number, burst: number | undefined, path: Path
   return [invalid([...path, 'burst'], message)];
 }
 
-/** Findings of a limit of any unit as written. */
+/** Validates the ArgumentSum-related fields of a raw limit of any unit. */
 function checkSum(limit: Fields, unit: Unit, path: Path): Finding[] {
   const { argument, match, reserve, rates, budget } = limit;
   const at = (isWrong: boolean, where: Path, message: string): Finding[] =>
@@ -330,7 +330,7 @@ function checkSum(limit: Fields, unit: Unit, path: Path): Finding[] {
   ];
 }
 
-/** Findings for a `timeZone` as written. */
+/** Validates a raw `timeZone`. */
 function checkTimeZone(name: unknown, path: Path): Finding[] {
   if (typeof name !== 'string') return [];
   const usual = PLACES.find(([names]) => names.test(name))?.[1];

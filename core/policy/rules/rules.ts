@@ -114,7 +114,7 @@ function checkExpression(expression: Readonly<Record<string, unknown>>, path: Pa
   return [];
 }
 
-/** Findings for a `spec` as written. */
+/** Validates the stops in a raw `spec`. */
 function checkStops(spec: Readonly<Record<string, unknown>>): Finding[] {
   const stops = listOf(spec.stops);
   if (stops.length > 0 && spec.mode === 'Shadow')
@@ -137,7 +137,7 @@ function checkStop(stop: Readonly<Record<string, unknown>>, path: Path): Finding
   return [...findings, ...checkUntil(stop, path)];
 }
 
-/** Findings for a `spec` as written. */
+/** Validates the tool rules in a raw `spec`. */
 function checkTools(spec: Readonly<Record<string, unknown>>): Finding[] {
   return [
     ...['restrictedTools', 'restrictedActions', 'allowedTools'].flatMap((field) =>

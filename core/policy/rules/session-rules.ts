@@ -7,10 +7,10 @@ import { parseDuration } from '../value/duration.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** The most sessions that one limit counts: it remembers each of them. */
+/** Maximum number of sessions that one limit counts: it remembers each of them. */
 export const MOST_SESSIONS = 10_000;
 
-/** Findings of a limit with unit Sessions as written. */
+/** Validates a raw limit with unit Sessions. */
 export function checkSessions(limit: Fields, path: Path): Finding[] {
   return [
     ...checkBound(limit, path),
@@ -52,7 +52,7 @@ function checkRate(rate: Fields, path: Path): Finding[] {
   return findings;
 }
 
-/** Findings of `spec.sessions` as written. */
+/** Validates a raw `spec.sessions`. */
 export function checkSessionBounds(sessions: unknown): Finding[] {
   if (!isMap(sessions)) return [];
   const path = ['spec', 'sessions'];

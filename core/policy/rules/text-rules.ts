@@ -10,11 +10,11 @@ import { hintFor, oneOf } from '../shape.ts';
 import { matchesGlob } from '../value/glob.ts';
 import { MAX_SOURCE_LENGTH, textsIn, type WrittenText } from '../when/when.ts';
 
-/** Families whose makers write all names in lower case. Others, such as `Qwen/Qwen3-8B`, have capitals. */
+/** Model families whose names are all lowercase. Others, such as `Qwen/Qwen3-8B`, use mixed case. */
 const LOWER_CASE_MODEL =
   /^\*?(?:(?:openai|anthropic|google)[/.])?(?:gpt|chatgpt|o\d|claude|opus|sonnet|haiku|gemini|grok|text-embedding|dall-e|whisper)/i;
 
-/** What a text is compared with, by the field that holds it. Other fields hold names too. */
+/** Maps a field to the attribute that its strings are matched against. Unlisted fields also contain names. */
 const SUBJECTS: ReadonlyMap<unknown, string> = new Map([
   ['upstreams', 'upstream'],
   ['models', 'model'],
@@ -28,7 +28,9 @@ const SUBJECTS: ReadonlyMap<unknown, string> = new Map([
   ['upstream', 'upstream'],
 ]);
 
-/** People and programs put any text there, such as the apostrophe of O’Brien. `undefined`: arguments. */
+/**
+ * Attributes that may contain arbitrary text, such as the apostrophe in O’Brien. `undefined` represents tool arguments.
+ */
 const FREE_SUBJECTS: ReadonlySet<string | undefined> = new Set([
   'user',
   'session',
@@ -41,7 +43,7 @@ const MEANWHILE = 'until then it is compared as it is written';
 
 type Flaw = { readonly message: string; readonly isCertain: boolean };
 
-/** Findings for every text of a document as written, except those that only people read. */
+/** Validates every string in a raw document, except purely descriptive ones. */
 export function checkTexts({ apiVersion, metadata, spec }: Readonly<Record<string, unknown>>): Finding[] {
   const { name, namespace } = mapOf(metadata);
   return checkValue({ apiVersion, metadata: { name, namespace }, spec }, []);
@@ -59,7 +61,7 @@ function checkValue(value: unknown, path: Path): Finding[] {
   return toFindings([findFlawInName(value, subject ?? 'name')], path);
 }
 
-/** The flaws of one place make one finding, which is an error if one of them is certain. */
+/** Merges the flaws at one path into one finding, which is an error if any flaw is certain. */
 function toFindings(found: readonly (Flaw | undefined)[], path: Path): Finding[] {
   const flaws = found.filter((flaw) => flaw !== undefined);
   if (flaws.length === 0) return [];
@@ -100,7 +102,7 @@ function findWrongCase(glob: string, subject: string | undefined): Flaw | undefi
 
 function checkExpression(source: string, path: Path): Finding[] {
   const oddity = findOddity(source);
-  // Saves most expressions a second parse.
+  // Avoids parsing most expressions a second time.
   if (oddity === undefined && !/kind|method|upstream|model/.test(source)) return [];
   const texts = textsIn(source);
   if (texts !== undefined)
@@ -113,7 +115,7 @@ function checkExpression(source: string, path: Path): Finding[] {
 }
 
 function findFlawInText({ text, attribute, isWhole }: WrittenText, source: string): Flaw | undefined {
-  // A character that is written as an escape is meant.
+  // An escaped character is assumed to be intentional.
   const oddity = source.includes(text) ? findOddity(text) : undefined;
   if (oddity !== undefined) {
     const isFree = FREE_SUBJECTS.has(attribute);

@@ -4,10 +4,13 @@ import { listOf } from '../../common/plain-value.ts';
 import { type Finding, invalid, type Path, valueAt } from '../finding.ts';
 import { readWhen } from '../when/when.ts';
 
-/** The most parts that all expressions of a policy may have together. bench/when.ts measures the slowest valid ones. */
+/**
+ * Maximum number of parts that all expressions of a policy may have together. bench/when.ts measures the slowest valid
+ * ones.
+ */
 export const MAX_POLICY_PARTS = 360;
 
-/** Findings for all expressions of a `spec` as written. */
+/** Validates all expressions in a raw `spec`. */
 export function checkWhens(spec: Readonly<Record<string, unknown>>): Finding[] {
   const findings: Finding[] = [];
   let total = 0;
@@ -33,7 +36,7 @@ export function checkWhens(spec: Readonly<Record<string, unknown>>): Finding[] {
   return [...findings, invalid(largest.path, message)];
 }
 
-/** The places of a `spec` as written that may have an expression. */
+/** The paths in a raw `spec` that may contain an expression. */
 export function whenPathsOf(spec: Readonly<Record<string, unknown>>): Path[] {
   const { limits, restrictedCalls, requireApproval } = spec;
   return [

@@ -1,4 +1,4 @@
-// Parses `limit` and `burst`: a written amount becomes a whole number of the unit's smallest step.
+// Parses `limit` and `burst`: a written amount becomes an integer of the unit's smallest step.
 
 import { MICROS_PER_USD, type Unit } from '../../call/unit.ts';
 import { parseUsd, toUsd } from '../../call/usd.ts';
@@ -20,8 +20,9 @@ const STEPS_PER_NUMBER: Partial<Record<Unit, number>> = {
 };
 
 /**
- * Reads an amount of `unit`: a quantity (`50k`) or a whole number; for USD a decimal string (`"25.50"`) or a whole
- * number of dollars; for ArgumentSum any of these. Anything else, and more than MAX_STEPS, is `invalid` with what to write instead.
+ * Reads an amount of `unit`: a quantity (`50k`) or an integer; for USD a decimal string (`"25.50"`) or an integer of
+ * dollars; for ArgumentSum any of these. Anything else, and more than MAX_STEPS, is `invalid` with what to write
+ * instead.
  */
 export function parseAmount(unit: Unit, raw: unknown): ParsedAmount {
   const steps = typeof raw === 'string' ? stepsOfText(unit, raw) : stepsOfNumber(unit, raw);
@@ -31,7 +32,7 @@ export function parseAmount(unit: Unit, raw: unknown): ParsedAmount {
   return { kind: 'amount', steps };
 }
 
-/** The valid amounts of `unit` that a value may mean, as a policy has them: `10k` for `10K`, `"5.00"` for `$5`. */
+/** Suggests valid amounts of `unit` for a value, in policy syntax: `10k` for `10K`, `"5.00"` for `$5`. */
 export function spellAmounts(unit: Unit, raw: unknown): string[] {
   return readNumbers(raw).flatMap((number) => {
     const steps = Number((number * stepsPerNumber(unit)).toPrecision(15));

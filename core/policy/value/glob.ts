@@ -1,4 +1,5 @@
-// Globs of policies: `*` is any run of characters, `?` is one character, everything else is itself. No regex anywhere.
+// Policy globs: `*` matches any sequence, `?` matches one character, and all other characters are literal. No regex is
+// used.
 
 import { UNKNOWN } from '../../call/call.ts';
 import type { ClaimList } from '../../call/claim-list.ts';
@@ -7,7 +8,7 @@ import type { ClaimList } from '../../call/claim-list.ts';
  * Whether the whole of `text` matches `glob`, case-sensitively. A character is a UTF-16 code unit.
  *
  * Takes at most `glob.length * text.length` steps and no memory: on a mismatch only the last `*` can take one more
- * character, because letting an earlier one take more never matches a text that this does not (a parsed glob has at
+ * character, because letting an earlier one take more never matches a string that this does not (a parsed glob has at
  * most 128 characters, so the time is linear in the text).
  */
 export function matchesGlob(glob: string, text: string): boolean {
@@ -34,7 +35,7 @@ export function matchesGlob(glob: string, text: string): boolean {
   return at === glob.length;
 }
 
-/** Whether the text matches one of the globs. Without globs, as for an absent field of a match, every text does. */
+/** Whether the string matches any of the globs. Undefined globs, as for an absent match field, match everything. */
 export function matchesAny(globs: readonly string[] | undefined, text: string): boolean {
   return globs === undefined || globs.some((glob) => matchesGlob(glob, text));
 }

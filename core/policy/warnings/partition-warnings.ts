@@ -105,7 +105,7 @@ function allowsNothing(limit: Limit): boolean {
   return [limit, ...(limit.overrides ?? [])].every(({ bound }) => amountOf(bound) === 0);
 }
 
-/** Of several rates, the smallest. */
+/** The amount of a bound. With several rates, the smallest. */
 function amountOf(bound: Bound): number {
   if (bound.kind === 'rates') return Math.min(...bound.rates.map(({ limit }) => limit));
   return bound.kind === 'max' ? bound.max : bound.limit;

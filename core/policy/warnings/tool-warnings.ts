@@ -5,10 +5,10 @@ import type { Limit, Policy } from '../policy.ts';
 import { readsAttribute } from '../when/when.ts';
 import { warnAboutToolGlobs } from './glob-warnings.ts';
 
-/** The page that explains what to do about tools that are not covered. */
+/** The documentation page on tools that are not covered. */
 export const TOOLS_PAGE = 'docs/guides/tools-and-approvals.md#which-tools-are-covered';
 
-/** One warning for each rule that leaves out tools inside the agent, or has no effect. */
+/** One warning for each rule that excludes tools inside the agent, or has no effect. */
 export function warnAboutTools(policy: Policy): string[] {
   return [
     ...warnAboutToolGlobs(policy),
@@ -58,7 +58,7 @@ function isForToolsAlone({ unit, match: { kinds, ...match } }: Limit): boolean {
   return kinds?.every((kind) => kind === 'Tool') === true || speaksOfTools({ unit, per: [], match });
 }
 
-/** What `governAgentTools: All` would change. */
+/** Warns about rules whose behavior would change with `governAgentTools: All`. */
 function warnAboutAllTools(policy: Policy): string[] {
   const { restrictedTools, restrictedCalls, requireApproval = [], allowedTools, limits } = policy;
   const leavesOut = (field: string, change: string): string[] => [

@@ -57,7 +57,7 @@ export class CallAttributes {
   }
 }
 
-/** Leaves out a claim that is not a single value, so that reading it is an error. */
+/** Excludes a claim that is not a single value, so that reading it is an error. */
 function toKeys(keys: CallKeys): ReadonlyMap<string, string> {
   const values = new Map<string, string>();
   for (const [part, value] of Object.entries(keys))

@@ -4,7 +4,7 @@
 /** The longest list that macros and `in` iterate over. */
 export const MAX_ELEMENTS = 32;
 
-/** The longest text, in characters, that can be searched, concatenated or ordered. */
+/** The longest string, in characters, that can be searched, concatenated or ordered. */
 export const MAX_TEXT = 256;
 
 /** Thrown if an operation has no result. The expression then counts as true, so its rule applies. */
@@ -19,7 +19,9 @@ export function toCel(json: unknown): unknown {
   return isOwn ? json : new CelJson(json as string | object);
 }
 
-/** A map, a list or a long text. It extends Map because the library reads elements by `get` and iterates by `keys`. */
+/**
+ * A map, a list or a long string. It extends Map because the library reads elements by `get` and iterates by `keys`.
+ */
 export class CelJson extends Map<unknown, unknown> {
   readonly #value: string | object;
 
@@ -31,7 +33,7 @@ export class CelJson extends Map<unknown, unknown> {
   /** Returns undefined, which the library treats as an error, if there is no such element. */
   override get(key: unknown): unknown {
     const value = this.#value;
-    // Names for maps, whole numbers for lists.
+    // Names for maps, integers for lists.
     const isKey = typeof value === 'object' && (typeof key === 'string') !== Array.isArray(value);
     const name = key as keyof typeof value;
     return isKey && Object.hasOwn(value, name) ? toCel(value[name]) : undefined;
@@ -54,13 +56,13 @@ export class CelJson extends Map<unknown, unknown> {
     return this.#value === text;
   }
 
-  /** The value, if it is a long text. Throws otherwise. */
+  /** The value, if it is a long string. Throws otherwise. */
   get text(): string {
     if (typeof this.#value === 'string') return this.#value;
     throw NOT_KNOWN;
   }
 
-  /** The length of a text or list. Throws for a map. */
+  /** The length of a string or list. Throws for a map. */
   get length(): number {
     return Array.isArray(this.#value) ? this.#value.length : this.text.length;
   }
@@ -86,7 +88,7 @@ export class UnreadableJson extends CelJson {
   }
 }
 
-/** Lists and maps are not compared, nor are two long texts. */
+/** Lists and maps are not compared, nor are two long strings. */
 export function compareJson(): never {
   throw NOT_KNOWN;
 }

@@ -39,7 +39,7 @@ const CALL: Extent = { ...ARGUMENTS };
 /** The allowed functions. Others take unbounded time: `matches` would run a pattern over the caller's text. */
 const FUNCTIONS = ['has', 'size', 'int', 'double', 'startsWith', 'endsWith', 'contains', ...MACROS];
 
-/** What to write instead, by the library's error code. */
+/** Hints, keyed by the library's error code. */
 const HINTS: Readonly<Record<string, string>> = {
   expected_token: 'close every bracket, and write both answers of c ? a : b',
   invalid_logical_operand: 'compare each side with something',
@@ -97,8 +97,8 @@ export function readWhen(source: string): ReadWhen {
 export type CallCondition = (call: Call) => boolean;
 
 /**
- * Compiles an expression. If `readWhen` finds it invalid, the condition is true for every call. The condition caches
- * its last result, because a call without a known chain is tested at every step of building one.
+ * Compiles an expression. If `readWhen` finds it invalid, the condition is true for every call. The condition caches its
+ * last result, because a call without a known chain is tested at every step of building one.
  */
 export function compileWhen(source: string): CallCondition {
   const expression = parseIfValid(source);
@@ -126,7 +126,7 @@ function toCallPerMember(call: Call, claims: readonly CustomPart[]): readonly Ca
   const choices = claims.flatMap((part) => {
     const list = call.keys?.[part];
     if (typeof list !== 'object') return [];
-    // The list itself stands for its unknown members: reading it is an error.
+    // The list itself represents its unknown members: reading it is an error.
     return [[part, list.gap === undefined ? list.members : [list, ...list.members]] as const];
   });
   if (choices.length === 0) return [call];
@@ -148,7 +148,7 @@ function withMeantAgent(call: Call, texts: readonly WrittenText[]): Call {
 
 /** Whether the expression can read this attribute of a call. */
 export function readsAttribute(source: string, name: keyof typeof ATTRIBUTES): boolean {
-  // An index may spell the name in any way.
+  // An index expression can compute the attribute name dynamically.
   const reads = (node: ASTNode): boolean =>
     (node.op === '.' && node.args[1] === name) ||
     (node.op === '[]' && node.args[0].op === 'id') ||
@@ -176,12 +176,12 @@ function customPartsBelow(node: ASTNode): CustomPart[] {
   );
 }
 
-/** Asks for the type that the library has checked, because an index or a macro can spell `call.keys` in many ways. */
+/** Uses the type inferred by the library, because an index or a macro can refer to `call.keys` in many ways. */
 function isKeys(node: ASTNode): boolean {
   return 'checkedType' in node && String(node.checkedType) === ATTRIBUTES.keys[0];
 }
 
-/** The texts that the expression compares `call.tool` with. */
+/** The strings that the expression compares `call.tool` with. */
 export function toolsNamedBy(source: string): string[] {
   const expression = parseIfValid(source);
   return expression === undefined ? [] : toolsIn(expression.ast);
@@ -198,7 +198,7 @@ function toolsIn(node: ASTNode): string[] {
 }
 
 /**
- * A text in an expression. `attribute` is what it is compared with, if that is an attribute itself. `isWhole`: it is
+ * A string in an expression. `attribute` is what it is compared with, if that is an attribute itself. `isWhole`: it is
  * compared with the whole value, not with a part of it.
  */
 export type WrittenText = {
@@ -207,7 +207,7 @@ export type WrittenText = {
   readonly isWhole: boolean;
 };
 
-/** All texts of an expression; undefined if it is invalid. */
+/** All strings of an expression; undefined if it is invalid. */
 export function textsIn(source: string): WrittenText[] | undefined {
   const expression = parseIfValid(source);
   return expression && textsBelow(expression.ast);
@@ -228,7 +228,7 @@ function textsBelow(node: ASTNode): WrittenText[] {
   );
 }
 
-/** The expressions of the last `prepareWhen`. This cache changes no result. */
+/** The expressions of the last `prepareWhen`. This cache only affects performance. */
 let prepared: ReadonlyMap<string, ParseResult> = new Map();
 
 /** A few milliseconds of parsing. */
@@ -284,7 +284,7 @@ function evaluate(expression: ParseResult, call: Call): unknown {
   }
 }
 
-/** Throws an error of the library for whatever is wrong with an expression. */
+/** Parses an expression. Throws one of the library's errors if it is invalid. */
 function parse(source: string): ParseResult {
   const known = prepared.get(source);
   if (known !== undefined) return known;

@@ -2,5 +2,5 @@
 
 import prices from '../data/catalog.json' with { type: 'json' };
 
-/** By the name of a provider, its `CatalogPrices`. In the bundle each read parses them again. */
+/** `CatalogPrices` by provider name. In the bundle, each access parses them again. */
 export const CATALOG_PRICES: Readonly<Record<string, unknown>> = prices;

@@ -1,33 +1,32 @@
-// The models of one provider while they are revised: which published entries are taken, and what that changes.
+// One provider's models during a price update: which published entries are accepted, and the resulting changes.
 
 import { conditionalPrices, type PublishedModel, type PublishedProvider } from './published.ts';
 import type { ReadProvider } from './read-published.ts';
 
-/** What became of one model, which is named `PROVIDER/ID`. */
+/** The outcome for one model, identified as `PROVIDER/ID`. */
 export type PriceChange = {
   readonly model: string;
-  /** `refused`: it keeps its old entry, or gets none. */
+  /** `refused`: the model keeps its old entry, if it has one. */
   readonly kind: 'added' | 'changed' | 'refused';
-  /** The prices in words, or why they were refused. */
+  /** The formatted prices, or the reason for rejecting them. */
   readonly detail: string;
 };
 
 const VANISHED = 'it is no longer listed';
 const OUTDATED = 'it lacks the last change of its price';
 
-/** Starts with every usable entry taken. */
+/** A pending update. All usable entries are initially accepted. */
 export class Draft {
   readonly old: PublishedProvider;
-  /** The published entries that are new or differ from the old ones, and are not refused so far. */
+  /** The published entries that are new or differ from the old ones, and are not rejected so far. */
   readonly taken = new Set<PublishedModel>();
   /**
-   * Of the published models: all, the new ones, those that had a start date, and those that lack their last one. And the
-   * old models that are not among them.
+   * Model counts: published, newly added, previously dated, missing their latest start date, and no longer published.
    */
   readonly counts = { offered: 0, added: 0, dated: 0, outdated: 0, vanished: 0 };
   readonly #oldById: ReadonlyMap<string, PublishedModel>;
   readonly #published: ReadProvider | undefined;
-  /** Why, by id. */
+  /** Rejection reasons by model id. */
   readonly #refused = new Map<string, string>();
 
   constructor(old: PublishedProvider, published: ReadProvider | undefined) {
@@ -45,7 +44,7 @@ export class Draft {
     for (const model of published.models) this.#offer(model);
   }
 
-  /** An old entry stands in the place of a refused one, and after all others if there is none. */
+  /** The resulting provider. Old entries replace rejected ones in place, and those no longer published are appended. */
   get provider(): PublishedProvider {
     const { models: published = [], fallback_model_providers: fallbacks = [] } = this.#published ?? {};
     const models = published.flatMap((model) =>
@@ -68,7 +67,7 @@ export class Draft {
     return this.#oldById.has(id);
   }
 
-  /** Refuses the entry if there is a doubt about the price that it gives this name. Returns 1 if so, and else 0. */
+  /** Rejects the entry if its price for this name is implausible. Returns 1 if it was rejected, otherwise 0. */
   refuseFor(name: string, model: PublishedModel, [doubt]: readonly string[]): number {
     if (doubt === undefined) return 0;
     this.taken.delete(model);
@@ -76,7 +75,7 @@ export class Draft {
     return 1;
   }
 
-  /** Refuses each entry that lacks the last change of its standard price. */
+  /** Rejects entries that are missing the latest change to their standard price. */
   refuseOutdated(): void {
     for (const [model, old] of this.#replacements())
       if (lastStartDate(model, 'standard') < lastStartDate(old, 'standard'))
@@ -134,7 +133,7 @@ export class Draft {
   }
 }
 
-/** '' if there is none. */
+/** The latest start date among the model's prices, or '' if there is none. */
 function lastStartDate(model: PublishedModel, tiers: 'standard' | 'any'): string {
   const dates = [...conditionalPrices(model), ...((tiers === 'any' && model.price_variants) || [])].map(
     ({ constraint }) => (constraint !== undefined && 'start_date' in constraint ? constraint.start_date : ''),
@@ -142,7 +141,7 @@ function lastStartDate(model: PublishedModel, tiers: 'standard' | 'any'): string
   return dates.sort().at(-1) ?? '';
 }
 
-/** For JSON values, whatever the order of their keys. */
+/** Deep equality of JSON values, ignoring key order. */
 function isEqual(one: unknown, other: unknown): boolean {
   const sorted = (_key: string, value: unknown): unknown =>
     typeof value === 'object' && value !== null && !Array.isArray(value)
@@ -151,7 +150,7 @@ function isEqual(one: unknown, other: unknown): boolean {
   return JSON.stringify(one, sorted) === JSON.stringify(other, sorted);
 }
 
-/** USD for a million tokens of input and of output, now and from each later moment on. */
+/** The input and output prices in USD per million tokens, now and after each scheduled change. */
 function periodsOf(
   model: PublishedModel,
   wallMs: number,
@@ -166,7 +165,7 @@ function periodsOf(
   return periods.slice(Math.max(now, 0));
 }
 
-/** `$0.75 / $3.75, from 2027-01-01 $1.5 / $7.5` */
+/** Formats a model's prices, such as `$0.75 / $3.75, from 2027-01-01 $1.5 / $7.5`. */
 function describe(model: PublishedModel, wallMs: number): string {
   return periodsOf(model, wallMs)
     .map(({ from, dollars }, place) => `${place === 0 ? '' : `from ${from} `}$${dollars.join(' / $')}`)

@@ -1,4 +1,4 @@
-// The price of a published model at one moment, completed by what the overlay knows of it.
+// The price of a published model at a given time, supplemented with overlay data.
 
 import { MICROS_PER_USD } from '../../call/unit.ts';
 import { MEDIA, type Medium, type SoldUnit } from '../../call/usage.ts';
@@ -21,21 +21,21 @@ import {
 } from './published.ts';
 
 /**
- * What the published data lacks about a model. Each fact applies only while the data lacks it. Most are factors, so
- * that they follow a price through its dates and updates.
+ * Supplementary data about a model. Each field applies only while the published data lacks it. Most are multipliers, so
+ * that they track price changes.
  */
 export type ModelFacts = {
   readonly maxInputTokens?: number;
   readonly maxOutputTokens?: number;
   readonly regionalSurchargePercent?: number;
   readonly prices?: PublishedPrices;
-  /** Times the price of a cache write. */
+  /** A multiplier on the cache write price. */
   readonly hourCacheWriteFactor?: number;
   readonly tiers?: Readonly<Record<string, Factors>>;
   readonly longContext?: { readonly aboveInputTokens: number; readonly factors: Factors };
-  /** By the prefix of a profile of Amazon Bedrock, the factor of all token prices. */
+  /** Multipliers on all token prices, keyed by Amazon Bedrock profile prefix. */
   readonly geographies?: Readonly<Record<string, number>>;
-  /** USD, by variant; the key `*` stands for any. */
+  /** The USD price per image, by variant. The key `*` matches any variant. */
   readonly perImage?: Readonly<Record<string, number>>;
   readonly perVideoSecond?: Readonly<Record<string, number>>;
 };
@@ -47,7 +47,7 @@ export type Listing = {
   readonly geography?: string | undefined;
 };
 
-/** The keys of prices that Flyball charges, and those of things that it cannot count. Others are unknown. */
+/** The recognized price keys: those that Flyball charges, and those that it cannot meter. */
 export const PRICE_KEYS: ReadonlySet<string> = new Set([
   ...['input', 'output', 'cache_read', 'cache_write', 'cache_write_1h'].map((kind) => `${kind}_mtok`),
   ...MEDIA.flatMap((medium) => [
@@ -76,7 +76,7 @@ const TIER_KEYS = ['service_tier', 'processing', 'speed'];
 
 const DAY_MS = 86_400_000;
 
-/** Undefined if the model is sold only by what Flyball cannot count, such as pages. */
+/** The model's price at `wallMs`. Undefined if it is billed only in units that Flyball cannot meter, such as pages. */
 export function listedPrice({ model, facts, geography = '' }: Listing, wallMs: number): Price | undefined {
   const periods = conditionalPrices(model);
   const own = (periods.findLast(({ constraint }) => holds(constraint, wallMs)) ?? periods[0])?.prices ?? {};
@@ -119,7 +119,7 @@ export function changesOf(model: PublishedModel, wallMs: number): readonly numbe
   });
 }
 
-/** Milliseconds since midnight in UTC. A time without a zone is in UTC. NaN if it is no time. */
+/** Milliseconds since midnight in UTC. A time without a zone is in UTC. NaN if it is invalid. */
 export function parseTime(time: string): number {
   return timeOfDay(Date.parse(`1970-01-01T${time}${/[Z+-]/.test(time) ? '' : 'Z'}`));
 }
@@ -135,7 +135,7 @@ function holds(constraint: Constraint | undefined, wallMs: number): boolean {
   return timeOfDay(wallMs - startMs) < timeOfDay(parseTime(constraint.end_time) - startMs);
 }
 
-/** By tier, the prices that differ from the standard ones. */
+/** The prices that differ from the standard ones, keyed by tier. */
 function variantsOf(model: PublishedModel, wallMs: number): ReadonlyMap<string, PublishedPrices> {
   const tiers = new Map<string, PublishedPrices>();
   for (const { when, constraint, prices } of model.price_variants ?? []) {
@@ -161,7 +161,7 @@ function tierOf(prices: PublishedPrices, facts: ModelFacts): TierPrice {
   return { ...rates, longContext };
 }
 
-/** The rates of a call with this much input. A kind of token without a price costs as the wider kind. */
+/** The rates of a call with this much input. A token type without a price falls back to the more general type. */
 function ratesOf(prices: PublishedPrices, facts: ModelFacts, inputTokens: number): Rates {
   const rate = (key: string): number | undefined => {
     const amount = prices[`${key}_mtok`];

@@ -1,6 +1,6 @@
-// The data of LiteLLM. It has a module of its own, which the bundle loads on first use.
+// The LiteLLM data, in a separate module that the bundle loads on first use.
 
 import overlays from '../data/overlays.json' with { type: 'json' };
 
-/** By the id of a list, its `Overlay`. In the bundle each read parses it again. */
+/** `Overlay` by list id. In the bundle, each access parses it again. */
 export const OVERLAYS: Readonly<Record<string, unknown>> = overlays;

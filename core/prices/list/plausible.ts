@@ -1,21 +1,21 @@
-// Whether a published price can be true, judged by the prices that are known.
+// Checks published prices for plausibility against the known prices.
 
 import { MEDIA } from '../../call/usage.ts';
 import type { Price, Rates, TierPrice } from '../price.ts';
 import { changesOf, type Listing, listedPrice } from './listed-price.ts';
 
-/** A price that moves further than this is taken for a mistake. */
+/** A price change by more than this factor is treated as an error. */
 export const MAX_FACTOR = 10;
 
 /** A new model may cost this many times as much as the most expensive of its family. */
 const MAX_PREMIUM = 100;
 
-/** A first discount for cache reads may be this deep. */
+/** The maximum factor of a newly introduced cache read discount. */
 const MAX_CACHE_DISCOUNT = 100;
 
 /**
- * Why `next` cannot follow `known`, in any tier and step, now or on a later day. Undefined if it can. `isSuccessor`:
- * both are entries of one provider.
+ * Returns why `next` is implausible given `known`, in any tier or context length, now or later; undefined if it is
+ * plausible. `isSuccessor`: both entries are from the same provider.
  */
 export function doubtAfter(
   known: Listing,
@@ -33,7 +33,7 @@ export function doubtAfter(
   return undefined;
 }
 
-/** Why a new model's input or output cannot cost so little or so much beside all of its `relatives`. */
+/** Returns why a new model's input or output price is implausible compared with its `relatives`, if it is. */
 export function doubtBeside(
   relatives: readonly Listing[],
   next: Listing,
@@ -68,7 +68,10 @@ function momentsOf(listings: readonly Listing[], wallMs: number): readonly numbe
   ];
 }
 
-/** What was free may get any price. A seller's first entry may lack searches: not all offer those of the maker. */
+/**
+ * Anything that was free may get any price. A reseller's first entry may lack search prices, since not all offer the
+ * vendor's search.
+ */
 function farAmount(before: Price, after: Price, isSuccessor: boolean): string | undefined {
   const tiers = [...new Set(['', ...before.tiers.keys(), ...after.tiers.keys()])];
   const pairs = tiers.flatMap((name) =>
@@ -91,7 +94,7 @@ function farAmount(before: Price, after: Price, isSuccessor: boolean): string | 
     : undefined;
 }
 
-/** The rates of both for a prompt in each step that either has. */
+/** Pairs the old and new rates at every context length threshold of either price. */
 function ratePairs(before: TierPrice, after: TierPrice): readonly (readonly [Rates, Rates])[] {
   const starts = [-1, ...[...before.longContext, ...after.longContext].map((step) => step.aboveInputTokens)];
   const from = (tier: TierPrice, start: number): Rates =>
@@ -110,7 +113,7 @@ function farRate(before: Rates, after: Rates): string | undefined {
   return MEDIA.find((name) => {
     const [old, rates] = [before.media?.[name] ?? before, after.media?.[name] ?? after];
     const isLost = before.media?.[name] !== undefined && after.media?.[name] === undefined;
-    // A medium's first price of its own may be many times that of text.
+    // A medium's first separate price may be many times the text price.
     const falls = (rate: 'inputMicrosPerMTok' | 'outputMicrosPerMTok'): boolean =>
       rates[rate] * (isLost ? 1 : MAX_FACTOR) < old[rate];
     return falls('inputMicrosPerMTok') || falls('outputMicrosPerMTok');

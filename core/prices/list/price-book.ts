@@ -8,19 +8,28 @@ import type { PriceList } from './price-list.ts';
 
 /** The price of one model over time. */
 export interface DatedPrice {
-  /** Undefined while the model is sold only by what Flyball cannot count. The same object until the price changes. */
+  /**
+   * The price at this time, or undefined if Flyball cannot meter the model's billing units. Returns the same object
+   * until the price changes.
+   */
   at(wallMs: number): Price | undefined;
   /** The first moment after this one at which the price may change; Infinity if there is none. */
   nextChangeMs(wallMs: number): number;
 }
 
-/** Each search scans a list, so cache its result. `seller` is the name of who bills the call, if that is known. */
+/**
+ * Looks up model prices. Each lookup scans a list, so cache the result. `seller` is the provider that bills the call,
+ * if known.
+ *
+ * @example
+ * const price = new PriceBook(list).find('gpt-4o', 'openai')?.at(wallMs);
+ */
 export class PriceBook {
   readonly #table: PriceTable | undefined;
-  /** Undefined if the table replaces it. */
+  /** The price list, or undefined if the user's table replaces it. */
   readonly #list: PriceList | undefined;
   #ownRelatives: readonly Relative[] | undefined;
-  /** The days on which the prices were true, YYYY-MM-DD. Undefined for the one of the two that is not in use. */
+  /** The as-of dates of the table and the list (YYYY-MM-DD). Each is undefined if that source is not in use. */
   readonly dates: { readonly table: string | undefined; readonly list: string | undefined };
 
   constructor(list: PriceList, table?: PriceTable) {
@@ -54,8 +63,8 @@ export class PriceBook {
   }
 
   /**
-   * The price of the same model without what is before its slash, or else that of the dearest of its
-   * `nearestRelatives`. A free model is no one's relative. Its prices have `guessedFrom`.
+   * Guesses a price, with `guessedFrom` set. Uses the same model without its prefix up to the slash, or else the most
+   * expensive of its `nearestRelatives`, ignoring free models.
    */
   guess(
     model: string,
@@ -78,7 +87,7 @@ export class PriceBook {
     return seller === undefined ? undefined : this.guess(model, undefined, wallMs, versions);
   }
 
-  /** As a guess, the price with the dearest output. It parses most lists. */
+  /** The price with the most expensive output, marked as a guess. Parses most lists. */
   dearest(wallMs: number): DatedPrice | undefined {
     return this.#dearest(this.names(), undefined, wallMs, (price) => price.outputMicrosPerMTok);
   }
@@ -137,7 +146,7 @@ function sumOfRates(price: Price): number {
   return price.inputMicrosPerMTok + Math.max(price.outputMicrosPerMTok, ...outputs, ...units);
 }
 
-/** Keeps the price that was last asked for. It holds from `#fromMs` to just before `#untilMs`. */
+/** Caches the most recently requested price, which is valid in [`#fromMs`, `#untilMs`). */
 class ListedPrice implements DatedPrice {
   readonly #listing: Listing;
   #price: Price | undefined;

@@ -18,7 +18,7 @@ import { PUBLISHED } from './published-data.ts';
 
 /** Published prices as they are stored and sent. */
 export type PublishedData = {
-  /** The day on which they were taken, YYYY-MM-DD. */
+  /** The date on which the prices were fetched (YYYY-MM-DD). */
   readonly date: string;
   /** The ids of all providers. */
   readonly ids: readonly string[];
@@ -35,13 +35,13 @@ export const BUILT_IN: PublishedData = {
   provider: (id) => entryOf(PUBLISHED, id),
 };
 
-/** What the published data of one list lacks or has wrong. */
+/** Additions and corrections to one published list. */
 type Overlay = {
-  /** These come before the published models. */
+  /** Entries that take precedence over the published models. */
   readonly corrections: readonly PublishedModel[];
-  /** These come after them. */
+  /** Entries that are tried after the published models. */
   readonly additions: readonly PublishedModel[];
-  /** By the id of a model, or by one of its names. */
+  /** Keyed by the id of a model, or by one of its names. */
   readonly facts: Readonly<Record<string, ModelFacts>>;
 };
 
@@ -56,7 +56,7 @@ type CatalogPrices = {
   >;
 };
 
-/** The lists of the sellers whose name is not the id of their list. */
+/** List ids by seller, for sellers whose name differs from their list id. */
 const SELLER_LISTS: ReadonlyMap<string, readonly string[]> = new Map([
   ['gemini', ['google']],
   ['vertex', ['vertex', 'google']],
@@ -64,8 +64,8 @@ const SELLER_LISTS: ReadonlyMap<string, readonly string[]> = new Map([
 ]);
 
 /**
- * Whose list has a model, by its name alone. A tag or a folder marks a copy of an open model on someone else's server.
- * The names of Bedrock are known by their form.
+ * Infers a model's list from its name. A tag or path indicates an open model hosted by a third party. Bedrock names are
+ * recognized by their format.
  */
 const MAKERS: readonly (readonly [list: string, names: RegExp])[] = [
   ['anthropic', /^claude/],
@@ -77,7 +77,7 @@ const MAKERS: readonly (readonly [list: string, names: RegExp])[] = [
   ['moonshotai', /^(?:kimi|moonshot)-[^:/]*$/],
 ];
 
-/** Longer names are in no list. The bound keeps the time of the published regular expressions short. */
+/** No list has longer names. The bound limits the run time of the published regular expressions. */
 const MAX_NAME_LENGTH = 256;
 
 /** Each search scans a list, so cache its result. A list is parsed when it is first searched. */
@@ -94,14 +94,14 @@ export class PriceList {
     return this.#data.date;
   }
 
-  /** The model at this seller, or else at its maker. */
+  /** Finds the model in this seller's list, falling back to its vendor's. */
   find(model: string, seller?: string): Listing | undefined {
     if (model.length > MAX_NAME_LENGTH) return undefined;
     const name = model.toLowerCase();
     // Azure's own entries for OpenAI's reasoning models lack their tiers and searches.
     if (seller === undefined || (seller === 'azure' && /^o\d/.test(name)))
       return findIn([this.#list(makerOf(name))], name);
-    // OpenRouter writes `anthropic/claude-opus-4.5:nitro`. Its answer corrects the price of the variant.
+    // OpenRouter writes `anthropic/claude-opus-4.5:nitro`. Its response corrects the price of the variant.
     const plain = name.replace(/(\/[^:]*):.*/, '$1');
     const lists = this.#listsOf(seller);
     return (
@@ -111,7 +111,7 @@ export class PriceList {
     );
   }
 
-  /** The models of a seller; without one, those of the maker of `model`. */
+  /** The seller's models or, without a seller, the models of the vendor of `model`. */
   near(model: string, seller?: string): readonly Relative[] {
     const lists = seller === undefined ? [this.#list(makerOf(model.toLowerCase()))] : this.#listsOf(seller);
     return lists.flatMap((list) => list.relatives);
@@ -138,7 +138,7 @@ export class PriceList {
     return [...own, ...fromCatalog, ...own.flatMap(({ fallbacks }) => fallbacks.map((id) => this.#list(id)))];
   }
 
-  /** The prices of genai-prices come before those of models.dev. */
+  /** genai-prices takes precedence over models.dev. */
   #catalogLists(seller: string): readonly List[] {
     const known = this.#fromCatalog.get(seller);
     if (known !== undefined) return known;
@@ -195,7 +195,7 @@ function makerOf(name: string): string {
   return MAKERS.find(([, names]) => names.test(name))?.[0] ?? 'openai';
 }
 
-/** The earlier list wins, also with each fact. */
+/** Earlier lists take precedence, both for the model and for each supplementary fact. */
 function findIn(lists: readonly List[], name: string): Listing | undefined {
   for (const form of new Set([name, undated(name), ...bedrockNames(name)])) {
     for (const list of lists) {
@@ -259,7 +259,7 @@ class List {
 class ModelGroup {
   readonly #models: readonly PublishedModel[];
   readonly #matchers: readonly ((name: string) => boolean)[];
-  /** Some rules want a date or a revision, which users leave out. */
+  /** Some rules require a date or revision, which users often omit. */
   readonly #byShortName = new Map<string, PublishedModel>();
 
   constructor(models: readonly PublishedModel[]) {
@@ -272,7 +272,7 @@ class ModelGroup {
     }
   }
 
-  /** The names that have a model here, in lower case. Of Bedrock's many forms, only the short ones. */
+  /** The lowercase names in this group. For Bedrock, only the short forms are included. */
   get names(): readonly string[] {
     const spelled = this.#models
       .filter(({ id }) => bedrockNames(id.replace(/^regional\./, '')).length === 0)
@@ -280,10 +280,10 @@ class ModelGroup {
     return [...this.#byShortName.keys(), ...spelled];
   }
 
-  /** `name` is in lower case. */
+  /** Finds a model by its lowercase name. */
   find(name: string): PublishedModel | undefined {
     const media = mediaWordsOf(name);
-    // A rule for `gemini-3.8-flash` takes every name that begins so, also that of a later model for images.
+    // A rule for `gemini-3.8-flash` matches every name with that prefix, including a later image model.
     const isFor = (model: PublishedModel): boolean =>
       media.every((word) => [model.id, ...spelledNames(model.match)].some((own) => own.includes(word)));
     return (

@@ -1,6 +1,6 @@
-// The data of genai-prices. It has a module of its own, which the bundle loads on first use.
+// The genai-prices data, in a separate module that the bundle loads on first use.
 
 import published from '../data/published.json' with { type: 'json' };
 
-/** By id, a `PublishedProvider`. In the bundle each read parses it again, so only those in use take memory. */
+/** `PublishedProvider` by id. In the bundle, each access parses it again, so only those in use occupy memory. */
 export const PUBLISHED: Readonly<Record<string, unknown>> = published;

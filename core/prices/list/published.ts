@@ -1,5 +1,5 @@
-// The schema in which genai-prices (https://github.com/pydantic/genai-prices) publishes prices, as far as bills depend
-// on it.
+// The schema in which genai-prices (https://github.com/pydantic/genai-prices) publishes prices, limited to the fields
+// that affect billing.
 // Only its data is used: its library computes in floats, and is too slow and large for a sidecar.
 
 export type MatchRule =
@@ -11,15 +11,15 @@ export type MatchRule =
   | { readonly or: readonly MatchRule[] }
   | { readonly and: readonly MatchRule[] };
 
-/** USD. A step's price applies to a whole call whose input is longer than its `start`. */
+/** An amount in USD. A tier's price applies to the entire call if the input is longer than its `start`. */
 export type PublishedAmount =
   | number
   | { readonly base: number; readonly tiers: readonly { readonly start: number; readonly price: number }[] };
 
-/** By keys such as `input_mtok`. Without any key, the model is free. */
+/** Prices under keys such as `input_mtok`. An empty record means that the model is free. */
 export type PublishedPrices = Readonly<Record<string, PublishedAmount>>;
 
-/** From the start of a day in UTC, or in a part of every day. */
+/** When a price applies: from a UTC date onwards, or during a daily time range. */
 export type Constraint =
   | { readonly start_date: string }
   | { readonly start_time: string; readonly end_time: string };
@@ -30,9 +30,9 @@ export type PublishedModel = {
   readonly id: string;
   readonly match: MatchRule;
   readonly context_window?: number;
-  /** Of a list, the last entry whose constraint holds applies, or else the first. */
+  /** If this is a list, the last entry whose constraint is met applies, or else the first entry. */
   readonly prices: PublishedPrices | readonly ConditionalPrices[];
-  /** Prices that replace single ones of `prices` if a call is as `when` says. The first for each key applies. */
+  /** Overrides of individual `prices` for calls that match `when`. The first match for each key applies. */
   readonly price_variants?: readonly (ConditionalPrices & {
     readonly when: Readonly<Record<string, string>>;
   })[];
@@ -46,7 +46,7 @@ export type PublishedProvider = {
   readonly models: readonly PublishedModel[];
 };
 
-/** A test of a name in lower case. */
+/** Compiles a rule to a predicate on lowercase names. */
 export function toMatcher(rule: MatchRule): (name: string) => boolean {
   if ('or' in rule || 'and' in rule) {
     const matchers = ('or' in rule ? rule.or : rule.and).map(toMatcher);
@@ -66,7 +66,7 @@ export function toMatcher(rule: MatchRule): (name: string) => boolean {
   return 'ends_with' in rule ? (name) => name.endsWith(text) : (name) => name.includes(text);
 }
 
-/** The whole names and the beginnings of names that a rule spells out. */
+/** The literal names and name prefixes in a rule. */
 export function spelledNames(rule: MatchRule): readonly string[] {
   if ('or' in rule) return rule.or.flatMap(spelledNames);
   if ('and' in rule) return rule.and.flatMap(spelledNames);

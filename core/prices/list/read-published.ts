@@ -15,23 +15,23 @@ import {
   toMatcher,
 } from './published.ts';
 
-/** A provider, and by id why some of its models were left out. */
+/** A provider, with the reasons for any skipped models by id. */
 export type ReadProvider = PublishedProvider & { readonly unusable: ReadonlyMap<string, string> };
 
 export type ReadPublished =
   | { readonly kind: 'read'; readonly providers: readonly ReadProvider[] }
   | { readonly kind: 'damaged'; readonly problem: string };
 
-/** The file breaks its schema. */
+/** Thrown if the file violates its schema. */
 class Damaged extends Error {}
-/** One model needs something that a later schema may allow, and that this version cannot apply. */
+/** Thrown if a model uses a feature that a newer schema may allow but this version does not support. */
 class Unusable extends Error {}
 
 const MAX_MODELS = 5_000;
 const MAX_ITEMS = 100;
 const MAX_RULE_DEPTH = 4;
 const NAME = /^[ -~]{1,256}$/;
-/** Names in the forms of real ones. A rule that takes one of them would take those of all later models. */
+/** Fake names that resemble real ones. A rule that matches one of them would also match all future models. */
 const NO_MODELS = ['', 'gpt-', 'claude-', 'gemini-', 'us.none.', 'eu.none.', 'global.none.'].flatMap(
   (start) =>
     [
@@ -111,7 +111,9 @@ function readRule(raw: unknown, depth: number): MatchRule {
   return kind === 'or' ? { or: rules } : { and: rules };
 }
 
-/** Callers choose the names that a pattern is tried on, so it may have few ways to match: no repeated group above all. */
+/**
+ * Patterns run against caller-supplied names, so backtracking must be limited. In particular, groups may not repeat.
+ */
 function readPattern(pattern: string): string {
   const shape = pattern.replaceAll(/\\[^1-9k]|\[[^\]]*\]/g, 'x').replaceAll(/\(\?[:=!]/g, '(');
   const count = (of: RegExp): number => shape.match(of)?.length ?? 0;

@@ -1,7 +1,8 @@
-// Takes newly published prices over those in use, and distrusts them: one price that is too low lifts every budget.
+// Validates newly published prices and merges them into the current ones. They are untrusted, because one price that is
+// too low defeats every budget.
 //
-// Entries are judged by what they do to names, because an entry can take a name from another one, also of another
-// provider. Invariant: no model is lost, and each name that an entry spells out has a plausible price afterwards.
+// Entries are checked by the price that each name resolves to, because an entry can capture a name from another entry,
+// even another provider's. Invariant: no model is lost, and every literal name in an entry still has a plausible price.
 
 import { nearestRelatives } from '../relatives.ts';
 import { Draft, type PriceChange } from './draft.ts';
@@ -19,7 +20,7 @@ export type Revision =
     }
   | { readonly kind: 'refused'; readonly problem: string };
 
-/** Each round of judging puts old entries back, which may hand their names to other new ones. */
+/** Each validation round restores old entries, which may cause names to resolve to other new entries. */
 const MAX_ROUNDS = 5;
 
 /** Revises `current` by the parsed file `raw`. It yields between steps of a few milliseconds. */
@@ -53,9 +54,12 @@ export function* revisePrices(
   return refusal(`${implausible} of its prices are more than ${MAX_FACTOR} times too high or too low`);
 }
 
-/** Refuses the entries that lack their last change. If they are many, it returns why the whole file is refused. */
+/**
+ * Rejects entries that are missing their latest price change. If there are many, returns a reason to reject the entire
+ * file.
+ */
 function refuseOutdated(drafts: readonly Draft[]): string | undefined {
-  // Models are added all the time, and seldom removed. Only a newer file may call off an announced change.
+  // Models are added all the time, and seldom removed. Only a newer file may cancel an announced change.
   if (total(drafts, 'added') > total(drafts, 'vanished')) return undefined;
   for (const draft of drafts) draft.refuseOutdated();
   const outdated = total(drafts, 'outdated');
@@ -76,7 +80,7 @@ function total(drafts: readonly Draft[], name: keyof Draft['counts']): number {
   return drafts.reduce((sum, { counts }) => sum + counts[name], 0);
 }
 
-/** With so many models at fault, the fault is the file's. */
+/** Whether so many models are affected that the file itself must be faulty. */
 function isMany(models: number, of: number): boolean {
   return models >= 10 && models * 5 > of;
 }
@@ -85,7 +89,7 @@ function refusal(problem: string): Revision {
   return { kind: 'refused', problem };
 }
 
-/** Refuses each new entry that gives a name an implausible price. Returns their number. */
+/** Rejects each new entry that gives a name an implausible price. Returns their number. */
 function* judge(
   drafts: readonly Draft[],
   known: readonly PriceList[],
@@ -107,7 +111,7 @@ function* judge(
   return refused;
 }
 
-/** The names that the old and the new entries of a provider spell out, and those that it knows from other lists. */
+/** The literal names in a provider's old and new entries, plus the names that it resolves through other lists. */
 function namesOf({ old, taken }: Draft, known: readonly PriceList[]): readonly string[] {
   const spelled = [...taken, ...old.models].flatMap(({ id, match }) => [id, ...spelledNames(match)]);
   return [
@@ -115,7 +119,7 @@ function namesOf({ old, taken }: Draft, known: readonly PriceList[]): readonly s
   ];
 }
 
-/** Judges the new `listing` of a name by the one in `list`, or else by its family there. */
+/** Checks a name's new `listing` against its entry in `list`, or else against its model family. */
 function doubtOf(
   name: string,
   draft: Draft,
@@ -125,7 +129,7 @@ function doubtOf(
   const seller = draft.old.id;
   const old = list.find(name, seller);
   if (old !== undefined) return doubtAfter(old, listing, wallMs, draft.had(old.model.id));
-  // OpenRouter gives models away under this ending, and says what each call costs.
+  // OpenRouter uses this suffix for free models, and reports the cost of each call.
   if (seller === 'openrouter' && name.endsWith(':free')) return undefined;
   const family = nearestRelatives(name, list.near(name, seller), 'all').flatMap(
     (each) => list.find(each, seller) ?? [],

@@ -59,7 +59,7 @@ function* checkResults(turns: readonly Turn[]): Generator<string> {
   }
 }
 
-/** From its first thinking block to its last, the latest message must be one answer as it was generated. */
+/** From its first thinking block to its last, the latest message must match a generated response exactly. */
 function* checkThinkingUnchanged(latest: readonly Fields[], origins: Origins): Generator<string> {
   const answer = origins.get(ofType(latest, 'thinking')[0]?.signature)?.answer;
   if (answer !== undefined && thinkingSpan(latest) !== thinkingSpan(answer.map(toContentBlock)))

@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto';
 import { type Fields, listOf, stringOf } from '../fields.ts';
 import type { Origins } from './history.ts';
 
-/** Claude Code's first system block. It differs in each request, and is no part of the prompt. */
+/** Claude Code's first system block. It differs in each request, and is not part of the prompt. */
 const ATTRIBUTION = 'x-anthropic-billing-header:';
 
 /** A digest of the request up to its first `length` messages. Cache markers do not count. */

@@ -46,7 +46,7 @@ function* checkAnswer(message: Fields): Generator<string> {
   if (contentText(message.content) === '') yield 'a message has no content';
 }
 
-/** The results of a message follow it at once. */
+/** Tool results must immediately follow the message with the tool calls. */
 function* checkResults(messages: readonly Fields[]): Generator<string> {
   const end: Fields = {};
   let open = new Set<unknown>();

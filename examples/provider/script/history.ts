@@ -1,13 +1,13 @@
-// What the readers of the four APIs have in common.
+// Code shared by the history parsers of the four APIs.
 
 import type { Fields } from '../fields.ts';
 import type { Output } from '../output.ts';
 import type { Conversation } from './script.ts';
 
-/** A request as its provider reads it. With any problem the provider answers 400. */
+/** A parsed request. If there are any problems, the provider responds with 400. */
 export type History = Omit<Conversation, 'api'> & { readonly problems: readonly string[] };
 
-/** A block that the model has generated, within its answer. */
+/** A block that the model has generated, within its response. */
 export type Origin = {
   readonly output: Output;
   readonly answer: readonly Output[];

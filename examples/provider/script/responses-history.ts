@@ -15,7 +15,7 @@ const ID_PREFIXES: ReadonlyMap<unknown, string> = new Map([
   ['custom_tool_call', 'ctc'],
 ]);
 
-/** An item that the model has generated, between its neighbours. */
+/** A model-generated item, with its adjacent items. */
 type Generated = {
   readonly item: Fields;
   readonly before: Fields | undefined;
@@ -47,7 +47,7 @@ export class ResponsesHistories {
     };
   }
 
-  /** Keeps the answer to a request; with `store: false` no later request can refer to it. */
+  /** Keeps the response to a request; with `store: false` no later request can refer to it. */
   add(body: Fields, { number, outputs }: Generation): void {
     const isStored = body.store !== false;
     const items = outputs.map((output) => toOutputItem(output, 'completed'));

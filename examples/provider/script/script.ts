@@ -1,4 +1,4 @@
-// A script replaces the model: it reads a conversation and chooses the answer, in a form common to all four APIs.
+// A script replaces the model: it reads a conversation and chooses the response, in a form common to all four APIs.
 
 import type { Fields } from '../fields.ts';
 
@@ -13,10 +13,10 @@ export type ToolCall = {
   readonly namespace?: string;
 };
 
-/** One part of an answer. Chat completions have no thinking and leave it out. */
+/** One part of a response. Chat completions have no thinking and leave it out. */
 export type Block = { readonly kind: 'text' | 'thinking'; readonly text: string } | ToolCall;
 
-/** One part of a history: of the model, of the user, or the result of a tool. */
+/** One history entry: model output, user input, or a tool result. */
 export type Entry = Block | { readonly kind: 'user' | 'result'; readonly text: string };
 
 export type Conversation = {
@@ -44,7 +44,7 @@ export function call(name: string, args: ToolCall['args']): ToolCall {
   return { kind: 'call', name, args };
 }
 
-/** Gives these answers, one for each request, and then repeats the last. */
+/** Gives these responses, one for each request, and then repeats the last. */
 export function inTurn(...answers: readonly (readonly Block[])[]): Script {
   let requests = 0;
   return () => {

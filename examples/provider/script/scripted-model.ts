@@ -13,13 +13,13 @@ import type { History, Origin } from './history.ts';
 import { ResponsesHistories } from './responses-history.ts';
 import type { Api, Conversation, Script } from './script.ts';
 
-/** One request to the model, and its answer. */
+/** One request to the model, and its response. */
 export type RecordedExchange = {
   readonly request: Buffer;
   /** The body before any encoding or fault. */
   readonly response: Buffer;
   readonly conversation: Conversation;
-  /** Why it was answered 400; empty for a valid request. */
+  /** The reasons for a 400 response; empty for a valid request. */
   readonly problems: readonly string[];
 };
 
@@ -77,7 +77,7 @@ export class ScriptedModel implements Model {
   }
 }
 
-/** White space as real providers send it. A proxy that parses an answer and writes it again then changes its bytes. */
+/** White space as real providers send it. A proxy that parses a response and writes it again then changes its bytes. */
 function withWhiteSpace(body: ReplyBody, api: Api): ReplyBody {
   const indent = (json: unknown): string => JSON.stringify(json, null, 2);
   const pad = (json: unknown): string => `${JSON.stringify(json).slice(0, -1)} }`;

@@ -38,7 +38,8 @@ type ExporterClass<Data> = new (config: {
 
 export class Collector {
   /**
-   * OTEL_RESOURCE_ATTRIBUTES plus this process's name and instance. These win, as OTEL_SERVICE_NAME may be the agent's.
+   * OTEL_RESOURCE_ATTRIBUTES plus this process's name and instance. The latter take precedence, as OTEL_SERVICE_NAME
+   * may be the agent's.
    */
   readonly resource: Resource;
   /** OTEL_EXPORTER_OTLP_TIMEOUT: the timeout for one export with its retries, and for the final flush. */
@@ -72,7 +73,7 @@ export class Collector {
       cert: readPem(signal, 'CLIENT_CERTIFICATE'),
       key: readPem(signal, 'CLIENT_KEY'),
     };
-    // The timeout of an exporter begins only once it is connected, so the agent needs one too.
+    // The timeout of an exporter begins only once it is connected, so the HTTP agent needs one too.
     const options = { tls, timeoutMs: this.timeoutMs, signal: this.#closing.signal };
     const httpAgentOptions = () => createAgent(this.#egress, this.#endpoint, options);
     const createExporter = () => new Exporter({ url, timeoutMillis: this.timeoutMs, httpAgentOptions });
@@ -92,7 +93,7 @@ export class Collector {
           },
         );
       wasTaken = isTaken;
-      // An agent chooses once whether to use the proxy, and the collector's name may not have resolved then.
+      // An HTTP agent chooses once whether to use the proxy, and the collector's name may not have resolved then.
       if (!isTaken) exporter = createExporter();
       return isTaken;
     };

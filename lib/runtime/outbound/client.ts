@@ -25,9 +25,9 @@ import {
 import { connectToProxy, openTunnel } from './tunnel.ts';
 
 export type ConnectOptions = {
-  /** Closes the connections, also one that is still being opened. */
+  /** Aborts all connections, including any still being opened. */
   readonly signal: AbortSignal;
-  /** The settings of this one server. Its `ca` replaces all others. */
+  /** TLS settings for this server only. Its `ca` replaces all other CAs. */
   readonly tls?: { readonly [Name in 'ca' | 'cert' | 'key']?: string | Buffer | undefined };
   /** Never bypasses the proxy for a private address, exactly like a model call. */
   readonly isProxyOnly?: boolean;
@@ -45,7 +45,7 @@ export type OutboundRequest = ConnectOptions & {
 /** How long the proxy may take to open a tunnel before a direct connection is tried too. */
 const HEAD_START_MS = 1_000;
 
-/** The longest wait for DNS before a plain request goes to the proxy. Behind one, public names may never resolve. */
+/** DNS timeout before a plain HTTP request falls back to the proxy. Behind a proxy, public names may never resolve. */
 const LOOKUP_MS = 1_000;
 
 /** Loopback, RFC 1918, RFC 6598 and RFC 4193. */
@@ -78,7 +78,7 @@ export async function sendRequest(egress: Egress, url: URL, sent: OutboundReques
 
 /**
  * Returns an agent for the origin of `url`, for a library that makes its own requests. With `timeoutMs` it keeps its
- * connections alive, and gives up one that takes longer to open.
+ * connections alive, and aborts any that take longer to open.
  *
  * @throws Problem (INVALID) if the proxy is not a URL.
  */
@@ -91,7 +91,7 @@ export async function createAgent(
   const isTls = url.protocol === 'https:';
   const to = hostAndPortOf(url);
   const proxy = await chooseProxy(egress, to, isTls, options);
-  // An HTTP proxy gets plain requests with an absolute URL. Node writes them so if the agent has `proxyEnv`.
+  // An HTTP proxy gets plain requests with an absolute URL. Node uses that form if the agent has `proxyEnv`.
   const isRelayed = !isTls && proxy?.protocol.startsWith('http') === true;
   const agent = new (process.getBuiltinModule(isTls ? 'node:https' : 'node:http').Agent)({
     ...(timeoutMs !== undefined && { keepAlive: true, timeout: timeoutMs }),
@@ -109,7 +109,7 @@ export async function createAgent(
     return secureContext === undefined ? socket : startTls(socket, to, secureContext);
   };
   agent.createConnection = (_options, done?: (error: Error | null, socket: Duplex) => void) => {
-    // Node's types demand a socket beside an error, but Node ignores it.
+    // Node's types require a socket along with an error, but Node ignores it.
     const fail = (error: Error): void => done?.(error, undefined as never);
     open().then((socket) => done?.(null, closeAt(signal, socket)), fail);
     return undefined;
@@ -174,7 +174,7 @@ async function connectThrough(
 async function connectIfPrivate(to: HostAndPort, signal: AbortSignal): Promise<Socket> {
   signal.throwIfAborted();
   if (!(await isPrivate(to.host))) throw new Error('the address is not private');
-  // By name, so that each of its addresses is tried.
+  // Connect by hostname, so that all of its addresses are tried.
   return connectDirectly(to, signal);
 }
 

@@ -23,7 +23,7 @@ export type Egress = {
 /** A host, in lower case and without brackets, and its port. */
 export type HostAndPort = { readonly host: string; readonly port: number };
 
-/** Returns the proxy that these variables name, or undefined if they name none. The lower-case spelling wins. */
+/** Returns the proxy configured in the environment, if any. Lowercase variables take precedence. */
 export function proxyFromEnv(env: NodeJS.ProcessEnv): ProxySettings | undefined {
   const [httpsProxy = '', httpProxy = '', noProxy = ''] = ['https_proxy', 'http_proxy', 'no_proxy'].map(
     (name) => env[name] || env[name.toUpperCase()],
@@ -31,7 +31,7 @@ export function proxyFromEnv(env: NodeJS.ProcessEnv): ProxySettings | undefined 
   return httpProxy === '' && httpsProxy === '' ? undefined : { httpProxy, httpsProxy, noProxy };
 }
 
-/** Returns the egress of a process that has no settings for it besides its environment. */
+/** Returns egress settings based only on the environment. */
 export function egressFromEnv(env: NodeJS.ProcessEnv): Egress {
   return { cas: [], proxy: proxyFromEnv(env) };
 }
@@ -42,7 +42,8 @@ export function trustedBy({ cas, podCas }: Omit<Egress, 'proxy'>): string[] | un
   if (certificates.length === 0) return undefined;
   // Configuring a private CA must not distrust all others.
   const all = [...process.getBuiltinModule('node:tls').getCACertificates('default'), ...certificates];
-  // A bundle repeats most of them, with other line breaks, and each takes time and memory to parse.
+  // Deduplicate: a bundle repeats most certificates with different line breaks, and each costs time and memory to
+  // parse.
   return [...new Map(all.map((pem) => [pem.replaceAll(/\s/g, ''), pem])).values()];
 }
 

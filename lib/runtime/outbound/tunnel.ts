@@ -21,7 +21,7 @@ export function connectToProxy(proxy: URL, egress: Egress): Socket {
   return process.getBuiltinModule('node:tls').connect({ ...address, servername, secureContext });
 }
 
-/** Resolves to a socket that leads to the destination. `signal` has no effect after that. */
+/** Resolves to a socket connected to the destination. `signal` has no effect after that. */
 export async function openTunnel(
   proxy: URL,
   destination: HostAndPort,

@@ -1,4 +1,4 @@
-// Recognizes the TLS errors that a further CA would fix.
+// Recognizes the TLS errors that trusting an additional CA would fix.
 
 /** OpenSSL's codes for a certificate that no trusted CA has signed. */
 const UNTRUSTED_CODES: ReadonlySet<string> = new Set([

@@ -15,12 +15,14 @@ import type { AdminEvent } from '../../../lib/admin/admin-event.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import { type Events, type EventText, isPersonal } from '../api/events.ts';
 
-/** `namespace` is undefined for what concerns several. */
+/** `namespace` is undefined if the event affects several namespaces. */
 type PlacedEvent = EventText & { readonly namespace: string | undefined };
 
 const MAX_MESSAGE = 1_024;
 
-/** What concerns several namespaces goes to `ownNamespace`, and not to `default`, where a team may read it. */
+/**
+ * Events that affect several namespaces go to `ownNamespace` rather than `default`, which a team might be able to read.
+ */
 export function recordAdminEvent(
   events: Pick<Events, 'record' | 'write'>,
   ownNamespace: string,
@@ -29,7 +31,7 @@ export function recordAdminEvent(
   const { namespace = ownNamespace, message, ...text } = describe(event);
   // The API server keeps an event outside `default` only if its object names that namespace.
   const object = { apiVersion: 'v1', kind: 'Namespace', namespace, name: namespace };
-  // Agents open requests, so the bound on floods applies to those.
+  // Agents create approval requests, so those events are subject to the flood limit.
   const isOfAgent = event.kind === 'approval' && event.approval.state === 'open';
   events[isOfAgent ? 'record' : 'write'](object, { ...text, message: toPrintable(message, MAX_MESSAGE) });
 }

@@ -15,7 +15,7 @@ export const ADMIN_REQUEST_NAME = /^[a-z]{1,30}-[0-9a-f]{32}$/;
 export type AdminRequestSpec = {
   /** The path and query of a route in `lib/admin/admin.ts`. */
   readonly path: string;
-  /** The namespace that the request is about. It saves the search for all namespaces of the user. */
+  /** The target namespace. Setting it avoids checking the user's access to every namespace. */
   readonly namespace?: string | undefined;
 };
 

@@ -1,12 +1,12 @@
 // Serves AdminRequests: the admin actions of users who may not forward a port to an operator.
 //
-// The API server authenticates the user, and names them to a validating webhook. No credential reaches Flyball. But
-// any pod can call that webhook and name any user, so a call alone proves nothing.
+// The API server authenticates the user, and passes their identity to a validating webhook. No credential reaches
+// Flyball. But any pod can call that webhook and name any user, so a call alone proves nothing.
 //
 // Invariant: a request is carried out only if its object did not exist during the webhook call, and exists afterwards
-// with the uid of that call. The API server draws the uid, and no user learns it before the object is stored. So only
-// the API server can have made that call. It also follows that each request runs once, at one replica, and that none
-// runs while the webhook is not registered.
+// with the uid of that call. The API server generates the uid, and no user learns it before the object is stored. So
+// only the API server can have made that call. It also follows that each request runs once, at one replica, and that
+// none runs while the webhook is not registered.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
@@ -37,26 +37,29 @@ export type AdminRequestsParts = UserRightsOptions & {
   readonly log: Log;
 };
 
-/** What a webhook call claims. */
+/** The unverified contents of a webhook call. */
 type Review = { readonly object: Resource; readonly userInfo: unknown; readonly dryRun?: boolean };
 
 type Claim = AdminRequestSpec & { readonly name: string; readonly uid: string; readonly user: ClusterUser };
 
 const PATH = `/apis/${ADMIN_REQUEST.apiVersion}/${ADMIN_REQUEST_PLURAL}`;
 
-/** The most requests between their webhook call and their reply. */
+/** The maximum number of requests in flight, from webhook call to reply. */
 const MAX_OPEN = 32;
 
-/** The pauses between the searches for the stored object, about 15 s in all. Other webhooks may delay or reject it. */
+/** The delays between polls for the stored object, about 15 s in total. Other webhooks may delay or reject it. */
 const SEARCH_PAUSES_MS = [10, 40, 100, 200, 400, 800, 1_500, 2_000, 2_000, 4_000, 4_000];
 
-/** An object has at most 1.5 MiB. */
+/** Kubernetes objects are limited to 1.5 MiB. */
 const MAX_REPLY_BYTES = 2 ** 20;
 
 /** How long an object is kept for its author to read. */
 const KEPT_MS = 60_000;
 
-/** The most objects that a sweep reads at once. With their replies, all of them could exceed an operator's memory. */
+/**
+ * The maximum number of objects that a sweep reads at once. With their replies, all of them could exceed an operator's
+ * memory.
+ */
 const SWEEP_PAGE = 16;
 
 export class AdminRequests {
@@ -72,7 +75,10 @@ export class AdminRequests {
     this.#rights = new UserRights(parts);
   }
 
-  /** The webhook. It rejects the requests of users without any right, so that they store nothing. Never rejects. */
+  /**
+   * The webhook handler. Denies requests from users with no permissions, so that they cannot store objects. The promise
+   * never rejects.
+   */
   async admit(review: Review): Promise<{ readonly problem?: string }> {
     const { admin } = this;
     if (admin === undefined || this.#open >= MAX_OPEN)
@@ -95,7 +101,7 @@ export class AdminRequests {
     }
   }
 
-  /** Deletes old objects, whichever replica served them. Rejects with the Problems of the API server. */
+  /** Deletes old objects, whichever replica served them. Rejects if an API request fails. */
   async sweep(): Promise<void> {
     const { client, clock } = this.#parts;
     let next = '';
@@ -137,7 +143,7 @@ export class AdminRequests {
     await this.#parts.client.send({ method: 'PUT', path, body: { ...stored, status } });
   }
 
-  /** Undefined if the API server has not stored the object of this claim. */
+  /** Returns the stored object for this request, or undefined if the API server has not stored it. */
   async #findStored({ name, uid }: Claim): Promise<Resource | undefined> {
     for (const pauseMs of SEARCH_PAUSES_MS) {
       await pause(pauseMs, undefined, { ref: false });

@@ -1,13 +1,13 @@
-// Bounds what admin requests store in the cluster's own etcd, for each user and for all of them.
+// Limits how much data admin requests store in the cluster's own etcd, per user and in total.
 
 const WINDOW_MS = 60_000;
 const MAX_BYTES = 32 * 2 ** 20;
 const MAX_BYTES_OF_USER = 4 * 2 ** 20;
 
-/** What even the smallest request counts. This also bounds the number of requests, and of remembered users. */
+/** The minimum size charged per request. This also bounds the number of requests and tracked users. */
 export const REQUEST_BYTES = 32 * 1_024;
 
-/** The allowance of one replica. It starts again each minute. */
+/** The per-replica quota, which resets every minute. */
 export class RequestAllowance {
   readonly #used = new Map<string, number>();
   #sum = 0;

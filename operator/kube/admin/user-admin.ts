@@ -1,5 +1,5 @@
-// The admin actions within the rights of one user. Their inputs are unverified: the user's name, rights and the time
-// replace what they claim.
+// Admin actions restricted to one user's permissions. Inputs are untrusted, so their actor, permissions and timestamp
+// are overwritten with verified values.
 
 import type { PersonAnswer } from '../../../core/approvals/approval.ts';
 import type { AnswerOutcome } from '../../../core/approvals/approval-list.ts';
@@ -26,7 +26,7 @@ export function userAdmin(whole: ReplicaAdmin, user: Viewer, clock: Pick<Clock, 
   const { name: by, reads, acts } = user;
   const admin = shownAdmin(whole, { reads, shown: reads });
   const signed = () => ({ by, atMs: Math.floor(clock.wallMs()) });
-  // No spread of `admin`: the compiler must ask for the rights of each new action.
+  // Do not spread `admin`: a new action must fail to compile until it has a permission check.
   return {
     stops: admin.stops,
     stopHistory: admin.stopHistory,
@@ -58,7 +58,10 @@ function checkText(what: string, text: string, maxLength: number): void {
     throw new Problem('INVALID', `${what} must be one line of at most ${maxLength} characters`);
 }
 
-/** The rights of a namespace replace only the user's own answer: another may have been given with more. */
+/**
+ * Users with namespace-level permissions can change only their own verdict, because another may come from a more
+ * privileged user.
+ */
 async function answer(
   admin: ReplicaAdmin,
   acts: NamespaceScope,
@@ -92,8 +95,8 @@ async function findBudgets(
 }
 
 /**
- * All budgets share one set of ids, and a repeated id returns the first result. So the id must not be that of another
- * budget, whose figures it would show, nor one that an approval will need.
+ * Ids are shared by all budgets, and a repeated id returns the first result. So reject an id that belongs to another
+ * budget, which would leak its figures, or that is reserved for an approval.
  */
 async function checkId(whole: ReplicaAdmin, { id, bucket }: BudgetAction): Promise<void> {
   const used = (await whole.budgetHistory()).find(({ act }) => act.id === id);

@@ -89,7 +89,7 @@ export class AdmissionServer {
       });
   }
 
-  /** Resolves to the port in use. Rejects with the system's error. */
+  /** Resolves to the port in use. Rejects if it cannot listen. */
   listen({ host, port }: HostPort): Promise<number> {
     return listen(this.#server, host, port);
   }
@@ -101,8 +101,9 @@ export class AdmissionServer {
 
   /**
    * Call before `close`. The API server keeps using its connections after a replica has left the Service, and does not
-   * retry a request that meets a closing one. So this keeps serving, and closes each connection with a response. Resolves
-   * once nothing has arrived for `quietMs`, or after `maxMs`. A server that was never called resolves at once.
+   * retry a request that hits a closing connection. So this keeps serving, and closes each connection with a response.
+   * Resolves once nothing has arrived for `quietMs`, or after `maxMs`. A server that was never called resolves
+   * immediately.
    */
   async drain({ quietMs, maxMs }: { readonly quietMs: number; readonly maxMs: number }): Promise<void> {
     const { clock } = this.#options;
@@ -192,8 +193,8 @@ function toResponse(uid: string, { problem, patch = [], warnings = [] }: Admissi
 }
 
 /**
- * The most bytes of all bodies that are being received or handled. One request may use them all: an update carries the
- * new and the old object, up to 3 MiB each. Parsed, they take up to 25 times as much.
+ * The maximum total size of all bodies that are being received or handled. One request may use all of it: an update
+ * carries the new and the old object, up to 3 MiB each. Parsed, they take up to 25 times as much.
  */
 const MAX_OPEN_BYTES = 8 * 2 ** 20;
 
@@ -207,9 +208,9 @@ export class RequestMemory {
   #sum = 0;
 
   /**
-   * Reads the body, and counts it until it is answered. If memory is short, the oldest unfinished upload is aborted:
-   * the API server sends its bodies at once. Rejects with a Problem (TOO_LARGE, EXHAUSTED, INVALID), or as `answer`
-   * does.
+   * Reads the body and accounts for its memory until the response is ready. If memory is short, the oldest unfinished
+   * upload is aborted, since the API server never uploads slowly. Rejects with a Problem (TOO_LARGE, EXHAUSTED,
+   * INVALID) or with the error from `answer`.
    */
   async use<Answer>(request: Readable, answer: (body: string) => Promise<Answer>): Promise<Answer> {
     try {

@@ -23,9 +23,9 @@ export type PodAdmissionOptions = {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Pick<OperatorMetrics, 'injections'>;
-  /** The resource constraints of a namespace, as far as they are known now. */
+  /** Returns the cached resource constraints of a namespace. */
   boundsOf?(namespace: string): NamespaceBounds;
-  /** The user ids that OpenShift has assigned to a namespace, as far as they are known now. */
+  /** Returns the cached UID range that OpenShift assigned to a namespace. */
   uidRangeOf?(namespace: string): UidRange | undefined;
   /** The labels of a namespace. */
   labelsOf(namespace: string): Promise<LabelSet>;

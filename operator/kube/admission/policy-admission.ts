@@ -21,7 +21,7 @@ import type { AdmissionRequest, AdmissionResult } from './admission-server.ts';
 const MAX_NAME = 256;
 
 /**
- * The most characters of all problems, or of all warnings. Above 4,096 characters of warnings from all webhooks
+ * The maximum total length of all problems, or of all warnings. Above 4,096 characters of warnings from all webhooks
  * together, the API server truncates each warning and drops the last ones.
  */
 const MAX_LENGTH = 3_072;
@@ -34,7 +34,7 @@ export type PolicyAdmissionOptions = {
   readonly log: Log;
   /** True if a policy has this id. Other clients that reach the port must not fill the store with invented ids. */
   exists(id: string): boolean;
-  /** As `Certificates.secrets`. */
+  /** See `Certificates.secrets`. */
   secrets(): readonly string[];
   /** The warnings that depend on the cluster and the time. Never rejects. */
   warningsOf(policy: Policy): Promise<readonly string[]>;

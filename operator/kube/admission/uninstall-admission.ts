@@ -21,7 +21,7 @@ export type UninstallParts = {
   readonly log: Log;
 };
 
-/** The most concurrent writes. */
+/** The maximum number of concurrent writes. */
 const MAX_WRITES = 32;
 
 /** The name of the hook's ConfigMap. */
@@ -29,7 +29,7 @@ export function uninstallHookOf(service: string): string {
   return `${service}-uninstall`;
 }
 
-/** Always admits. Rejects with the Problems of the API server, which then ignores the webhook. */
+/** Always admits. Rejects with the API server's error, which then ignores the webhook. */
 export async function admitUninstall(
   { oldObject, dryRun }: AdmissionRequest,
   { settings, client, policies, clock, log }: UninstallParts,

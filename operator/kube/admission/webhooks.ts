@@ -1,4 +1,5 @@
-// Starts the admission webhooks, and keeps up the certificates by which the API server and sidecars trust the operator.
+// Starts the admission webhooks, and maintains the certificates by which the API server and sidecars trust the
+// operator.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
@@ -42,7 +43,7 @@ export type WebhookParts = {
   readonly client: ApiClient;
   readonly clock: Clock;
   readonly log: Log;
-  /** Stops what this file starts. */
+  /** Shuts down the components that this module starts. */
   readonly lifecycle: Lifecycle;
   readonly certificates: Certificates;
   readonly etcdCertificates: EtcdCertificates | undefined;
@@ -70,7 +71,7 @@ const CLOSE_GRACE_MS = 5_000;
 
 const DRAIN = { quietMs: 3_000, maxMs: 10_000 };
 
-/** The longest time that stopping the webhooks takes. The chart's terminationGracePeriodSeconds includes it. */
+/** The maximum webhook shutdown time. The chart's terminationGracePeriodSeconds includes it. */
 export const WEBHOOKS_STOP_MS = DRAIN.maxMs + CLOSE_GRACE_MS;
 
 /**
@@ -166,7 +167,9 @@ function spreadTrust(parts: WebhookParts): TrustBundles {
   return bundles;
 }
 
-/** Watches from construction until `close`. Without the RBAC permission it finds none, and logs a warning. */
+/**
+ * Watches LimitRanges and ResourceQuotas until `close`. Without the RBAC permission, it logs a warning and finds none.
+ */
 export class BoundsWatch {
   readonly #ranges: ResourceWatcher<LimitRange>;
   readonly #quotas: ResourceWatcher<ResourceQuota>;

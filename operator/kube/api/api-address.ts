@@ -49,7 +49,7 @@ type ParsedSettings = SettingsOf<typeof API_SETTINGS>;
 /** A kubeconfig takes precedence over the three other settings. */
 export type ApiAddress = Pick<ParsedSettings, 'kubeApi' | 'kubeCa' | 'kubeToken'> & Partial<ParsedSettings>;
 
-/** The API server as a pod reaches it, with its service account. */
+/** The in-cluster API server address and service account credentials. */
 export const POD_API: ApiAddress = {
   kubeApi: new URL(API_SETTINGS.kubeApi.default),
   kubeCa: API_SETTINGS.kubeCa.default,

@@ -1,6 +1,6 @@
 // The client for the Kubernetes API server. It uses plain JSON, so that unknown fields are never lost. The official
-// client's models would drop them. Each request obeys `Retry-After` by itself: one pause for all would let a limit on
-// events stop token reviews.
+// client's models would drop them. Each request honors `Retry-After` independently: with a shared backoff, throttled
+// events would block token reviews.
 
 import { setMaxListeners } from 'node:events';
 import type { Readable } from 'node:stream';
@@ -15,7 +15,7 @@ import type { Resource } from './resource.ts';
 export type WatchEvent = { readonly type: string; readonly object: Resource };
 
 /**
- * The longest that a webhook waits for anything outside this process: half of the shortest `timeoutSeconds` of a
+ * The maximum time that a webhook waits for anything outside this process: half of the shortest `timeoutSeconds` of a
  * webhook.
  */
 export const ADMISSION_WAIT_MS = 500;
@@ -167,13 +167,13 @@ async function* readLines(body: Readable): AsyncGenerator<string> {
   }
 }
 
-/** Undefined if the API server does not ask for a retry. It sends whole seconds. */
+/** Returns the retry delay, or undefined if the API server did not ask for a retry. The header is in seconds. */
 function retryAfterMs({ status, retryAfter = '' }: ApiResponse<unknown>): number | undefined {
   if ((status !== 429 && status !== 503) || !/^\d+$/.test(retryAfter)) return undefined;
   return 1_000 * Math.min(Math.max(Number(retryAfter), 1), MAX_RETRY_AFTER_S);
 }
 
-/** Codes of OpenSSL for a certificate that no known CA has signed. */
+/** OpenSSL error codes for a certificate signed by an unknown CA. */
 const UNTRUSTED = /^(UNABLE_TO_(VERIFY|GET_ISSUER)|(DEPTH_ZERO_)?SELF_SIGNED|CERT_SIGNATURE)/;
 
 function toUnreached(error: unknown): Problem {

@@ -32,7 +32,7 @@ export type ApiRequest = {
   readonly isMerge?: boolean;
 };
 
-/** Its requests reject with the Problems of a login, and with the errors of the network. */
+/** Requests reject with a Problem if login fails, or with the underlying network error. */
 export class ApiConnection {
   readonly config: SharedKubeConfig;
   readonly #configuration: Configuration;
@@ -43,7 +43,7 @@ export class ApiConnection {
     this.#configuration = createConfiguration({ baseServer, authMethods: { default: config } });
   }
 
-  /** Rejects as `SharedKubeConfig.open`. */
+  /** Rejects with the same errors as `SharedKubeConfig.open`. */
   static async open(address: ApiAddress): Promise<ApiConnection> {
     return new ApiConnection(await SharedKubeConfig.open(address));
   }
@@ -80,7 +80,7 @@ export class ApiConnection {
   }
 }
 
-/** For `read` and `delete`, which find the object by its path here. */
+/** A placeholder object for `read` and `delete`, which locate the resource by an explicit path here. */
 const AT_PATH = { apiVersion: 'v1', kind: '', metadata: { name: '' } };
 
 /**
@@ -131,7 +131,7 @@ class PathObjectApi extends KubernetesObjectApi {
     return super.requestPromise(context);
   }
 
-  /** The response as it came, not a model. */
+  /** Returns the raw response instead of a deserialized model. */
   protected override async processResponse<T>(response: ResponseContext): Promise<T> {
     return response as T;
   }

@@ -18,7 +18,10 @@ export type EventText = {
   readonly message: string;
 };
 
-/** Whether a part of a key, or one in a stop's `key`, may name a person. Events, which many read, omit it. */
+/**
+ * Whether a key dimension, including one in a stop's `key`, may identify a person. Events are widely readable, so they
+ * omit these.
+ */
 export function isPersonal(part: string): boolean {
   return /^(?:user|session)$|(?:^|,)(?:claim|tag):/.test(part);
 }
@@ -26,7 +29,9 @@ export function isPersonal(part: string): boolean {
 /** An identical event is not repeated within this time. */
 const DEDUPLICATE_MS = 600_000;
 
-/** The most events in that time, so that thousands of invalid pods cannot flood the cluster with events. */
+/**
+ * The maximum number of events in that time, so that thousands of invalid pods cannot flood the cluster with events.
+ */
 const MAX_RECENT = 5_000;
 
 /** The API server's limit on the length of a message. */
@@ -56,7 +61,7 @@ export class Events {
     this.write(involvedObject, event);
   }
 
-  /** Like `record`, for what a person did: neither a repeat nor a flood of other events hides it. */
+  /** Like `record`, but for user actions, which are never deduplicated or rate-limited. */
   write(involvedObject: EventObject, { type, reason, message }: EventText): void {
     const { namespace, name } = involvedObject;
     const at = new Date(this.#clock.wallMs()).toISOString().replace(/\.\d+/, '');

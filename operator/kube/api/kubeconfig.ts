@@ -1,5 +1,5 @@
-// Reads the operator's cluster and user from kubeconfig files, or from the service account files of its pod.
-// It never takes ~/.kube/config by itself: an operator rewrites webhooks, so a wrong cluster is worse than an error.
+// Reads the operator's cluster and user from kubeconfig files, or from its pod's service account files. It never falls
+// back to ~/.kube/config: an operator rewrites webhooks, so using the wrong cluster is worse than failing.
 
 import { delimiter, dirname, resolve } from 'node:path';
 import type { Cluster, User } from '@kubernetes/client-node';
@@ -25,7 +25,7 @@ export async function readContext(address: ApiAddress): Promise<KubeContext> {
   const caData = Buffer.from(await read(address.kubeCa, fix)).toString('base64');
   const token = (await read(address.kubeToken, fix)).trim();
   const { origin: server, protocol } = address.kubeApi;
-  // The library speaks plain HTTP only to a cluster that is marked so.
+  // The library allows plain HTTP only if `skipTLSVerify` is set.
   const cluster = { name: 'cluster', server, caData, skipTLSVerify: protocol === 'http:' };
   return { name: undefined, cluster, user: { name: 'operator', token } };
 }

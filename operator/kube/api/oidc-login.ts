@@ -27,8 +27,8 @@ export class OidcLogin {
   }
 
   /**
-   * Returns a valid ID token, or rejects if the provider gives none. One call at a time: a refresh token may be
-   * single-use.
+   * Returns a valid ID token, or rejects if the provider returns none. Must not be called concurrently: a refresh token
+   * may be single-use.
    */
   async idToken(): Promise<string> {
     if (endMsOf(this.#idToken) > Date.now() + MARGIN_MS) return this.#idToken;

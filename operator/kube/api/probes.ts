@@ -22,7 +22,8 @@ export function checkCluster(
 
 /**
  * Responds "alive, not ready" until the replica takes over the health port. So kubelet does not restart an operator
- * that waits for a busy API server. Resolves to a function that frees the port. Rejects as `createHealthServer`.
+ * that waits for a busy API server. Resolves to a function that frees the port. Rejects with the same errors as
+ * `createHealthServer`.
  */
 export async function serveStartProbes(
   health: HostPort,

@@ -34,7 +34,7 @@ export type ResourceWatcherPace = {
   readonly relistMs: number;
   /** A watch that ends sooner counts as a failure, so that such watches cannot cause a busy loop. */
   readonly shortWatchMs: number;
-  /** The longest backoff after one failure, and after many in a row. */
+  /** The maximum backoff after the first failure, and after many consecutive failures. */
   readonly minPauseMs: number;
   readonly maxPauseMs: number;
   /** The backoff resets after this time without a failure. */
@@ -53,7 +53,7 @@ const PACE: ResourceWatcherPace = {
   staleMs: 240_000,
 };
 
-/** Watches from construction until `stop`. */
+/** Starts watching when constructed, and stops on `stop`. */
 export class ResourceWatcher<Item> {
   readonly #options: ResourceWatcherOptions<Item>;
   readonly #pace: ResourceWatcherPace;
@@ -92,7 +92,7 @@ export class ResourceWatcher<Item> {
     return this.#isWatching;
   }
 
-  /** Changes whenever an item changes, and sometimes without that. */
+  /** Changes whenever an item changes. It may also change spuriously. */
   get version(): string {
     return this.#version ?? '';
   }
@@ -144,7 +144,7 @@ export class ResourceWatcher<Item> {
     this.#failedMs = performance.now();
   }
 
-  /** Reads all pages, of one version. */
+  /** Lists all pages at a single resource version. */
   async #list(): Promise<void> {
     const items = new Map<string, Item>();
     let list: Resource;

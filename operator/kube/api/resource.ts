@@ -1,4 +1,4 @@
-// Resources of Kubernetes as plain JSON.
+// Kubernetes resources as plain JSON.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 

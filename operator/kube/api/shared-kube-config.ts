@@ -49,7 +49,7 @@ export class SharedKubeConfig extends KubeConfig {
     return config;
   }
 
-  /** Rejects as `open`. */
+  /** Rejects with the same errors as `open`. */
   override async applySecurityAuthentication(context: RequestContext): Promise<void> {
     const { headers, agent } = await this.#currentLogin();
     for (const [name, value] of Object.entries(headers)) context.setHeaderParam(name, value);
@@ -72,7 +72,7 @@ export class SharedKubeConfig extends KubeConfig {
 
   /** Makes the next request also run the credential plugin again. Call it after the credentials were rejected. */
   logOut(): void {
-    // The library's way to empty its cache of credentials.
+    // This call clears the library's credential cache.
     this.setExecCredentialPluginPolicy(undefined);
     this.reload();
   }

@@ -8,7 +8,7 @@ import type { Resource } from './resource.ts';
 /** The entries of a Secret, decoded. */
 export type Files = Readonly<Record<string, string>>;
 
-/** `isRestored`: the Secret lacked a CA that this replica knew, and has it again. */
+/** `isRestored` is true if this replica put back a CA that was missing from the Secret. */
 export type Renewal = { readonly isRestored: boolean };
 
 export type SecretPlace = {
@@ -19,8 +19,7 @@ export type SecretPlace = {
 
 /**
  * Updates the Secret with `revise`, which gets no entries if the Secret does not exist. On a conflict with another
- * replica, it retries on that replica's result. Resolves to the final entries. Rejects with the Problems of the API
- * server.
+ * replica, it retries on that replica's result. Resolves to the final entries. Rejects if an API request fails.
  */
 export async function keepSecret(
   { client, namespace, name }: SecretPlace,

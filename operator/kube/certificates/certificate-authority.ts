@@ -6,10 +6,10 @@ import { createPrivateKey, webcrypto, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
 
-/** PEM. */
+/** A PEM-encoded certificate and private key. */
 export type KeyPair = { readonly cert: string; readonly key: string };
 
-/** What a certificate is for: DNS names and IP addresses of a server. */
+/** The DNS names and IP addresses that a server certificate covers. */
 export type CertificateSubject = { readonly names: readonly string[]; readonly lastsMs: number };
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
@@ -37,7 +37,7 @@ export async function createAuthority(lastsMs: number, wallMs: number): Promise<
   return { cert: cert.toString('pem'), key: await toPem(keys.privateKey) };
 }
 
-/** A certificate for a server or a client, with a key of its own. */
+/** Issues a server or client certificate with a new private key. */
 export async function issue(
   authority: KeyPair,
   { names, lastsMs }: CertificateSubject,

@@ -27,7 +27,7 @@ export type CertificatesOptions = {
 
 export class Certificates {
   readonly #options: CertificatesOptions;
-  /** The oldest first. */
+  /** The CAs, oldest first. */
   #authorities: readonly KeyPair[] = [];
   #own: (KeyPair & { readonly signer: string }) | undefined;
 
@@ -35,7 +35,7 @@ export class Certificates {
     this.#options = options;
   }
 
-  /** Resolves when there is a certificate. Rejects with the Problems of the API server. */
+  /** Resolves when there is a certificate. Rejects if an API request fails. */
   static async open(options: CertificatesOptions): Promise<Certificates> {
     const certificates = new Certificates(options);
     await certificates.renew();
@@ -53,7 +53,7 @@ export class Certificates {
     return this.#authorities.map(({ cert }) => cert).join('\n');
   }
 
-  /** For the metrics of their expiry. */
+  /** The certificates to export expiry metrics for. */
   get sources(): CertificateSources {
     return { server: () => this.own.cert, ca: () => this.trusted };
   }
@@ -64,8 +64,8 @@ export class Certificates {
   }
 
   /**
-   * Renews what is due, and loads the CAs of other replicas. Call it at least every minute. Rejects with the Problems
-   * of the API server.
+   * Renews certificates that are due, and loads the CAs of other replicas. Call it at least every minute. Rejects if an
+   * API request fails.
    */
   async renew(): Promise<Renewal> {
     const { client, namespace, clock, names } = this.#options;

@@ -16,7 +16,7 @@ export class EtcdCertificates {
   #own: KeyPair | undefined;
   #membersCert: string | undefined;
 
-  /** `name` is that of the members' Service, and of the Secret that they mount: ca.crt, tls.crt, tls.key. */
+  /** `name` is the name of the members' Service, and of the Secret that they mount: ca.crt, tls.crt, tls.key. */
   constructor(place: SecretPlace) {
     this.#place = place;
   }
@@ -34,7 +34,7 @@ export class EtcdCertificates {
     return this.#membersCert;
   }
 
-  /** Makes and renews what is due. Rejects with the Problems of the API server. */
+  /** Creates missing certificates and renews those that are due. Rejects if an API request fails. */
   async renew(wallMs: number): Promise<Renewal> {
     let isRestored = false;
     const kept = await keepSecret(this.#place, (files) => {
@@ -70,7 +70,7 @@ function toFiles({ cert, key }: KeyPair, name: string): Files {
   return { [`${name}.crt`]: cert, [`${name}.key`]: key };
 }
 
-/** Undefined if the pair is missing or damaged. */
+/** Returns the key pair, or undefined if it is missing or corrupt. */
 function readPair(files: Files, name: string): KeyPair | undefined {
   const pair = { cert: files[`${name}.crt`] ?? '', key: files[`${name}.key`] ?? '' };
   return isKeyPair(pair) ? pair : undefined;

@@ -10,7 +10,7 @@ import { EtcdCertificates } from './etcd-certificates.ts';
 /** A hub that starts while the Secret is missing creates a new CA, so a deleted Secret is restored quickly. */
 const RENEW_MS = 5_000;
 
-/** Creates the certificates, and renews them until `close`. Rejects with the Problems of the API server. */
+/** Creates the certificates, and renews them until `close`. Rejects if an API request fails. */
 export async function keepEtcdCertificates(
   secret: { readonly namespace: string; readonly name: string },
   log: Log,

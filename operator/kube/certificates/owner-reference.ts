@@ -15,21 +15,21 @@ type Client = Pick<ApiClient, 'apply' | 'send'>;
 /** An entry of `metadata.ownerReferences`. */
 export type OwnerReference = Resource;
 
-/** The role has the name of the Service. Rejects with the Problems of the API server. */
+/** The role has the name of the Service. Rejects if an API request fails. */
 export async function readOwner(client: Pick<ApiClient, 'send'>, name: string): Promise<OwnerReference> {
   const role = await client.send({ method: 'GET', path: `/apis/${API}/clusterroles/${name}` });
   return { apiVersion: API, kind: 'ClusterRole', name, uid: mapOf(role.metadata).uid };
 }
 
-/** The Secrets that operators make. */
+/** Returns the names of the Secrets that operators create. */
 export function secretsOf({ ownEtcd }: Pick<OperatorSettings, 'ownEtcd'>): readonly string[] {
   return ownEtcd === undefined ? [AUTHORITY_SECRET] : [AUTHORITY_SECRET, ownEtcd];
 }
 
 /**
  * Sets the owner of the Secrets. etcd's Secret also belongs to its StatefulSet, so it survives when the role is
- * replaced. Without it, a starting replica would create a CA that no running member trusts. Rejects with the Problems
- * of the API server.
+ * replaced. Without it, a starting replica would create a CA that no running member trusts. Rejects if an API request
+ * fails.
  */
 export async function ownSecrets(
   client: Client,

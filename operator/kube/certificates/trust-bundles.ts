@@ -20,7 +20,7 @@ const SURE_MS = 5_000;
  */
 const REWRITE_MS = 600_000;
 
-/** The most namespaces in the cache. */
+/** The maximum number of namespaces in the cache. */
 const MAX_REMEMBERED = 10_000;
 
 const LABELS = { 'app.kubernetes.io/managed-by': 'flyball' };
@@ -32,13 +32,13 @@ export type TrustBundlesOptions = {
   readonly owner: OwnerReference;
   /** The certificates to trust now, in PEM. */
   trusted(): string;
-  /** The namespaces that need them now. */
+  /** The namespaces that currently need the CA bundle. */
   namespaces(): Iterable<string>;
 };
 
 export class TrustBundles {
   readonly #options: TrustBundlesOptions;
-  /** By namespace. */
+  /** Keyed by namespace. */
   readonly #written = new ResponseCache<Resource>(SURE_MS, MAX_REMEMBERED);
   /** The uid of each ConfigMap, by namespace. */
   readonly #uids = new Map<string, unknown>();
@@ -50,7 +50,7 @@ export class TrustBundles {
     this.#owner = options.owner;
   }
 
-  /** Ensures that this namespace has the ConfigMap. Rejects with the Problems of the API server. */
+  /** Ensures that this namespace has the ConfigMap. Rejects if an API request fails. */
   async ensure(namespace: string, nowMs: number): Promise<void> {
     await this.#written.get(namespace, nowMs, () => this.#write(namespace));
   }

@@ -1,6 +1,6 @@
 // Renews certificates, and reconciles the objects that hold them: Secrets, CA bundles, and the caBundle of the
 // webhooks.
-// It polls, because a watch would need the right to list Secrets.
+// It polls, because a watch would need the permission to list Secrets.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
@@ -19,7 +19,7 @@ export type TrustKeeperOptions = {
   readonly clock: Clock;
   readonly log: Log;
   readonly certificates: Certificates;
-  /** Undefined if etcd is not the chart's. */
+  /** The etcd certificates; undefined for an external etcd. */
   readonly etcdCertificates: EtcdCertificates | undefined;
   readonly bundles: TrustBundles;
   /** The owner reference at startup. */
@@ -47,7 +47,7 @@ export class TrustKeeper {
     this.#owner = options.owner;
   }
 
-  /** Writes only what is missing or due. Rejects with the Problems of the API server. */
+  /** Writes only objects that are missing or due for renewal. Rejects if an API request fails. */
   async reconcile(): Promise<void> {
     const { settings, client } = this.#options;
     // The role comes first. If it is gone, the chart may be uninstalled, and objects created now would never be
@@ -97,7 +97,7 @@ export class TrustKeeper {
     const hasWebhooks = await trustWebhooks(client, settings.service, now.trusted, isRecent);
     const validating = { kind: 'ValidatingWebhookConfiguration', name: settings.service } as const;
     await setCaBundle(client, validating, now.trusted, isRecent).catch((error: unknown) => {
-      // Earlier charts do not grant the right, and have no such webhook.
+      // Earlier charts do not grant the permission, and have no such webhook.
       if (toProblem(error).code !== 'FORBIDDEN') throw error;
     });
     if (!isRecent) this.#corrected = now;
@@ -114,8 +114,8 @@ export class TrustKeeper {
 
 /**
  * Sets `caBundle` of every webhook in the named configuration, and drops the field ownership that earlier versions took
- * by server-side apply. False if the configuration is missing: users delete it first when pods do not start. With
- * `sparesOthers`, any non-empty `caBundle` is accepted. Rejects with the Problems of the API server.
+ * by server-side apply. Returns false if the configuration is missing: users delete it first when pods do not start.
+ * With `sparesOthers`, any non-empty `caBundle` is accepted. Rejects if an API request fails.
  */
 export function trustWebhooks(
   client: Pick<ApiClient, 'send'>,

@@ -1,5 +1,5 @@
-// Authenticates viewers of a cluster's page, by a token that the API server verifies or by a link. Headers that merely
-// name a user are never accepted.
+// Authenticates web UI users, by a token that the API server verifies or by a link. Headers that merely name a user are
+// never accepted.
 
 import type { IncomingMessage } from 'node:http';
 import type { Clock } from '../../../lib/runtime/clock.ts';
@@ -14,7 +14,7 @@ export type ClusterAccessParts = {
   readonly users: TokenUsers;
   readonly rights: UserRights;
   readonly passes: Passes;
-  /** Where people reach the page. */
+  /** The external URL of the web UI. */
   readonly url: URL | undefined;
   readonly clock: Clock;
   readonly log: Log;

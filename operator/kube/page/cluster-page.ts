@@ -1,4 +1,4 @@
-// Wires up the web page of an operator: access control and links.
+// Wires up the web UI of an operator: access control and links.
 
 import { randomBytes } from 'node:crypto';
 import { listOf } from '../../../core/common/plain-value.ts';
@@ -38,7 +38,7 @@ type LinkParts = {
 
 type LinkPass = Extract<Pass, { kind: 'link' }>;
 
-/** Undefined if the settings give the page no address. */
+/** Creates the web UI, or returns undefined if no address is configured for it. */
 export function createClusterPage(
   { page: address, pageUrl: url }: ClusterPageSettings,
   parts: ClusterPageParts,
@@ -50,7 +50,7 @@ export function createClusterPage(
 }
 
 /**
- * The routes that create and revoke links to the page. They need a port-forward to the operator's pod, which already
+ * The routes that create and revoke links to the web UI. They need a port-forward to the operator's pod, which already
  * allows stopping every agent.
  */
 function linkRoutes(parts: LinkParts): PrivateRoutes {
@@ -107,8 +107,8 @@ function toPass(request: string, wallMs: number): LinkPass {
 }
 
 /**
- * Throws a Problem (FORBIDDEN) unless the maker has the right in each namespace of the link. If it names none, any one
- * will do.
+ * Throws a Problem (FORBIDDEN) unless the link's creator has the permission in every namespace of the link, or in at
+ * least one namespace if the link lists none.
  */
 function demand(reach: NamespaceScope, verb: string, { maker, scope }: LinkPass): void {
   if (reach === 'all') return;

@@ -1,4 +1,4 @@
-// A person as the API server knows them.
+// A user identity from the API server.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 
@@ -15,7 +15,7 @@ export function isPod({ extra }: ClusterUser): boolean {
   return extra['authentication.kubernetes.io/pod-name'] !== undefined;
 }
 
-/** Undefined if there is no user name. */
+/** Parses a UserInfo. Returns undefined if it has no user name. */
 export function readClusterUser(userInfo: unknown): ClusterUser | undefined {
   const { username, uid, groups, extra } = mapOf(userInfo);
   if (typeof username !== 'string' || username === '') return undefined;

@@ -1,9 +1,9 @@
-// What `kubectl flyball page` and an operator send each other on its health port.
+// The messages that `kubectl flyball page` exchanges with an operator on its health port.
 
 /** POST, with a LinkRequest as JSON in the parameter `request`. */
 export const LINKS_PATH = '/v1/page/links';
 
-/** POST: ends every link and every sign-in. */
+/** POST: revokes all links and sessions. */
 export const REVOKE_PATH = '/v1/page/revoke';
 
 export const MAX_LINK_MS = 7 * 86_400_000;
@@ -12,7 +12,7 @@ export const MAX_HOLDER_LENGTH = 60;
 export type LinkRequest = {
   /** UserInfo, as `kubectl auth whoami` returns it. */
   readonly maker: unknown;
-  /** Default: all namespaces that the maker may see. */
+  /** Default: all namespaces that the link's creator can view. */
   readonly namespaces?: readonly string[] | undefined;
   readonly mayAct: boolean;
   readonly lastsMs: number;
@@ -26,7 +26,7 @@ export type Link = {
   /** The name under which actions with this link are recorded. */
   readonly name: string;
   readonly untilMs: number;
-  /** The public URL of the page; null if the operator does not know it. */
+  /** The public URL of the web UI; null if the operator does not know it. */
   readonly url: string | null;
 };
 

@@ -1,4 +1,4 @@
-// The settings of the page of an operator.
+// Settings for the operator's web UI.
 
 import { hostPort, url } from '../../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../../lib/runtime/settings.ts';

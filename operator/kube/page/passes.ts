@@ -1,8 +1,8 @@
-// Seals the content of links and cookies with AES-256-GCM. Every replica can open a pass; no client can read or change
-// it.
+// Encrypts the contents of links and cookies ("passes") with AES-256-GCM. Every replica can decrypt a pass; no client
+// can read or modify it.
 //
-// The key is derived from a secret of the replicas and a salt in the store. So a copy of the store opens nothing, and a
-// new salt revokes every pass.
+// The key is derived from a secret shared by the replicas and a salt in the store, so a copy of the store is not enough
+// to decrypt a pass, and a new salt revokes all passes.
 
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, randomUUID } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
@@ -13,7 +13,7 @@ import { ResponseCache } from '../api/response-cache.ts';
 import type { ClusterUser } from './cluster-user.ts';
 import type { RightsScope } from './user-rights.ts';
 
-/** `untilMs` is by the wall clock. */
+/** `untilMs` is the wall-clock expiry time. */
 export type Pass = { readonly untilMs: number } & (
   | { readonly kind: 'link'; readonly name: string; readonly maker: ClusterUser; readonly scope: RightsScope }
   | { readonly kind: 'token'; readonly token: string }
@@ -29,7 +29,7 @@ export type PassesOptions = {
 /** Distinguishes a pass from a Kubernetes token. */
 export const PASS_PREFIX = 'fb1_';
 
-/** Browsers keep cookies of 4,096 bytes, name included. */
+/** Browsers limit cookies to 4,096 bytes, including the name. */
 const MAX_LENGTH = 4_000;
 
 export const SALT_KEY = `${KEY_PREFIX}v1/page/salt`;
@@ -61,7 +61,7 @@ export class Passes {
     throw new Problem('TOO_LARGE', 'This identity is too large for a cookie: use one with fewer groups.');
   }
 
-  /** Rejects with a Problem (UNAUTHENTICATED) for one that is altered, revoked or expired. */
+  /** Decrypts a pass. Rejects with a Problem (UNAUTHENTICATED) if it was modified, revoked or has expired. */
   async open(text: string): Promise<Pass> {
     const { clock } = this.#options;
     const sealed = Buffer.from(text.slice(PASS_PREFIX.length), 'base64url');
@@ -77,7 +77,7 @@ export class Passes {
     );
   }
 
-  /** Revokes every existing pass: at once at this replica, and within two seconds at the others. */
+  /** Revokes every existing pass: immediately on this replica, and within two seconds on the others. */
   async revokeAll(): Promise<void> {
     await this.#options.store.write([], [{ kind: 'put', key: SALT_KEY, value: randomUUID() }]).catch(fail);
     this.#keys.clear();

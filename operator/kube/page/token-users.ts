@@ -1,4 +1,5 @@
-// Resolves tokens to users by TokenReview. Any client of the page can send tokens, so failed reviews are rate-limited.
+// Resolves tokens to users by TokenReview. Any client of the web UI can send tokens, so failed reviews are
+// rate-limited.
 
 import { hash } from 'node:crypto';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
@@ -19,7 +20,7 @@ const MISS_EVERY_MS = 500;
 export class TokenUsers {
   readonly #client: Pick<ApiClient, 'send'>;
   readonly #clock: Pick<Clock, 'nowMs'>;
-  /** By digest of the token. */
+  /** Cached reviews, keyed by token digest. */
   readonly #answers = new ResponseCache<ClusterUser | undefined>(REMEMBERED_MS, MAX_REMEMBERED);
   /**
    * Digests of tokens that passed their last review, oldest first. They bypass the rate limit, so a flood signs no user
@@ -34,7 +35,7 @@ export class TokenUsers {
     this.#clock = clock;
   }
 
-  /** Rejects with a Problem: UNAUTHENTICATED, EXHAUSTED while too many tokens were wrong, or UNAVAILABLE. */
+  /** Rejects with a Problem: UNAUTHENTICATED, EXHAUSTED after too many invalid tokens, or UNAVAILABLE. */
   async of(token: string): Promise<ClusterUser> {
     const digest = hash('sha256', token);
     const user = await this.#answers.get(digest, this.#clock.nowMs(), () => this.#rationed(token, digest));

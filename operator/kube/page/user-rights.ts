@@ -11,7 +11,7 @@ import { ResponseCache } from '../api/response-cache.ts';
 import { POLICY_PLURALS } from '../policies/policy-resource.ts';
 import type { ClusterUser } from './cluster-user.ts';
 
-/** The upper bound of the rights to check. `namespaces` is undefined for all. */
+/** The upper bound of the permissions to check. `namespaces` is undefined for all. */
 export type RightsScope = { readonly namespaces?: readonly string[] | undefined; readonly mayAct: boolean };
 
 export type UserRightsOptions = {
@@ -35,7 +35,7 @@ const MAX_REMEMBERED = 1_000;
  */
 const DENIAL_CACHE_MS = 200;
 
-/** The most concurrent reviews for one user, and the most users whose namespaces are searched at once. */
+/** The maximum number of concurrent reviews per user, and of users whose namespaces are searched concurrently. */
 const MAX_REVIEWS = 8;
 const MAX_SEARCHES = 8;
 
@@ -65,8 +65,8 @@ export class UserRights {
   }
 
   /**
-   * The rights that matter for a request about one namespace, without a search of the others. Unlike a scope, it keeps
-   * cluster-wide rights. Rejects like `of`.
+   * The permissions that matter for a request about one namespace, without a search of the others. Unlike a scope, it
+   * keeps cluster-wide permissions. Rejects like `of`.
    */
   async about(user: ClusterUser, namespace: string): Promise<NamespaceRights> {
     const here = await this.of(user, { namespaces: [namespace], mayAct: true });

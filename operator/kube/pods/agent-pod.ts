@@ -22,7 +22,7 @@ export type AgentPod = {
   readonly injectedLabels?: Selectable;
   /** Set only for a pod without a sidecar. */
   readonly role?: PodRole;
-  /** Set only for a pod that has a sidecar, or shows that it needs one. */
+  /** Set only for a pod that has a sidecar, or appears to need one. */
   readonly workload?: PodWorkload | undefined;
   /**
    * True if the pod has started and not ended. A terminating or finishing pod with a sidecar no longer counts. One
@@ -31,9 +31,9 @@ export type AgentPod = {
   readonly isRunning: boolean;
   /** Set only for a pod with a sidecar. */
   readonly startup?: StartupPeriod | undefined;
-  /** All its containers have stopped permanently. */
+  /** Whether all of the pod's containers have terminated permanently. */
   readonly hasEnded: boolean;
-  /** Which of its calls go past the sidecar, and why; undefined for none. */
+  /** Describes which calls bypass the sidecar and why; undefined if none do. */
   readonly ungoverned: string | undefined;
 };
 

@@ -19,7 +19,7 @@ export function newestTraffic<Sidecar extends { readonly traffic?: PodTraffic }>
   return newest;
 }
 
-/** The condition `Enforced` of a policy that selects these pods; undefined if no pod is known to bypass its sidecar. */
+/** The `Enforced` condition of a policy that selects these pods; undefined if no pod is known to bypass its sidecar. */
 export function toBypassVerdict<Pod extends { readonly past?: Sighting | undefined }>(
   pods: readonly Pod[],
   namesOf: (pods: readonly Pod[]) => string,

@@ -17,7 +17,7 @@ import { type AgentPod, readAgentPod } from './agent-pod.ts';
 const UNREAD =
   'a pod got its sidecar without the labels of its namespace, which the API server did not send in time: the sidecar gets them once it is connected';
 
-/** Watches from construction until `close`. */
+/** Starts watching when constructed, and stops on `close`. */
 export class ClusterWatch implements LabelSource {
   readonly #client: Pick<ApiClient, 'send'>;
   readonly #log: Log;
@@ -62,7 +62,7 @@ export class ClusterWatch implements LabelSource {
     return `${this.#pods.version} ${this.#namespaces.version}`;
   }
 
-  /** By `NAMESPACE/NAME`. */
+  /** Keyed by `NAMESPACE/NAME`. */
   get pods(): ReadonlyMap<string, AgentPod> {
     return this.#pods.items;
   }
@@ -73,7 +73,7 @@ export class ClusterWatch implements LabelSource {
     return governed.map(({ namespace }) => namespace);
   }
 
-  /** The pods that have a sidecar, or show that they need one. */
+  /** The pods that have a sidecar, or appear to need one. */
   agentPods(): readonly RecordedPod[] {
     return [...this.pods.values()].flatMap(({ workload, ...pod }) => {
       const namespaceLabels = {
@@ -84,7 +84,7 @@ export class ClusterWatch implements LabelSource {
     });
   }
 
-  /** By name of the namespace. */
+  /** Labels keyed by namespace name. */
   get namespaceLabels(): ReadonlyMap<string, LabelSet> {
     return this.#namespaces.items;
   }
@@ -92,7 +92,7 @@ export class ClusterWatch implements LabelSource {
   labelsOfPod(sidecar: Pick<SidecarIdentity, 'namespace' | 'name' | 'podUid'>): PodLabels | undefined {
     const pod = this.pods.get(nameOf(sidecar));
     const namespace = this.namespaceLabels.get(sidecar.namespace);
-    // Another pod may have had the name before, or have it now.
+    // Compare UIDs, because pod names can be reused.
     if (pod?.uid !== sidecar.podUid || namespace === undefined) return undefined;
     return {
       pod: { labels: pod.labels, version: toOrdinal(this.#pods.version) },
@@ -107,7 +107,7 @@ export class ClusterWatch implements LabelSource {
   /**
    * The labels of a namespace for the pod webhook, within ADMISSION_WAIT_MS. Never rejects. The watch may lag behind,
    * so the API server is asked too. If that fails, the inject label counts as enabled. This is safe: in unlabelled
-   * namespaces, the webhook is called only for pods that decide for themselves.
+   * namespaces, the webhook is called only for pods that have their own inject setting.
    */
   async labelsOf(namespace: string): Promise<LabelSet> {
     const known = this.namespaceLabels.get(namespace);

@@ -1,5 +1,5 @@
-// Finds what keeps a pod's sidecar from the control plane: the pod's DNS, or NetworkPolicies.
-// Not every network plugin enforces NetworkPolicies, so ask only about a sidecar that is known not to be connected.
+// Diagnoses why a pod's sidecar cannot reach the control plane: DNS settings or NetworkPolicies.
+// Not every network plugin enforces NetworkPolicies, so use this only for a sidecar that is known to be disconnected.
 
 import { BlockList, isIP } from 'node:net';
 import type * as k8s from '@kubernetes/client-node';
@@ -23,7 +23,7 @@ type Peers = Json<k8s.V1NetworkPolicyPeer[]> | undefined;
 type Ports = Json<k8s.V1NetworkPolicyPort[]> | undefined;
 type LabelSelector = Json<k8s.V1LabelSelector>;
 
-/** A pod as the API server has it. */
+/** A pod as returned by the API server. */
 export type RoutedPod = {
   readonly metadata: { readonly namespace?: string; readonly labels?: LabelSet };
   readonly spec: Pick<PodSpec, 'dnsPolicy' | 'dnsConfig' | 'hostAliases' | 'hostNetwork'>;
@@ -37,7 +37,7 @@ export type ControlRoute = {
   /** The name that the sidecar looks up: `SERVICE.NAMESPACE.svc`. */
   readonly host: string;
   readonly namespaceLabels: ReadonlyMap<string, LabelSet>;
-  /** At least those of both namespaces. */
+  /** Must include the NetworkPolicies of both namespaces. */
   readonly policies: readonly NetworkPolicy[];
 };
 
@@ -73,7 +73,7 @@ const PRIVATE_RANGES = [
 
 const MAX_NAME = 253;
 
-/** All obstacles, so that one round of fixes is enough. */
+/** Returns all obstacles, so that the user can fix them in one pass. */
 export function findObstacles({ pod, operator, host, namespaceLabels, policies }: ControlRoute): Obstacle[] {
   const toEndpoint = ({ metadata: { namespace = '', labels = {} }, spec, status }: RoutedPod): Endpoint => ({
     namespace,
@@ -174,7 +174,7 @@ function peerIn(namespace: string): object {
   return { namespaceSelector: { matchLabels: { [NAMESPACE_NAME_LABEL]: namespace } } };
 }
 
-/** The policies under which the pod has only the traffic that one of them allows. */
+/** Returns the NetworkPolicies that isolate the pod, restricting it to traffic that one of them allows. */
 function isolatingPolicies(
   policies: readonly NetworkPolicy[],
   { namespace, labels, isOnHost }: Endpoint,
@@ -200,7 +200,7 @@ function hasPort(ports: Ports, wanted: typeof DNS_PORT): boolean {
   });
 }
 
-/** `namespace` is that of the policy. */
+/** `namespace` is the policy's namespace. */
 function hasPeer(peers: Peers, peer: Endpoint, namespace: string): boolean {
   if (!peers?.length) return true;
   return peers.some(({ ipBlock, namespaceSelector, podSelector }) => {

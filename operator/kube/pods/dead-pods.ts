@@ -1,5 +1,5 @@
-// Finds sidecars whose pods were deleted or have ended, so that what they held is freed at once. A deletion may be
-// forced, so it proves that the pod has stopped only if its node is Ready or gone.
+// Finds sidecars whose pods were deleted or have ended, so that their leases are released immediately. A deletion may
+// be forced, so it proves that the pod has stopped only if its node is Ready or gone.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { toProblem } from '../../../lib/runtime/problem.ts';
@@ -8,15 +8,15 @@ import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
 import { conditionOf } from '../api/resource.ts';
 import { type AgentPod, readAgentPod } from './agent-pod.ts';
 
-/** A sidecar by its pod. */
+/** Identifies a sidecar and its pod. */
 type Sidecar = Pick<SidecarIdentity, 'instance' | 'namespace' | 'name' | 'podUid' | 'node'>;
 
-/** The most concurrent requests. */
+/** The maximum number of concurrent requests. */
 const MAX_REQUESTS = 50;
 
 /**
  * Returns the instance ids of dead sidecars. `pods` is the watch cache, by `NAMESPACE/NAME`. A new pod may not be in it
- * yet, so each missing pod is checked at the API server. Rejects with the Problems of the API server.
+ * yet, so each missing pod is checked at the API server. Rejects if an API request fails.
  */
 export async function findDead(
   client: Pick<ApiClient, 'send'>,
@@ -56,7 +56,7 @@ async function isGone(client: Pick<ApiClient, 'send'>, sidecar: Sidecar): Promis
 /** True if the node exists and is not Ready. Its containers may keep running even after their pods were deleted. */
 async function isLost(client: Pick<ApiClient, 'send'>, name: string): Promise<boolean> {
   const node = await client.send({ method: 'GET', path: `/api/v1/nodes/${name}` }).catch((error: unknown) =>
-    // The roles of earlier charts do not allow it.
+    // Earlier charts do not grant permission to read nodes.
     toProblem(error).code === 'FORBIDDEN' ? undefined : undefinedIfAbsent(error),
   );
   return node !== undefined && conditionOf(mapOf(node.status), 'Ready').status !== 'True';

@@ -1,5 +1,5 @@
-// Tells the owner of a pod, in an event, why its sidecar does not reach the control plane. The sidecar cannot: it sees
-// only a timeout, and has no rights in the cluster.
+// Records an event that explains why a pod's sidecar cannot reach the control plane. The sidecar cannot report this
+// itself: it sees only a timeout and has no RBAC permissions.
 
 import { listOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
@@ -13,7 +13,7 @@ import type { ClusterWatch } from './cluster-watch.ts';
 import { findObstacles, type NetworkPolicy, type RoutedPod } from './control-route.ts';
 
 export type HiddenControlOptions = {
-  /** Of this operator: its pod's name and namespace, and its Service. */
+  /** This operator's pod name, namespace and Service. */
   readonly settings: { readonly name: string; readonly namespace: string; readonly service: string };
   readonly client: Pick<ApiClient, 'send'>;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -31,7 +31,7 @@ const GRACE_MS = 5_000;
 /** How long until the same pod is examined again. */
 const AGAIN_MS = 300_000;
 
-/** After an outage thousands of sidecars may be away. Each examination costs four requests. */
+/** After an outage thousands of sidecars may be disconnected. Each check costs four requests. */
 const MAX_PER_SEARCH = 5;
 
 /** Searches until the lifecycle stops. */
@@ -54,7 +54,7 @@ export class HiddenControl {
     this.#options = options;
   }
 
-  /** Examines the pods that are due. Rejects with the Problems of the API server. */
+  /** Examines the pods that are due. Rejects if an API request fails. */
   async search(): Promise<void> {
     const nowMs = this.#options.clock.nowMs();
     const away = this.#unconnectedPods();
@@ -67,7 +67,10 @@ export class HiddenControl {
     }
   }
 
-  /** None unless this replica is the publisher, and runs in the cluster. Each sidecar connects to every replica. */
+  /**
+   * Returns no pods unless this replica is the publisher, and runs in the cluster. Each sidecar connects to every
+   * replica.
+   */
   #unconnectedPods(): AgentPod[] {
     const { settings, watch, state } = this.#options;
     const { isPublisher, sidecars } = state();
@@ -102,7 +105,7 @@ export class HiddenControl {
     return (await this.#options.client.send({ method: 'GET', path })) as RoutedPod; // The API server checks pods.
   }
 
-  /** None if the chart is too old to grant the right. */
+  /** Returns an empty list if the chart is too old to grant the permission. */
   async #listPolicies(namespace: string): Promise<readonly NetworkPolicy[]> {
     const path = `/apis/networking.k8s.io/v1/namespaces/${namespace}/networkpolicies`;
     const list = await this.#options.client.send({ method: 'GET', path }).catch(() => undefined);

@@ -12,17 +12,17 @@ import { ResponseCache } from '../api/response-cache.ts';
 /** How long a review is cached. When a replica stops, all its sidecars reconnect at once. */
 const REMEMBERED_MS = 10_000;
 
-/** The most concurrent reviews, and the most that are queued. */
+/** The maximum numbers of concurrent and queued reviews. */
 const MAX_REVIEWS = 50;
 const MAX_WAITING = 10_000;
 
-/** The most cached reviews. */
+/** The maximum number of cached reviews. */
 const MAX_REMEMBERED = 10_000;
 
 /** Resolves tokens to pods. */
 export class PodIdentities {
   readonly #client: Pick<ApiClient, 'send'>;
-  /** By digest of the token. */
+  /** Cached reviews, keyed by token digest. */
   readonly #answers = new ResponseCache<VerifiedIdentity>(REMEMBERED_MS, MAX_REMEMBERED);
   readonly #waiting: (() => void)[] = [];
   #reviews = 0;
@@ -31,7 +31,7 @@ export class PodIdentities {
     this.#client = client;
   }
 
-  /** Rejects with a Problem: UNAUTHENTICATED for an invalid token, or else that of the API server. */
+  /** Rejects with a Problem: UNAUTHENTICATED for an invalid token, or else the API server's error. */
   async of(token: string, nowMs: number): Promise<VerifiedIdentity> {
     if (token === '') throw new Problem('UNAUTHENTICATED', 'there is no token');
     return this.#answers.get(hash('sha256', token), nowMs, () => this.#inTurn(() => this.#review(token)));
@@ -71,7 +71,7 @@ export class PodIdentities {
 
 const ACCOUNT = /^system:serviceaccount:([^:]+):/;
 
-/** Undefined for a token that is not bound to a pod. */
+/** Returns the pod identity, or undefined if the token is not bound to a pod. */
 function toPod({ username, extra }: Readonly<Record<string, unknown>>): VerifiedIdentity | undefined {
   const [, namespace] = ACCOUNT.exec(String(username)) ?? [];
   const [name] = listOf(mapOf(extra)['authentication.kubernetes.io/pod-name']);

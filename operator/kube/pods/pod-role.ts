@@ -8,9 +8,9 @@ import { POD_KEYS, readPodKey } from '../../inject/pod-keys.ts';
 /**
  * - `system`: the pod can never get a sidecar, or is part of Flyball.
  * - `opted-in`, `opted-out`: by the pod's own label or annotation.
- * - `agent`, `opted-out-agent`: the pod has a variable of a model provider.
+ * - `agent`, `opted-out-agent`: the pod has a model provider's environment variable.
  * - `database`: judged by its first container.
- * - `unknown`: nothing shows what the pod is.
+ * - `unknown`: the pod cannot be classified.
  */
 export type PodRole =
   | 'opted-in'
@@ -21,7 +21,7 @@ export type PodRole =
   | 'database'
   | 'unknown';
 
-/** The last part of the name of an image. Whole names only: `postgres-agent` may well be an agent. */
+/** The last path segment of database image names. Only exact matches count: `postgres-agent` may be an agent. */
 const DATABASE_IMAGES: ReadonlySet<string> = new Set([
   ...['postgres', 'postgresql', 'pgvector', 'timescaledb', 'mysql', 'mariadb', 'cockroach'],
   ...['redis', 'redis-stack-server', 'valkey', 'memcached', 'etcd', 'mongo', 'mongodb', 'cassandra'],
@@ -31,7 +31,7 @@ const DATABASE_IMAGES: ReadonlySet<string> = new Set([
 /** The ports of PostgreSQL, MySQL, SQL Server, Redis, Memcached, MongoDB and Cassandra, for images with other names. */
 const DATABASE_PORTS: ReadonlySet<number> = new Set([5432, 3306, 1433, 6379, 11_211, 27_017, 9042]);
 
-/** Reads a pod as the API server has it. */
+/** Classifies a pod object from the API server. */
 export function readPodRole({ metadata, spec }: Partial<Pod>): PodRole {
   const labels = metadata?.labels ?? {};
   const annotations = metadata?.annotations ?? {};

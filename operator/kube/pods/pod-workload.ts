@@ -10,12 +10,15 @@ import { readPodRole } from './pod-role.ts';
 /** `owner` is TYPE/NAME. For `alias`, see `AgentNames`. */
 export type PodWorkload = { readonly agent: string; readonly owner: string; readonly alias?: string };
 
-/** Undefined unless the pod has a sidecar, asks for one, or has a variable of a model provider. */
+/**
+ * Returns the pod's workload, or undefined unless the pod has a sidecar, requests one, or sets a model provider's
+ * environment variable.
+ */
 export function readWorkload(pod: Partial<Pod>): PodWorkload | undefined {
   const sidecar = pod.spec?.initContainers?.find(({ name }) => name === SIDECAR);
   if (sidecar === undefined && !['agent', 'opted-out-agent', 'opted-in'].includes(readPodRole(pod)))
     return undefined;
-  // A sidecar keeps the name that it was given, under whichever naming.
+  // An injected sidecar keeps its agent name, whichever naming scheme was in effect.
   const { FLYBALL_AGENT: given, FLYBALL_AGENT_ALIAS: alias } = sidecar ? namedVariables(sidecar) : {};
   const agent = given ?? pod.metadata?.annotations?.[POD_KEYS.agent.key] ?? agentNamesOf(pod, 'stable').agent;
   return { agent, owner: workloadOf(pod), ...(alias !== undefined && { alias }) };

@@ -13,7 +13,7 @@ const CONNECT_MS = 30_000;
 /** The time that a node has to mount a pod's volumes and pull the sidecar's image. */
 const PREPARE_MS = 300_000;
 
-/** A period by the clock of a node, in milliseconds since 1970. */
+/** A time interval on the node's clock, in Unix milliseconds. */
 export type StartupPeriod = { readonly startMs: number; readonly durationMs: number };
 
 /** The period in which the pod's sidecar may still be starting. Returns undefined if it has failed or was restarted. */

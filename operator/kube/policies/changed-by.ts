@@ -3,10 +3,10 @@
 
 import { createHmac } from 'node:crypto';
 
-/** The annotation. */
+/** The annotation key. */
 export const CHANGED_BY = 'flyball.dev/changed-by';
 
-/** `id` of the policy, and the generation that the change makes. */
+/** The policy id and the generation that results from the change. */
 export type PolicyGeneration = { readonly id: string; readonly generation: number };
 
 export function toChangedBy(user: string, { id, generation }: PolicyGeneration, secret: string): string {
@@ -16,7 +16,10 @@ export function toChangedBy(user: string, { id, generation }: PolicyGeneration, 
   return `${user} (generation ${generation}, ${mark.slice(0, 32)})`;
 }
 
-/** The verified author. Undefined if the annotation is about another change, or was not written by the webhook. */
+/**
+ * Returns the verified author, or undefined if the annotation is about another change, or was not written by the
+ * webhook.
+ */
 export function readChangedBy(
   annotation: unknown,
   change: PolicyGeneration,

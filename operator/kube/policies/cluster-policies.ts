@@ -8,7 +8,7 @@ import { ResourceWatcher } from '../api/resource-watcher.ts';
 import type { Deletions } from './deletions.ts';
 import { POLICY_PLURALS, type PolicyResource, readPolicyResource } from './policy-resource.ts';
 
-/** Watches from construction until `close`. */
+/** Starts watching when constructed, and stops on `close`. */
 export class ClusterPolicies implements PolicySource {
   readonly #deletions: Pick<Deletions, 'authors'>;
   readonly #watchers: readonly ResourceWatcher<PolicyResource>[];
@@ -56,7 +56,7 @@ export class ClusterPolicies implements PolicySource {
     return this.#watchers.map(({ version }) => version).join(' ');
   }
 
-  /** Every policy that there is, valid or not. */
+  /** All policies, including invalid ones. */
   get resources(): readonly PolicyResource[] {
     return this.#watchers.flatMap(({ items }) => [...items.values()]);
   }

@@ -15,7 +15,7 @@ export class Deletions {
     this.#store = store;
   }
 
-  /** Records that `by` is about to delete the policy with this id. Rejects with the Problems of the store. */
+  /** Records that `by` is about to delete the policy with this id. Rejects if the store operation fails. */
   async note(policy: string, by: string, wallMs: number): Promise<void> {
     const { entries } = await this.#store.read(PREFIX);
     const old = entries.filter(({ value }) => wallMs - Number(value.slice(0, value.indexOf(' '))) > KEPT_MS);
@@ -26,7 +26,7 @@ export class Deletions {
     await this.#store.write([], [...changes, { kind: 'put', key, value: `${wallMs} ${by}` }]);
   }
 
-  /** The author of each deletion, by policy id. Rejects with the Problems of the store. */
+  /** The author of each deletion, by policy id. Rejects if the store operation fails. */
   async authors(): Promise<ReadonlyMap<string, string>> {
     const { entries } = await this.#store.read(PREFIX);
     return new Map(

@@ -24,7 +24,7 @@ export type PolicyResource = {
   readonly status: Resource;
 };
 
-/** Names of the kinds in paths. */
+/** The plural resource name of each kind, for API paths. */
 export const POLICY_PLURALS: Readonly<Record<PolicyKind, string>> = {
   RateLimitPolicy: 'ratelimitpolicies',
   ClusterRateLimitPolicy: 'clusterratelimitpolicies',

@@ -5,7 +5,7 @@
 
 import type { Resource } from '../api/resource.ts';
 
-/** The pause between two rounds, and the most writes of one round: 120 a minute. */
+/** The interval between rounds and the maximum writes per round, which gives 120 writes per minute. */
 export const ROUND_MS = 5_000;
 export const WRITES_PER_ROUND = 10;
 
@@ -14,16 +14,19 @@ export const CONFIRM_EVERY_MS = 20_000;
 
 const FRESH_MS = 60_000;
 
-/** Half of the writes always go to the longest wait, which makes 60 a minute. The rest is slack for slow rounds. */
+/**
+ * Half of the writes (60 per minute) always go to the policies that have waited longest. The difference is headroom for
+ * slow rounds.
+ */
 const TURNS_PER_MINUTE = 50;
 
-/** In milliseconds since 1970; 0 if the status was never confirmed. */
+/** Returns the last confirmation time in Unix milliseconds, or 0 if the status was never confirmed. */
 export function confirmedMsOf({ lastConfirmedTime }: Resource): number {
   return Date.parse(String(lastConfirmedTime)) || 0;
 }
 
 /**
- * Those of all policies whose confirmation is overdue, the oldest first. That is all of them if none was confirmed
+ * Returns the policies whose confirmation is overdue, the oldest first. That is all of them if none was confirmed
  * within a minute, and otherwise those that missed their turn. Policies that were never confirmed are omitted, because
  * earlier versions confirm nothing.
  */

@@ -1,4 +1,4 @@
-// The condition `Enforced` of a policy whose budgets cannot be drawn from the hub.
+// The `Enforced` condition of a policy whose budgets cannot be leased from the hub.
 
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
@@ -6,7 +6,7 @@ import type { Policy } from '../../../core/policy/policy.ts';
 /** The cluster's link to its hub. */
 export type HubView = {
   readonly url: string;
-  /** The cause, for each shard that cannot draw. */
+  /** The cause of the failure, for each shard that cannot lease from the hub. */
   readonly problems: ReadonlyMap<number, string>;
 };
 

@@ -1,12 +1,12 @@
-// Selects the pods in which a policy must be enforced. A selector may also match pods that are not agents. That is no
-// error, and users should not be asked to restart those.
+// Selects the pods in which a policy must be enforced. A selector may also match pods that are not agents. That is not
+// an error, and users should not be asked to restart those.
 
 import type { Policy } from '../../../core/policy/policy.ts';
 import { holdsFor, type LabelSet, type Selector } from '../../../core/policy/value/selector.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
 import type { AgentPod } from '../pods/agent-pod.ts';
 
-/** Both by namespace. */
+/** Both maps are keyed by namespace. */
 export type SelectablePods<Pod extends AgentPod> = {
   readonly pods: ReadonlyMap<string, readonly Pod[]>;
   readonly namespaceLabels: ReadonlyMap<string, LabelSet>;
@@ -17,7 +17,7 @@ export type PodSelection<Pod extends AgentPod> = {
   readonly pods: readonly Pod[];
   /** Pods that match the selectors, have no sidecar, and would get none from a restart. */
   readonly leftOut: readonly Pod[];
-  /** Those of `leftOut` that opted out, themselves or by their namespace. Databases are omitted. */
+  /** The pods in `leftOut` that opted out, directly or through their namespace. Databases are omitted. */
   readonly optedOut: readonly Pod[];
   /** Namespaces in which no pod has a sidecar, although a pod that matches may be an agent. */
   readonly bareNamespaces: readonly string[];
@@ -27,7 +27,7 @@ export type PodSelection<Pod extends AgentPod> = {
  * A pod without a sidecar needs one, unless it `isExempt`, if any of these holds:
  * - The policy selects it by a label.
  * - The pod or its namespace requests a sidecar.
- * - It has a variable of a provider.
+ * - It sets a provider's environment variable.
  * - The policy names its namespace, and no pod there has a sidecar.
  */
 export function selectPods<Pod extends AgentPod>(
@@ -59,8 +59,8 @@ export function selectPods<Pod extends AgentPod>(
 }
 
 /**
- * True for a pod without a sidecar that has a variable of a provider. If it opts out, it breaks the policies that select
- * it: only their authors may exempt an agent, by a selector.
+ * Whether a pod without a sidecar sets a provider's environment variable. If such a pod opts out, the policies that
+ * select it are not enforced: only a policy's author may exempt an agent, using a selector.
  */
 export function isAgent({ role }: AgentPod): boolean {
   return role === 'agent' || role === 'opted-out-agent';

@@ -16,7 +16,7 @@ import { isAgent, type PodSelection, type SelectablePods, selectPods } from './p
 import type { FoundWarnings } from './policy-warnings.ts';
 import { findMisselected, type LabelLag, lacksLabels } from './sidecar-labels.ts';
 
-/** A pod that runs. */
+/** A running pod. */
 export type RunningPod = AgentPod & {
   /** Revision of the policies that its sidecar enforces; 0 for none. */
   readonly enforced: number;
@@ -26,11 +26,11 @@ export type RunningPod = AgentPod & {
   readonly isStarting?: boolean;
   /** Set if the pod is known to bypass its sidecar. */
   readonly past?: Sighting | undefined;
-  /** Set if its sidecar may select policies by other labels than the pod has. */
+  /** Set if the sidecar's labels may differ from the pod's current labels. */
   readonly labelLag?: LabelLag | undefined;
 };
 
-/** What is known of the cluster. */
+/** The observed state of the cluster. */
 export type ClusterView = SelectablePods<RunningPod> & {
   readonly policies: readonly PolicyResource[];
   /** Shards that have had no owner for a while. */
@@ -63,15 +63,15 @@ export type PolicyStatus = {
   readonly conditions: readonly StatusCondition[];
 };
 
-/** The most characters of a message. The API server accepts 32 KiB, and pods supply part of the text. */
+/** The maximum length of a message. The API server accepts 32 KiB, and pods supply part of the text. */
 const MAX_MESSAGE = 8_192;
 
-/** The most names listed in a message. */
+/** The maximum number of names listed in a message. */
 const MAX_NAMED = 3;
 
 const NO_PODS: PodSelection<RunningPod> = { pods: [], leftOut: [], optedOut: [], bareNamespaces: [] };
 
-/** The status of a policy as it should be now. */
+/** Computes the desired status of a policy. */
 export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wallMs: number): PolicyStatus {
   const { parsed, generation } = resource;
   const revision = parsed.kind === 'valid' ? toRevision(resource, view) : undefined;
@@ -139,7 +139,7 @@ function toAccepted({ parsed }: PolicyResource): Verdict {
   };
 }
 
-/** The condition `Warning`, which exists only while a part of the policy has no effect. It does not affect `Ready`. */
+/** The `Warning` condition, which exists only while a part of the policy has no effect. It does not affect `Ready`. */
 function toWarning({ names, expired }: FoundWarnings): Verdict | undefined {
   if (names.length + expired.length === 0) return undefined;
   const reason = names.length > 0 ? 'UnmatchedName' : 'Expired';
@@ -197,7 +197,7 @@ function toEnforced(
     : { status: 'True', reason: 'Enforced', message: `${enforcing}${toRemarks(rest)}` };
 }
 
-/** The condition `Enforced` if sidecars need an upgrade to obey the policy; undefined if none does. */
+/** The `Enforced` condition if sidecars need an upgrade to obey the policy; undefined if none does. */
 function toOutdatedVerdict(
   policy: Policy,
   late: readonly RunningPod[],
@@ -224,7 +224,7 @@ function countPods({ pods, optedOut }: PodSelection<AgentPod>): number {
   return pods.length + optedOut.filter(isAgent).length;
 }
 
-/** The condition `Enforced` if pods that must obey the policy have no sidecar; undefined if all have one. */
+/** The `Enforced` condition if pods that must obey the policy have no sidecar; undefined if all have one. */
 function toSidecarVerdict(selection: PodSelection<AgentPod>, view: ClusterView): Verdict | undefined {
   const bare = selection.pods.filter(({ isInjected }) => !isInjected);
   const agents = selection.optedOut.filter(isAgent);

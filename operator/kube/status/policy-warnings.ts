@@ -12,10 +12,10 @@ import { ADMISSION_WAIT_MS } from '../api/api-client.ts';
 import { type AgentPod, byNamespace } from '../pods/agent-pod.ts';
 import type { ClusterWatch } from '../pods/cluster-watch.ts';
 
-/** Sentences about one policy. */
+/** The warning messages for one policy. */
 export type FoundWarnings = { readonly names: readonly string[]; readonly expired: readonly string[] };
 
-/** The least time between two reads of the usage history. */
+/** The minimum interval between two reads of the usage history. */
 const READ_EVERY_MS = 60_000;
 
 type Cluster = Pick<ClusterWatch, 'isSynced' | 'namespaceLabels' | 'pods' | 'version'>;
@@ -44,14 +44,14 @@ export class PolicyWarnings {
     return `${this.#reads} ${Math.floor(this.#clock.nowMs() / READ_EVERY_MS)}`;
   }
 
-  /** The warnings by what is known now. Names are not checked before the pods have been listed. */
+  /** Returns the warnings based on cached data. Names are not checked before the pods have been listed. */
   find(policy: Policy): FoundWarnings {
     const names = this.#cluster.isSynced ? warnAboutNames(policy, () => this.#knownTo(policy)) : [];
     if (names.length > 0) this.#readIfDue();
     return { names, expired: warnAboutExpired(policy, this.#clock.wallMs()) };
   }
 
-  /** Like `find`, but waits briefly for the usage history if that may know a name. Never rejects. */
+  /** Like `find`, but waits briefly for the usage history if it might contain an unmatched name. Never rejects. */
   async findAtAdmission(policy: Policy): Promise<string[]> {
     if (this.find(policy).names.length > 0 && this.#reading !== undefined)
       await within(ADMISSION_WAIT_MS, this.#reading.ended);
@@ -68,13 +68,13 @@ export class PolicyWarnings {
         this.#used = rows;
         this.#reads += 1;
       },
-      // The last rows stay. The replica itself reports an unavailable etcd.
+      // Keep the previous rows. The replica itself reports an unavailable etcd.
       () => undefined,
     );
     this.#reading = { startedMs, ended };
   }
 
-  /** Only what the policy selects, so that a warning tells its author nothing about other namespaces. */
+  /** Includes only the agents that the policy selects, so that warnings leak nothing about other namespaces. */
   #knownTo({ namespace, namespaceSelector, selector }: Policy): KnownNames {
     const namespaces = new Map(
       [...this.#cluster.namespaceLabels].filter(
@@ -84,7 +84,7 @@ export class PolicyWarnings {
     const pods = [...namespaces.keys()].flatMap((name) => this.#agentPodsIn(name));
     const selected = pods.filter(({ labels }) => holdsFor(selector, labels));
     const used = this.#used.filter((row) => namespaces.has(row.namespace ?? ''));
-    // The history has no labels, so it speaks only for agents that have no pod now.
+    // The history has no labels, so it is used only for agents that have no pod now.
     const withPods = new Set(pods.flatMap(agentNamesOf));
     const withoutPods = namesIn(used, 'agent').filter((agent) => !withPods.has(agent));
     return {

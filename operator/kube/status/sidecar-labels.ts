@@ -1,5 +1,5 @@
 // The labels by which the sidecar of each pod selects policies. They can differ from those of the pod: for a moment
-// after a change, and permanently in a sidecar that is too old to follow labels.
+// after a change, and permanently in a sidecar that is too old to receive label updates.
 
 import { type Selectable, selects } from '../../../core/policy/plan.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
@@ -9,11 +9,11 @@ import type { RegisteredSidecar } from '../../sidecars/register-layout.ts';
 import type { AgentPod } from '../pods/agent-pod.ts';
 import type { SelectablePods } from './pod-selection.ts';
 
-/** The labels of a sidecar that is not known to have those of its pod. */
+/** The label state of a sidecar that may be out of sync with its pod. */
 export type LabelLag =
-  /** It follows labels. `labels` is undefined if it is not known which ones it has. */
+  /** The sidecar receives label updates. `labels` is undefined if its current labels are unknown. */
   | { readonly kind: 'pending'; readonly labels: Selectable | undefined }
-  /** It does not follow labels, and keeps those of its injection. */
+  /** The sidecar does not receive label updates and keeps the labels from injection time. */
   | { readonly kind: 'fixed'; readonly labels: Selectable };
 
 type LaggingPod = AgentPod & { readonly labelLag?: LabelLag | undefined };
@@ -27,10 +27,10 @@ type Confirmed = Selectable & { readonly digest: string };
  * one label leaves the status of unrelated policies alone.
  */
 export class SidecarLabels {
-  /** By uid of the pod. */
+  /** Keyed by pod UID. */
   #confirmed: ReadonlyMap<string, Confirmed> = new Map();
 
-  /** The lag of each pod that has one, by uid. A pod whose sidecar is not registered has none. */
+  /** Returns the label state of each out-of-sync sidecar, keyed by pod UID. Unregistered sidecars are skipped. */
   findLags(
     sidecars: readonly Reporter[],
     pods: Iterable<AgentPod>,
@@ -56,7 +56,7 @@ export class SidecarLabels {
   }
 }
 
-/** The labels that have this digest: the live ones, the last confirmed ones, or none that are known. */
+/** Resolves a digest to the current or last confirmed labels, if either matches. */
 function resolve(
   digest: string | undefined,
   live: Selectable,
@@ -73,7 +73,7 @@ function isSame(known: Selectable | undefined, live: Selectable): boolean {
   return known?.labels === live.labels && known.namespaceLabels === live.namespaceLabels;
 }
 
-/** Several replicas list a sidecar. A dead one has an old report, and one of an earlier version has none. */
+/** Several replicas list a sidecar. A dead one has an old report, and one from an older version has none. */
 function newestByPod(sidecars: readonly Reporter[]): ReadonlyMap<string, Reporter> {
   const rankOf = (sidecar: Reporter | undefined): number =>
     sidecar?.appliedLabels?.changedAtMs ?? (sidecar?.followsLabels === true ? 0 : -1);
@@ -90,7 +90,7 @@ function liveLabelsOf(
   return { labels, namespaceLabels: namespaces.get(namespace) ?? { [NAMESPACE_NAME_LABEL]: namespace } };
 }
 
-/** The lag of a sidecar that does not follow labels. */
+/** The lag of a sidecar that does not receive label updates. */
 export function toFixedLag({ injectedLabels = { labels: {}, namespaceLabels: {} } }: AgentPod): LabelLag {
   return { kind: 'fixed', labels: injectedLabels };
 }
@@ -104,8 +104,8 @@ export function lacksLabels(policy: Policy, { labelLag }: LaggingPod): boolean {
 }
 
 /**
- * The pods whose sidecar cannot follow labels, and therefore lacks the policy although it selects the pod, or keeps it
- * although it does not.
+ * Returns the pods whose sidecar cannot receive label updates, and therefore either lacks a policy that selects the pod
+ * or enforces one that no longer does.
  */
 export function findMisselected<Pod extends LaggingPod>(
   policy: Policy,

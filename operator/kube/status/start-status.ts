@@ -27,7 +27,7 @@ import { StatusWriter, type StatusWriterOptions } from './status-writer.ts';
 
 const CLOSE_GRACE_MS = 5_000;
 
-/** How often a replica compares its hub outage with what it has shared. */
+/** How often a replica syncs its hub outage state with the other replicas. */
 const OUTAGE_SHARE_MS = 2_000;
 
 type StatusParts = Omit<ClusterViewerOptions, 'state' | 'hub'> &
@@ -105,7 +105,8 @@ export class ClusterViewer {
   }
 
   /**
-   * The same object while nothing has changed. Undefined if this replica is not the publisher, or is not synced yet.
+   * The cluster view, memoized until something changes. Undefined if this replica is not the publisher, or is not
+   * synced yet.
    */
   get view(): ClusterView | undefined {
     const { policies, watch, warnings, state } = this.#options;
@@ -130,7 +131,7 @@ export class ClusterViewer {
     return this.#last.view;
   }
 
-  /** As `view`, but undefined while changes may be missing from it: a watch is broken, or etcd is unavailable. */
+  /** Like `view`, but undefined while changes may be missing from it: a watch is broken, or etcd is unavailable. */
   get currentView(): ClusterView | undefined {
     const { policies, watch, state } = this.#options;
     return policies.isWatching && watch.isWatching && state().isMember ? this.view : undefined;

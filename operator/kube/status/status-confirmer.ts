@@ -18,30 +18,33 @@ import { type ClusterView, toPolicyStatus, toStatusTime } from './policy-status.
 export type StatusConfirmerOptions = {
   readonly client: Pick<ApiClient, 'apply'>;
   readonly clock: Clock;
-  /** The fullest limit of each policy, from all replicas. */
+  /** The most utilized limit of each policy, across all replicas. */
   readonly fullest: Pick<LimitExchange, 'read'>;
-  /** As `ClusterViewer.currentView`. */
+  /** See `ClusterViewer.currentView`. */
   view(): ClusterView | undefined;
 };
 
 /**
- * With a manager of their own, these fields and the rest of the status leave each other alone. And an older CRD, which
- * rejects them, still gets the rest.
+ * A separate field manager keeps these fields and the rest of the status from overwriting each other. It also lets the
+ * rest be written when an older CRD rejects these fields.
  */
 const FIELD_MANAGER = 'flyball-confirmation';
 
-/** A policy whose use has changed by this many percentage points need not wait for its turn. */
+/** A policy whose usage has changed by this many percentage points need not wait for its turn. */
 const URGENT_POINTS = 10;
 
-/** The longest reuse of what the replicas reported. Each report reads every key. */
+/** How long usage reported by the replicas is cached. Each report scans every key. */
 const USAGE_MS = 9_000;
 
-/** By `policyLabel`. */
+/** Keyed by `policyLabel`. */
 type FullestLimits = ReadonlyMap<string, { readonly name: string; readonly usedPercent: number }>;
 
 export class StatusConfirmer {
   readonly #options: StatusConfirmerOptions;
-  /** When each policy last had its turn, by uid. A rejected write counts too, or it would take every turn. */
+  /**
+   * When each policy was last processed, by UID. Rejected writes count too, so that one policy cannot starve the
+   * others.
+   */
   readonly #turnsMs = new Map<string, number>();
   #usage: { readonly limits: FullestLimits; readonly atMs: number } | undefined;
 
@@ -53,7 +56,7 @@ export class StatusConfirmer {
   async confirm(): Promise<void> {
     if (this.#findDue(this.#options.view()).length === 0) return;
     const limits = await this.#readUsage();
-    // The view may have changed meanwhile. Nothing waits between here and the writes.
+    // The view may have changed meanwhile. There is no await between here and the writes.
     const view = this.#options.view();
     if (view === undefined) return;
     const wallMs = this.#options.clock.wallMs();
@@ -66,7 +69,10 @@ export class StatusConfirmer {
       if (result.status === 'rejected') throw result.reason;
   }
 
-  /** The longest wait first. A new publisher knows no turns, and goes by the times of its predecessor. */
+  /**
+   * Returns the due policies, longest-waiting first. A new publisher has no history, so it uses the timestamps that its
+   * predecessor wrote.
+   */
   #findDue(view: ClusterView | undefined): readonly PolicyResource[] {
     if (view === undefined) return [];
     const uids = new Set(view.policies.map(({ uid }) => uid));
@@ -79,7 +85,9 @@ export class StatusConfirmer {
       .sort((a, b) => waitOf(b) - waitOf(a) || confirmedMsOf(a.status) - confirmedMsOf(b.status));
   }
 
-  /** Empty if the replicas cannot be asked. A full etcd must not keep statuses from being confirmed. */
+  /**
+   * Returns an empty map if the replicas cannot be queried. A full etcd must not keep statuses from being confirmed.
+   */
   async #readUsage(): Promise<FullestLimits> {
     const { clock, fullest } = this.#options;
     if (this.#usage === undefined || clock.nowMs() - this.#usage.atMs >= USAGE_MS) {
@@ -107,7 +115,7 @@ export class StatusConfirmer {
   }
 }
 
-/** The policies of one round. Up to half of them may skip the queue, because their use has changed. */
+/** Selects the policies for one round. Up to half of them may skip the queue, because their usage has changed. */
 function choose(
   due: readonly PolicyResource[],
   limits: FullestLimits,
@@ -119,7 +127,7 @@ function choose(
   };
   const urgent = due.filter(isUrgent).slice(0, WRITES_PER_ROUND / 2);
   const chosen: PolicyResource[] = [];
-  // No more are checked than needed, because a check reads all pods of the policy.
+  // Check only as many policies as needed, because each check reads all of a policy's pods.
   for (const policy of new Set([...urgent, ...due]))
     if (chosen.length < WRITES_PER_ROUND && canConfirm(policy)) chosen.push(policy);
   return chosen;

@@ -19,7 +19,7 @@ export type StatusWriterOptions = {
   readonly events: Pick<Events, 'record'>;
   readonly clock: Clock;
   readonly log: Log;
-  /** As `ClusterViewer.view`. */
+  /** See `ClusterViewer.view`. */
   view(): ClusterView | undefined;
 };
 
@@ -29,7 +29,7 @@ const RECONCILE_MS = 500;
 /** The retry interval after an API server failure. */
 const RETRY_MS = 5_000;
 
-/** The most concurrent writes. */
+/** The maximum number of concurrent writes. */
 const MAX_WRITES = 10;
 
 /**
@@ -110,7 +110,7 @@ export class StatusWriter {
     for (const uid of this.#written.keys()) if (!uids.has(uid)) this.#written.delete(uid);
   }
 
-  /** Empty if the policy's status is correct. */
+  /** Returns the required update, or an empty list if the status is already correct. */
   #planUpdate(policy: PolicyResource, view: ClusterView): readonly StatusUpdate[] {
     const last = this.#written.get(policy.uid);
     const isUninstalled = conditionOf(policy.status, 'Enforced').reason === UNINSTALLED;
@@ -137,7 +137,7 @@ export class StatusWriter {
     this.#written.set(policy.uid, { status, text, atMs: this.#options.clock.nowMs() });
   }
 
-  /** Records an event when the reason of the condition `Enforced` changes. */
+  /** Records an event when the reason of the `Enforced` condition changes. */
   #recordEvent(
     { kind, namespace = '', name, uid }: PolicyResource,
     before: Resource,

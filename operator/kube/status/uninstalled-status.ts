@@ -2,7 +2,7 @@
 
 import { type StatusCondition, toStatusTime } from './policy-status.ts';
 
-/** The reason of all its conditions. */
+/** The reason set on every condition of that status. */
 export const UNINSTALLED = 'Uninstalled';
 
 const MESSAGE = 'Flyball was uninstalled: only sidecars that still run enforce what they last received';

@@ -5,7 +5,7 @@ import { conditionOf } from '../api/resource.ts';
 import type { OperatorMetrics } from '../metrics.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
 
-/** Uses the condition `Ready`, because `Enforced` is also false in mode Shadow. */
+/** Uses the `Ready` condition, because `Enforced` is also false in mode Shadow. */
 export function observeUnreadyPolicies(
   metrics: Pick<OperatorMetrics, 'unreadyPolicies'>,
   policies: { readonly resources: readonly Pick<PolicyResource, 'namespace' | 'name' | 'status'>[] },

@@ -8,7 +8,7 @@ import { readCertificates, readCredential } from '../../../lib/wire/channel.ts';
 import { hostOf } from '../../settings/control-addresses.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
 
-/** What a stream is opened with. */
+/** The credentials used to open a stream. */
 export type StreamAccess = {
   readonly credentials: ChannelCredentials;
   readonly metadata: Metadata;

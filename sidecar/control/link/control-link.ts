@@ -43,7 +43,7 @@ export type ControlListener = {
 };
 
 export type ControlLinkOptions = {
-  /** Each is HOST:PORT. */
+  /** Replica addresses, as HOST:PORT. */
   readonly addresses: readonly string[];
   /** The credentials for a stream to this address. Rejects with a Problem if no stream may be opened. */
   readonly access: (address: string) => Promise<StreamAccess>;

@@ -1,5 +1,5 @@
 // Proves that every earlier sidecar of the same name is dead. The sidecar holds an abstract socket (unix(7)). Linux
-// gives that to only one process per machine or pod, and frees it when the process dies.
+// grants it to only one process per machine or pod, and frees it when the process dies.
 
 import { hash } from 'node:crypto';
 import { appendFile, readFile, readlink, stat, writeFile } from 'node:fs/promises';

@@ -9,12 +9,12 @@ import { type ControlMessage, type Hello, ReplicaStream } from './replica-stream
 /**
  * What happens to a link after its replica's welcome.
  * - `taken`: the link is used.
- * - `spare`: another link leads to the same replica, so this one rests until `connect` is called again.
+ * - `spare`: another link leads to the same replica, so this one stays idle until `connect` is called again.
  * - `foreign`: the replica uses another registry, so its messages are ignored.
  */
 export type LinkVerdict = 'taken' | 'spare' | 'foreign';
 
-/** What the links of a sidecar share. */
+/** State shared by all links of a sidecar. */
 export type LinkContext = {
   readonly clock: Clock;
   readonly access: (address: string) => Promise<StreamAccess>;
@@ -48,7 +48,9 @@ const FOREIGN_FAILURES = 10;
 
 const FIRST_MS = 1_000;
 
-/** The longest backoff. It is shorter for a replica that was connected before, so that its sidecars return soon. */
+/**
+ * The maximum backoff. It is shorter for a replica that was connected before, so that its sidecars reconnect quickly.
+ */
 const LONGEST_MS = { known: 5_000, unknown: 15_000 };
 
 /** Tries to keep one stream open. */
@@ -61,28 +63,28 @@ export class ReplicaLink {
   /** True once a stream to this address has lasted STEADY_MS. */
   #isKnown = false;
 
-  /** Rests until `connect`. */
+  /** The link is idle until `connect` is called. */
   constructor(address: string, context: LinkContext) {
     this.address = address;
     this.#context = context;
   }
 
-  /** Undefined while disconnected. */
+  /** The current connection; undefined while disconnected. */
   get connection(): ReplicaConnection | undefined {
     return this.#state.kind === 'connected' ? this.#state : undefined;
   }
 
-  /** Is the replica known to use another registry? */
+  /** Whether the replica is known to use another registry. */
   get isForeign(): boolean {
     return this.#state.kind === 'waiting' && this.#state.isForeign;
   }
 
-  /** The replica's name if this link rests because another one leads to it. Otherwise undefined. */
+  /** The replica's name if this link is idle because another one leads to it. Otherwise undefined. */
   get spareFor(): string | undefined {
     return this.#state.kind === 'resting' ? this.#state.replica : undefined;
   }
 
-  /** Connects after the delay, and reconnects from then on. Call it only while the link rests. */
+  /** Connects after the delay, and reconnects from then on. Call it only while the link is idle. */
   connect(delayMs: number): void {
     this.#wait(delayMs, false);
   }
@@ -96,7 +98,7 @@ export class ReplicaLink {
     this.#wait(delayMs, false);
   }
 
-  /** Closes the stream once the replica has received what was sent, and rests. Never rejects. */
+  /** Closes the stream once the replica has received what was sent, and leaves the link idle. Never rejects. */
   close(): Promise<void> {
     return this.#rest(undefined);
   }

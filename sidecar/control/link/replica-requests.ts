@@ -7,14 +7,14 @@ export type ReplicaRequestsOptions<Operation> = {
   /** The streams to the replicas that serve these requests. */
   streams(): readonly ReplicaStream[];
   send(stream: ReplicaStream, number: number, operation: Operation): void;
-  /** The messages for a request that no replica could take, and for one that got no reply. */
+  /** Error messages for when no replica is available, and when a request gets no reply. */
   readonly noReplica: string;
   readonly noReply: string;
 };
 
 type Request<Operation, Reply> = { readonly operation: Operation; settle(reply: Reply | Problem): void };
 
-/** The most requests in flight. Few enough to leave room in the stream for reports about shared limits. */
+/** Maximum requests in flight. Kept low to leave stream capacity for shared limit reports. */
 const MAX_SENT = 8;
 const MAX_WAITING = 4_096;
 
@@ -23,7 +23,7 @@ const TIMEOUT_MS = 5_000;
 
 export class ReplicaRequests<Operation, Reply> {
   readonly #options: ReplicaRequestsOptions<Operation>;
-  /** Both maps are by request number, oldest first. */
+  /** Both maps are keyed by request number, oldest first. */
   readonly #waiting = new Map<number, Request<Operation, Reply>>();
   readonly #sent = new Map<number, Request<Operation, Reply> & { readonly stream: ReplicaStream }>();
   #number = 0;

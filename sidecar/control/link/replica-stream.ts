@@ -29,7 +29,7 @@ export type ReplicaStreamListener = {
   received(message: ControlMessage): void;
   /** Called when the stream is writable again: see `isFull`. */
   drained(): void;
-  /** Called once, last. */
+  /** Called exactly once, as the final event. */
   ended(problem: Problem): void;
 };
 
@@ -145,7 +145,7 @@ export class ReplicaStream {
   }
 }
 
-/** Node's error for a server that answers, but not in HTTP/2. */
+/** Node's error for a server that responds, but not in HTTP/2. */
 const NOT_HTTP2 = 'Protocol error';
 
 const WRONG_PORT =

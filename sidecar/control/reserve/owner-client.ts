@@ -84,7 +84,7 @@ export class OwnerClient implements SharedLimits {
     return rules.filter((rule) => rule.shared && this.#clientOf(shardOf(rule)).isLost(nowMs));
   }
 
-  /** The shards whose owners get reports from this process. */
+  /** The shards whose owners receive reports from this process. */
   get shards(): readonly number[] {
     return [...this.#shardClients.keys()];
   }
@@ -181,7 +181,7 @@ export class OwnerClient implements SharedLimits {
 
   #checkTimeouts(dueMs: number): void {
     const nowMs = this.#options.clock.nowMs();
-    // After a freeze of this process, first let it read the replies that have arrived.
+    // After a process freeze, read pending replies before checking for timeouts.
     if (nowMs < dueMs + STANDSTILL_MS) for (const call of this.#waiting) call.checkTimeouts(nowMs);
     this.#checker = undefined;
     if (this.#waiting.size > 0) this.#checkLater();

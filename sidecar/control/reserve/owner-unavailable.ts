@@ -14,7 +14,7 @@ import type { LimitRule } from '../../../core/policy/plan.ts';
  * - `unshared`: this process enforces the whole limit by itself.
  * - `refused`: the calls are denied.
  *
- * `shares` are those of the rule's shard.
+ * `shares` are the shares in the rule's shard.
  */
 export function effectWithoutOwner(
   rule: LimitRule,
@@ -25,7 +25,7 @@ export function effectWithoutOwner(
 }
 
 /**
- * May this process enforce the whole limit by itself while the owner is unavailable? A limit in Shadow denies nothing.
+ * Whether this process may enforce the full limit locally while the owner is unavailable. A Shadow limit never denies.
  */
 export function mayEnforceAlone({ failureMode, shadow }: LimitRule): boolean {
   return failureMode === 'Open' || shadow;

@@ -1,5 +1,5 @@
-// One call that reserves shared limits. Its requests go to several owners at once. If one denies the call, the grants
-// of the others are returned.
+// One call that reserves shared limits. Its requests go to several owners concurrently. If one denies the call, the
+// grants of the others are released.
 
 import type { CostVector } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
@@ -39,7 +39,7 @@ type ShardRequest = ShardRules & {
   /** `alone`: the owner is unavailable. This process decides from its shares or, if allowed, from the whole limit. */
   state: 'pending' | 'granted' | 'alone';
   grantedMs: number;
-  /** The denial that Shadow rules would have caused instead of the last grant. */
+  /** The denial that Shadow rules would have caused for the last granted request. */
   shadow?: Denial | undefined;
 };
 
@@ -162,7 +162,8 @@ export class ReservingCall implements SharedGrant {
     this.#heldMs = Math.max(this.#heldMs, answer.heldMs);
     if (answer.kind === 'refused') {
       const isShadow = part.rules.every(({ shadow }) => shadow);
-      // With no limit named, this sidecar is outdated. Enforcing a removed limit locally would bypass the current ones.
+      // If the denial names no limit, this sidecar is outdated. Enforcing a removed limit locally would bypass the
+      // current ones.
       if (answer.reason === 'OWNER_MISSING' && (isShadow || answer.shorts.length === 0))
         this.#continueWithout(part, isShadow);
       else this.#deny('refused', toWholeDenial(answer, part.rules));
@@ -215,7 +216,7 @@ export class ReservingCall implements SharedGrant {
     this.#options.answered({ kind: 'denied', heldMs: this.#heldMs, denial });
   }
 
-  /** Ends a call that will not be sent. Returns its grants and cancels its open requests. */
+  /** Ends a call that will not be sent. Releases its grants and cancels its open requests. */
   #end(outcome: ReserveOutcome): void {
     this.#isOver = true;
     const { ended } = this.#options;

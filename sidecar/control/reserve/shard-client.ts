@@ -16,7 +16,7 @@ const OWNER_TIMEOUT_MS = 2_000;
 /** The stream to an owner. */
 type OwnerStream = Pick<ReplicaStream, 'isFull' | 'send'>;
 
-/** Times are whole monotonic milliseconds. */
+/** The client for one shard. Times are whole milliseconds on the monotonic clock. */
 export class ShardClient {
   readonly #client: ReserveClient;
   /** This sidecar's shares in the shard; undefined if it uses no shares. */
@@ -24,9 +24,9 @@ export class ShardClient {
   readonly #notify: () => void;
   readonly #waiting = new Map<number, (answer: ReserveReply) => void>();
   #stream: OwnerStream | undefined;
-  /** Undefined while there is a stream to an owner. */
+  /** Since when there has been no stream to the owner; undefined while connected. */
   #missingSinceMs: number | undefined;
-  /** There is a stream, but a request on it has timed out. */
+  /** Whether a request has timed out on the current stream. */
   #hasTimedOut = false;
   #lastSeenMs = Number.NEGATIVE_INFINITY;
   #heldUntilMs = Number.NEGATIVE_INFINITY;
@@ -39,12 +39,14 @@ export class ShardClient {
     this.#missingSinceMs = nowMs;
   }
 
-  /** Is there a stream to the owner? */
+  /** Whether there is a stream to the owner. */
   get isConnected(): boolean {
     return this.#stream !== undefined;
   }
 
-  /** Is the owner unavailable: has a request timed out, or has there been no stream for longer than the timeout? */
+  /**
+   * Whether the owner is unavailable: a request has timed out, or there has been no stream for longer than the timeout.
+   */
   isLost(nowMs: number): boolean {
     return (
       this.#hasTimedOut ||
@@ -71,7 +73,7 @@ export class ShardClient {
     return this.shares.localAtMs(rule, request, nowMs);
   }
 
-  /** When `send` must be called at the latest. */
+  /** The deadline for the next `send`. */
   get nextReportMs(): number {
     return this.#stream === undefined ? Number.POSITIVE_INFINITY : this.#client.nextReportMs;
   }
@@ -136,7 +138,7 @@ export class ShardClient {
     }
   }
 
-  /** Advances the shares. Call it every `tickMs` of the tuning. */
+  /** Updates the shares. Call it at the configured `tickMs` interval. */
   tick(nowMs: number): void {
     this.shares?.tick(nowMs);
     if (this.isConnected && this.shares?.isReportDue) this.#notify();

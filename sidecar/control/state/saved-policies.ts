@@ -54,7 +54,7 @@ export class SavedPolicies {
     this.#file.keep(format(policies));
   }
 
-  /** Resolves once nothing is left to write. Never rejects. */
+  /** Resolves once all pending writes have finished. Never rejects. */
   close(): Promise<void> {
     return this.#file.close();
   }

@@ -1,11 +1,11 @@
-// The port to which hooks and proxy variables lead an agent's connections. The first bytes of each say what it is:
+// The port to which hooks and proxy variables redirect an agent's connections. Each connection is classified by its
+// first bytes:
 //
-// | first bytes                   | the connection                                                     |
-// | TLS                           | is opened, and its requests are captured                           |
-// | CONNECT to a captured host    | is accepted, and the next bytes decide again                       |
-// | gRPC's TLS, after a CONNECT   | goes to its host unread                                            |
-// | a request for a captured host | is captured, also in the form for a proxy, and in HTTP/2           |
-// | anything else                 | was meant for a proxy, and goes to `Others` with its bytes unread |
+// - TLS: it is terminated, and its requests are captured.
+// - CONNECT to a captured host: it is accepted, and the following bytes are classified again.
+// - A gRPC TLS handshake after a CONNECT: it is tunnelled to its host without inspection.
+// - A request for a captured host: it is captured, including in absolute form and over HTTP/2.
+// - Anything else was meant for a proxy, and is passed to `Others` without inspection.
 
 import { createServer, type Server, type Socket } from 'node:net';
 import type { Server as TlsServer } from 'node:tls';
@@ -23,14 +23,17 @@ import { isHelloComplete, offersOnlyHttp2 } from './client-hello.ts';
 import type { HostObserver } from './host-sighting.ts';
 import { toServerOptions } from './server-certificates.ts';
 
-/** The first bytes of a connection. `request` is set if they begin with its whole head, and `rest` follows that. */
+/**
+ * The first bytes of a connection. `request` is set if they begin with a complete request head; `rest` is the
+ * remainder.
+ */
 export type Opening = {
   readonly bytes: Buffer;
   readonly request?: RequestHead | undefined;
   readonly rest: Buffer;
 };
 
-/** Takes a paused connection that is not for a captured host. */
+/** Handles a paused connection that is not for a captured host. */
 export type Others = (socket: Socket, opening: Opening) => void;
 
 export type CapturePortOptions = {
@@ -39,7 +42,9 @@ export type CapturePortOptions = {
   readonly proxy: { accept(open: OpenSocket, requests: CapturedRequests): void };
   readonly requests: Readonly<Record<'http' | 'https', CapturedRequests>>;
   readonly others: Others;
-  /** Connects a client that speaks gRPC to `HOST:PORT`. Undefined if tunnels are governed, so that none may pass. */
+  /**
+   * Tunnels a gRPC client to `HOST:PORT`. Undefined if tunnels are governed, because none may then bypass the limits.
+   */
   readonly passGrpc: ((socket: Socket, target: string, hello: Buffer) => void) | undefined;
   /** Whether this Host header names the sidecar itself, whose port is captured if it is the agent's proxy. */
   isOwnHost(authority: string): boolean;
@@ -50,7 +55,7 @@ export type CapturePortOptions = {
 const TLS_HANDSHAKE = 0x16;
 const HTTP2_PREFACE = 'PRI * HTTP/2.0';
 
-/** Proxies take Kerberos tickets of up to 48 KiB in a header. */
+/** Proxies accept Kerberos tickets of up to 48 KiB in a header. */
 const MAX_OPENING_BYTES = 64 * 1_024;
 
 /** A client may connect long before it has anything to send. */
@@ -68,7 +73,7 @@ export class CapturePort {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   readonly #named = new Set<string>();
-  /** It has no port. Most runs never need it. */
+  /** Created lazily, since most runs never need it. It does not listen on a port. */
   #tls: TlsServer | undefined;
 
   constructor(options: CapturePortOptions) {
@@ -80,18 +85,18 @@ export class CapturePort {
     });
   }
 
-  /** Resolves to the port of 127.0.0.1; 0 picks a free one. */
+  /** Listens on 127.0.0.1 and resolves to the bound port. Pass 0 to pick a free one. */
   listen(port: number): Promise<number> {
     return listen(this.#server, '127.0.0.1', port);
   }
 
-  /** Ends every connection. Call it after the HTTP port has drained its calls. */
+  /** Closes every connection. Call it after the HTTP port has drained its calls. */
   close(): void {
     this.#server.close();
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  /** `tunnel` is the target of the CONNECT that came before. */
+  /** `tunnel` is the target of the preceding CONNECT. */
   #read(socket: Socket, early: Buffer, tunnel?: string): void {
     let bytes = early;
     const giveUp = (): void => void socket.destroy();
@@ -128,7 +133,7 @@ export class CapturePort {
     if (bytes.toString('latin1', 0, HTTP2_PREFACE.length) === HTTP2_PREFACE) return true;
     if (request === undefined) return false;
     const { hosts, isOwnHost } = this.#options;
-    // No proxy takes a bare path. If its host is unknown, the client is told so.
+    // An origin-form request is never meant for a proxy. If its host is unknown, the client gets an error.
     if (request.target.startsWith('/')) return !isOwnHost(fieldValue(request.fields, 'host') ?? '');
     const [scheme, authority] = parseProxyTarget(request.target) ?? [];
     return scheme !== undefined && hosts.find(scheme, authority ?? '') !== undefined;
@@ -185,7 +190,9 @@ function closingAfterOne(opening: Opening): Opening {
   return { ...opening, bytes: Buffer.concat([Buffer.from(closing, 'latin1'), rest]) };
 }
 
-/** Undefined while the bytes are the start of a request's head or of a TLS record, or there are none. */
+/**
+ * Parses the first bytes of a connection. Returns undefined until a complete request head or TLS record has arrived.
+ */
 function toOpening(bytes: Buffer): Opening | undefined {
   if (bytes[0] === TLS_HANDSHAKE) return isHelloComplete(bytes) ? { bytes, rest: bytes } : undefined;
   const end = bytes.indexOf('\r\n\r\n') + 4;

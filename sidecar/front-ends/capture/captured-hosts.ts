@@ -1,4 +1,4 @@
-// The hosts whose calls are captured, and the upstream that a path at each of them belongs to.
+// The hosts whose calls are captured, and the mapping from their paths to upstreams.
 //
 // Invariant: every upstream of a captured host sends to the origin that the client named, and to no other.
 
@@ -23,7 +23,7 @@ import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import type { HostSources } from '../forward-proxy/host-table.ts';
 import { type CapturedRequest, classifyRequest } from './catalog-paths.ts';
 
-/** The most hosts that are remembered. Wildcards let clients choose names. */
+/** Maximum number of cached hosts. Wildcards let clients choose arbitrary names. */
 const MAX_HOSTS = 256;
 
 const OWN_MACHINE = ['localhost', '127.0.0.1', '::1'];
@@ -31,10 +31,10 @@ const USUAL_OLLAMA = new URL('http://127.0.0.1:11434');
 
 const LOCAL_OLLAMA: ModelHost = { kind: 'built-in', site: { hosts: [], apis: OLLAMA_APIS } };
 
-/** With these, undici connects directly. Unlike the sidecar's own pool, it speaks HTTP/2. */
+/** Proxy settings that make undici connect directly. Unlike the sidecar's own pool, it speaks HTTP/2. */
 const DIRECT = { httpProxy: '', httpsProxy: '', noProxy: '*' };
 
-/** An upstream, and the rest of a path below its URL. */
+/** An upstream, and the request path relative to its URL. */
 export type UpstreamPlace = { readonly upstream: Upstream; readonly rest: string };
 
 /**
@@ -45,21 +45,21 @@ export type UncountedPlace = { readonly upstream: Upstream; readonly unknownAt?:
 
 /** One scheme, host and port. */
 export class CapturedHost {
-  /** The whole host, for what is passed on uncounted. */
+  /** An upstream for the entire host, used for requests that are forwarded without being counted. */
   readonly whole: Upstream;
   readonly hasGrpc: boolean;
-  /** The user's first, and the longest URL first. */
+  /** User-defined upstreams first, then longest URL first. */
   readonly #upstreams: readonly Upstream[];
   readonly #otherPaths: RegExp | undefined;
-  /** `whole`, with the held keys of the host's provider. */
+  /** Like `whole`, but adds the API keys that the sidecar stores for the host's provider. */
   readonly #keyedWhole: Upstream;
-  /** The catalog's providers at this host. They get only the requests that none of `#upstreams` takes. */
+  /** The catalog's providers at this host. They get only the requests that none of `#upstreams` matches. */
   readonly #catalogApis: readonly (CatalogApi & { readonly upstream: Upstream })[];
   readonly #options: HostSources['options'];
   #http2: Upstream['dispatcher'] | undefined;
 
   constructor(url: URL, served: ModelHost | undefined, { upstreams, providers, ...sources }: HostSources) {
-    // The agent's NO_PROXY has these names, whatever the user's has.
+    // The agent's NO_PROXY always includes these names, regardless of the user's setting.
     const options = OWN_MACHINE.includes(hostOf(url))
       ? { ...sources.options, proxy: undefined }
       : sources.options;
@@ -68,7 +68,7 @@ export class CapturedHost {
     const here = [...upstreams.values()]
       .filter(({ origin }) => isSameOrigin(new URL(origin), url))
       .map((upstream) => {
-        // A key that the sidecar holds is for the origin of its upstream alone.
+        // An API key stored in the sidecar may be sent only to the origin of its upstream.
         if (upstream.dispatcher instanceof KeyedDispatcher) return upstream;
         const pooled = { ...upstream, dispatcher };
         return sources.heldKeys?.attach(pooled) ?? pooled;
@@ -89,7 +89,8 @@ export class CapturedHost {
       if (provider === undefined) return [];
       // If the user has given the provider's name to another service, policies on that name must not match these calls.
       const name = providers.includes(provider) ? provider.name : url.hostname;
-      // The default upstream is in the table only to carry a held key. One that the user has named takes all its paths.
+      // The default upstream is in the table only to carry a stored API key. A user-defined upstream handles all its
+      // paths.
       const own = here.find(
         (each) =>
           each.name === name &&
@@ -116,8 +117,8 @@ export class CapturedHost {
   }
 
   /**
-   * Where a request goes. An uncounted one gets a held key only at a path that is known to call no model, such as a list
-   * of models, or the settings of Claude Code's organization.
+   * Routes a request. An uncounted request gets a stored API key only at a path that is known not to call a model, such
+   * as a list of models, or the settings of Claude Code's organization.
    */
   find(request: CapturedRequest): UpstreamPlace | UncountedPlace {
     const { method, path } = request;
@@ -148,7 +149,7 @@ export class CapturedHost {
       .map((upstream) => ({ upstream, rest: path.slice(prefixOf(upstream).length) || '/' }));
     const kindAt = ({ upstream, rest }: UpstreamPlace): string =>
       routeOf(upstream.service, method, rest).kind;
-    // Every API has files, so only a path that names batches shows which API is meant.
+    // Every API has file endpoints, so only a batch path identifies the API.
     const isOfBatch = ({ upstream, rest }: UpstreamPlace): boolean =>
       rest.includes('/batches') && batchRouteOf(upstream, method, rest) !== undefined;
     // One server may speak several APIs below one URL.
@@ -180,7 +181,7 @@ export class CapturedHost {
 }
 
 export class CapturedHosts {
-  /** Whether a host on plain HTTP is captured that clients may call through a proxy. */
+  /** Whether any captured plain HTTP host may be called through a proxy. */
   readonly hasPlainRemote: boolean;
   readonly #sources: HostSources;
   readonly #providers: GovernedHosts;
@@ -202,7 +203,7 @@ export class CapturedHosts {
     );
   }
 
-  /** The DNS names whose TLS is opened. */
+  /** The DNS names for which TLS is intercepted. */
   get names(): readonly string[] {
     return [...new Set(this.#ownKeys.flatMap((key) => secureNameOf(key) ?? []).concat(this.#atUsualPort))];
   }
@@ -213,13 +214,16 @@ export class CapturedHosts {
     this.#ownKeys = this.#ownKeys.filter((key) => !names.includes(secureNameOf(key) ?? ''));
   }
 
-  /** Each `HOST:PORT` to which connections are captured, some of them twice. An IPv6 address has no brackets. */
+  /** Each `HOST:PORT` to which connections are captured, possibly with duplicates. An IPv6 address has no brackets. */
   get addresses(): readonly string[] {
     const own = this.#ownKeys.map((key) => key.replace(/^\w+:\/\//, ''));
     return own.concat(this.#atUsualPort.map((name) => `${name}:443`));
   }
 
-  /** Undefined unless it is captured. `authority` is the Host header of a request, or the target of a CONNECT. */
+  /**
+   * Returns the host, or undefined if it is not captured. `authority` is the Host header of a request, or the target of
+   * a CONNECT.
+   */
   find(scheme: 'http' | 'https', authority: string): CapturedHost | undefined {
     const given = `${scheme}://${authority}`;
     const known = this.#hosts.get(given);
@@ -242,8 +246,8 @@ export class CapturedHosts {
 }
 
 /**
- * Whether the provider itself operates the host: it is listed, or lies below one that is, as `eu.api.openai.com` does.
- * Any customer may own a host that only a wildcard such as Azure's matches.
+ * Whether the provider itself operates the host: it is listed, or is a subdomain of a listed host, like
+ * `eu.api.openai.com`. Any customer may own a host that only a wildcard such as Azure's matches.
  */
 function isOwnHost({ hosts }: BuiltInSite, host: string): boolean {
   return hosts.includes(host) || hosts.includes(host.slice(host.indexOf('.') + 1));
@@ -259,7 +263,7 @@ function readingsOf(path: string): readonly string[] {
   return [decoded, new URL(`http://host/${decoded}`).pathname.replace(/^\/+/, '/')];
 }
 
-/** The certificate is for DNS names alone. */
+/** The certificate covers only DNS names. */
 function isCapturable(url: URL): boolean {
   const host = hostOf(url);
   return url.protocol === 'http:' || (isIP(host) === 0 && /^[a-z\d.-]+$/.test(host));
@@ -284,7 +288,7 @@ function isSameOrigin(one: URL, other: URL): boolean {
   return keysOf(one).includes(toKey(other, hostOf(other)));
 }
 
-/** The paths of a model's API begin at its root, and those of a tool server at its URL. */
+/** Model API paths are relative to the API root; tool server paths are relative to the server's URL. */
 function prefixOf({ service, paths }: Upstream): string {
   return service === OTHER_SERVICE ? paths.base : paths.root;
 }

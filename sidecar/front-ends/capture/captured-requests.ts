@@ -1,4 +1,5 @@
-// The requests on a captured connection. Each becomes an ordinary exchange with the upstream that its host and path name.
+// Handles requests on a captured connection. Each becomes an ordinary exchange with the upstream selected by its host
+// and path.
 
 import { malformed } from '../../call/denials.ts';
 import { OTHER_SERVICE, type Provider } from '../../protocol/providers.ts';
@@ -12,7 +13,7 @@ import type { CapturedHosts, UncountedPlace } from './captured-hosts.ts';
 import type { HostObserver } from './host-sighting.ts';
 import { type PassingPort, passOn } from './passed-request.ts';
 
-/** Who takes the calls among the requests. */
+/** The handler for captured requests that are governed calls. */
 export type CapturedCalls = PassingPort & Pick<ForwardPort, 'serve'>;
 
 /** Called for each request at a provider that is forwarded uncounted although it might call a model. */
@@ -22,7 +23,9 @@ type Listeners = { readonly onUnknown: UnknownRequestListener; readonly observer
 
 type Scheme = 'http' | 'https';
 
-/** Splits the target of a plain request to a proxy; undefined for any other. axios names `https` URLs in this way too. */
+/**
+ * Parses an absolute-form request target, or returns undefined for other forms. axios also sends `https` URLs this way.
+ */
 export function parseProxyTarget(
   target: string,
 ): readonly [Scheme, authority: string, rest: string] | undefined {
@@ -34,7 +37,7 @@ const NOT_CAPTURED = unknownRoute(
   'The Host header names no host that this sidecar captures: send the name that you connect to, or use --capture off.',
 );
 
-/** A server might read such a path as another one, which may be a model's or a named upstream's. */
+/** Paths that a server might normalize to a different path, such as a model endpoint or a named upstream. */
 const AMBIGUOUS = /^[^/]|\\|(?:^|\/|%2f)(?:\.|%2e){1,2}(?:$|[/;]|%2f)|%(?:[46][1-9a-f]|[57][\da]|3\d)/i;
 
 /** Serves the connections that clients have made with this scheme. */
@@ -59,7 +62,7 @@ export class CapturedRequests implements ForwardFrontEnd {
       return true;
     }
     const { method, target, fields, upgrade } = messages.request;
-    // A base URL that ends in a slash doubles it in some SDKs, and providers accept that.
+    // Some SDKs double the trailing slash of a base URL, and providers accept that.
     const url = target.replace(/^[^?]*/, (written) => written.replaceAll(/\/+/g, '/'));
     const [path = ''] = url.split('?', 1);
     const request = { method, path, opensSocket: upgrade?.toLowerCase() === 'websocket' };
@@ -110,7 +113,7 @@ export class CapturedRequests implements ForwardFrontEnd {
   }
 }
 
-/** The origin that a request names, and the request as that host would get it. It may be written for a proxy. */
+/** Returns the target origin and the request in origin form. The input may be in absolute form. */
 function toOriginForm(messages: Messages, ofConnection: Scheme): readonly [Scheme, string, Messages] {
   const { request, response } = messages;
   const forProxy = parseProxyTarget(request.target);

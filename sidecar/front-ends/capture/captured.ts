@@ -1,18 +1,18 @@
-// What a program asks of capture, and what it gets.
+// The options and the result of starting capture.
 
 import type { HostObserver } from './host-sighting.ts';
 
 /** A server certificate in PEM, and the DNS names that it is valid for. */
 export type ServerCertificate = { readonly names: readonly string[]; readonly cert: string };
 
-/** In PEM. `key` is that of all `servers`. */
+/** PEM-encoded certificates. All `servers` share `key`. */
 export type CaptureCertificates = {
   readonly ca: string;
   readonly servers: readonly ServerCertificate[];
   readonly key: string;
 };
 
-/** Which calls that ignore the base URLs are captured: see docs/guides/agents-and-providers.md#capture. */
+/** Selects which calls that ignore the base URLs are captured: see docs/guides/agents-and-providers.md#capture. */
 export type CaptureWish = {
   readonly mode: 'hooks' | 'all';
   /** Resolves to the certificates for these DNS names. A host that they do not cover is not captured. */
@@ -21,15 +21,15 @@ export type CaptureWish = {
   readonly observer?: HostObserver | undefined;
 };
 
-/** What leads an agent's connections to the sidecar. */
+/** The settings that redirect an agent's connections to the sidecar. */
 export type Captured = {
   readonly mode: CaptureWish['mode'];
   readonly port: number;
-  /** In PEM. */
+  /** The PEM-encoded CA certificate. */
   readonly ca: string;
-  /** The DNS names whose TLS is opened. One may begin with `*.`. */
+  /** The DNS names for which TLS is intercepted. A name may begin with `*.`. */
   readonly names: readonly string[];
-  /** Each `HOST:PORT` whose connections belong at `port`. */
+  /** Each `HOST:PORT` whose connections are redirected to `port`. */
   readonly addresses: readonly string[];
   /** Whether the upstream `gemini` is at Google's own host. */
   readonly isGeminiUsual: boolean;

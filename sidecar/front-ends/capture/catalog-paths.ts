@@ -7,8 +7,9 @@ import { routeOf } from '../../protocol/route.ts';
 
 /**
  * - governed: it calls a model, or probably does.
- * - other: it reads, or belongs to another service of the host.
- * - unknown: it writes to an endpoint that Flyball does not know, or opens a WebSocket there. It is forwarded, and reported.
+ * - other: it is read-only, or belongs to another service of the host.
+ * - unknown: it writes to an endpoint that Flyball does not know, or opens a WebSocket there. It is forwarded, and
+ *   reported.
  */
 export type RequestKind = 'governed' | 'other' | 'unknown';
 

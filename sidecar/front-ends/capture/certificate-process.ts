@@ -1,4 +1,4 @@
-// A short-lived process that makes certificates. It reads the names as JSON from standard input, and writes the
+// A short-lived process that generates certificates. It reads the names as JSON from standard input, and writes the
 // certificates to standard output.
 
 import { readFileSync, writeFileSync } from 'node:fs';

@@ -6,7 +6,7 @@ import type { CaptureCertificates } from './captured.ts';
 
 const DAY_MS = 86_400_000;
 
-/** Apple's systems reject a server certificate that lasts more than 825 days. */
+/** Apple's systems reject a server certificate that is valid for more than 825 days. */
 const VALID_DAYS = 800;
 
 /**
@@ -32,8 +32,8 @@ const OIDS = {
 } as const;
 
 /**
- * Certifies these DNS names, each of which may begin with `*.`. The CA can sign nothing else: its key does not outlive
- * this call, and it is constrained to the names.
+ * Issues certificates for these DNS names, each of which may begin with `*.`. The CA can sign nothing else: its key
+ * does not outlive this call, and it is constrained to the names.
  */
 export function createCertificates(names: readonly string[], wallMs: number): CaptureCertificates {
   const [ca, server] = [createParty('Flyball CA'), createParty('Flyball sidecar')];

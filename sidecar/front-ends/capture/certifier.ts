@@ -1,5 +1,5 @@
-// Has the certificates made by a process that ends. The CA's key ends with it, and `node:crypto`, which takes 4 MiB,
-// stays out of a sidecar at rest.
+// Generates the certificates in a short-lived child process. The CA key is destroyed when it exits, and an idle sidecar
+// avoids loading `node:crypto` (4 MiB).
 
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
@@ -9,13 +9,16 @@ import type { CaptureWish } from './captured.ts';
 /** The bundled certificate-process.ts. */
 const PROGRAM = join(import.meta.dirname, 'certificate-process.js');
 
-/** A process that takes longer has stalled. */
+/** Timeout after which the child process is considered stuck. */
 const MAX_MS = 60_000;
 
-/** `certify` may be called once. `cancel` ends the process if it was not. */
+/** `certify` may be called once. Otherwise call `cancel` to terminate the child process. */
 export type Certifier = Pick<CaptureWish, 'certify'> & { cancel(): void };
 
-/** Starts the process now, so that it is ready when the names are known. If it fails, this one does the work. */
+/**
+ * Starts the process now, so that it is ready when the names are known. If it fails, certificates are generated
+ * in-process.
+ */
 export function startCertifier(): Certifier {
   const options = { env: {}, timeout: MAX_MS, killSignal: 'SIGKILL' } as const;
   const ended = promisify(execFile)(process.execPath, [PROGRAM], options);

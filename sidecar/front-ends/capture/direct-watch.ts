@@ -1,4 +1,4 @@
-// Notices on Linux when a descendant of this process is connected to a host without the sidecar.
+// Detects, on Linux, direct connections from descendant processes that bypass the sidecar.
 
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { defaultOrigin } from '../../../core/providers/catalog.ts';
@@ -14,10 +14,10 @@ import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import type { HostSources } from '../forward-proxy/host-table.ts';
 import type { HostObserver } from './host-sighting.ts';
 
-/** A model's answer takes longer, and most clients keep their connection after it. */
+/** The scan interval. A model response takes longer, and most clients keep the connection open afterwards. */
 const PAUSE_MS = 250;
 
-/** With many processes or sockets, the pause is this many times as long as a scan took. */
+/** With many processes or sockets, the scan interval grows to this multiple of the scan duration. */
 const PAUSE_FACTOR = 100;
 const LONGEST_PAUSE_MS = 10_000;
 
@@ -56,7 +56,7 @@ export function toWatched(
     const origin = catalog?.keys?.some((key) => env[key]) ? defaultOrigin(catalog) : undefined;
     return origin === undefined ? [] : at(name, new URL(origin).hostname, 443);
   });
-  // Of the providers at one host, the first is named.
+  // If several providers share a host, report the first.
   const byHost = new Map([...optional, ...atAws, ...withKeys].toReversed().map((each) => [each.host, each]));
   return [...destinations, ...byHost.values()];
 }
@@ -64,7 +64,7 @@ export function toWatched(
 /** Warns once for each upstream, and reports every other host to the observer. Returns a function that ends the watch. */
 export function watchDirectCalls(options: DirectWatchOptions): () => void {
   const { destinations, warning, observer, clock, log } = options;
-  // Most runs never need it, and it takes memory.
+  // Created lazily to save memory, since most runs never need it.
   let matcher: AddressMatcher | undefined;
   const ports = new Set(destinations.map(({ port }) => port));
   const named = new Set<string>();
@@ -99,8 +99,8 @@ export function watchDirectCalls(options: DirectWatchOptions): () => void {
 type Connections = { readonly program: string; readonly remotes: readonly TcpEndpoint[] };
 
 /**
- * The outgoing connections of each descendant to other machines, and to these ports of this one. Those that its hooks
- * have reported are left out: the hooks know a host's name, whereas many hosts may share its address.
+ * Returns each descendant's outgoing connections to remote hosts and to these local ports. Omits connections that its
+ * hooks have already reported: the hooks see the host name, whereas many hosts may share an address.
  */
 async function findConnections(
   ports: ReadonlySet<number>,
@@ -119,7 +119,7 @@ async function findConnections(
       .map(({ remote }) => remote)
       .filter(({ address }) => !observer?.isReported(pid, address));
     if (remotes.length === 0) continue;
-    // A process may end at any moment.
+    // The process may have exited.
     const name = await readFile(`/proc/${pid}/comm`, 'utf8').catch(() => 'unknown');
     found.push({ program: name.trim(), remotes });
   }

@@ -1,4 +1,4 @@
-// Writes the files that the variables of lib/agent-env/capture-variables.ts name. None has a secret.
+// Writes the files referenced by the variables in lib/agent-env/capture-variables.ts. None contains a secret.
 
 import { chmodSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,24 +6,24 @@ import { bundleFile, javaStoreFile, type TrustVariable } from '../../../lib/agen
 import { toKeyStore } from '../../upstream/key-store.ts';
 import type { Captured } from './captured.ts';
 
-/** The hooks in the installation. */
+/** The folder with the installed hook sources. */
 export const HOOK_SOURCES = join(import.meta.dirname, 'hooks');
 
 const HOOKS = ['preload.cjs', 'flyball_capture.py', 'sitecustomize.py'];
 
-/** The certificates that programs trust beside the sidecar's CA: by trust variable, and for Java. */
+/** The certificates that programs trust in addition to the sidecar's CA: by trust variable, and for Java. */
 export type TrustedRoots = ReadonlyMap<TrustVariable | 'java', readonly string[]>;
 
 type HookOptions = {
-  /** The user has neither a proxy nor asked for ours, so a test runner may do without it. */
+  /** Whether a test runner may skip the proxy, because the user has not configured one or requested ours. */
   readonly isProxyOptional?: boolean;
   /** Where the hooks report the hosts that they do not capture, and the pattern of the paths that they report. */
   readonly reports?: { readonly folder: string; readonly modelPath: string };
 };
 
 /**
- * Writes the hooks, their settings and the trusted certificates, and returns the paths. A program that starts meanwhile
- * sees only whole files. Throws the system's error.
+ * Writes the hooks, their settings and the trusted certificates, and returns the paths. Each file is replaced
+ * atomically. Throws file system errors.
  */
 export function writeHookFolder(
   folder: string,
@@ -48,10 +48,10 @@ export function writeHookFolder(
 
 function publish(path: string, content: string | Buffer): void {
   const written = `${path}.new`;
-  // Whatever has that name may be a link to another file.
+  // An existing file at this path may be a link to another file.
   rmSync(written, { force: true });
   writeFileSync(written, content, { flag: 'wx' });
-  // The agent may be another user.
+  // The agent may run as a different user.
   chmodSync(written, 0o644);
   renameSync(written, path);
 }

@@ -1,7 +1,7 @@
-// Capture for `flyball run --join`. This process opens the connections, and passes each call on to the joined sidecar
-// as if it had come to a base URL.
+// Capture for `flyball run --join`. This process terminates the connections, and forwards each call to the joined
+// sidecar as if it had been sent to a base URL.
 //
-// Invariant: a call is passed to the joined sidecar only if that forwards it to the URL that the client named.
+// Invariant: a call is passed to the joined sidecar only if the sidecar forwards it to the URL that the client named.
 
 import type { Denial } from '../../../core/denial/denial.ts';
 import { providerOf } from '../../../lib/agent-env/base-urls.ts';
@@ -31,11 +31,11 @@ import { passOn, passToSidecar } from './passed-request.ts';
 type JoinedSidecarAddress = {
   /** The command's FLYBALL_URL. */
   readonly url: URL;
-  /** Where the sidecar forwards calls, by the name of the upstream. */
+  /** The URL of each of the sidecar's upstreams, by name. */
   readonly upstreams: Readonly<Record<string, string>>;
-  /** The origin to which it forwards the calls to each provider of the catalog, unless `upstreams` has that name. */
+  /** The origin of each catalog provider. An entry in `upstreams` with the same name takes precedence. */
   readonly catalog?: Readonly<Record<string, string>> | undefined;
-  /** Whether it runs on this machine. */
+  /** Whether the sidecar runs on this machine. */
   readonly isLocal: boolean;
 };
 
@@ -51,7 +51,7 @@ const NOT_SERVED =
 const SIGNED =
   "signed calls to this host are not governed, because a joined sidecar cannot keep their signature: set the agent's endpoint variable, as in docs/guides/agents-and-providers.md#amazon-bedrock";
 
-/** Like `openCapture`. Throws a Problem (INVALID) if the URL of the user's proxy cannot be read. */
+/** Like `openCapture`. Throws a Problem (INVALID) if the URL of the user's proxy is invalid. */
 export async function openJoinedCapture(
   wish: CaptureWish,
   joined: JoinedSidecarAddress,
@@ -71,7 +71,7 @@ export async function openJoinedCapture(
 }
 
 class JoinedCalls implements CapturedCalls {
-  /** Those of the joined sidecar. They stand for their URLs, and are never called. */
+  /** The joined sidecar's upstreams. They are used only for URL matching, and are never called. */
   readonly upstreams: ReadonlyMap<string, Upstream>;
   readonly context: CapturedCalls['context'];
   readonly #catalog: ReadonlyMap<string, string>;
@@ -90,7 +90,7 @@ class JoinedCalls implements CapturedCalls {
     const { dispatcher } = this.#sidecar;
     const reached = Object.entries(joined.upstreams).flatMap(([name, text]) => {
       const url = URL.parse(text);
-      // A name from the catalog may be the user's own. The joined sidecar knows, and reads the call accordingly.
+      // A catalog name may refer to a user-defined upstream. The joined sidecar resolves that when it parses the call.
       const service = providerOf(BUILT_IN_PROVIDERS, name) ?? OTHER_SERVICE;
       return url !== null && (joined.isLocal || !isLoopback(hostOf(url)))
         ? [[name, createUpstream(name, url, service, { ...options, dispatcher })] as const]

@@ -18,7 +18,7 @@ import { observed, toAcceptedTunnels, toOwnProxy, toTunnels } from './other-host
 export type CaptureContext = {
   readonly table: HostSources;
   readonly proxy: CapturePortOptions['proxy'];
-  /** The sidecar, if it is the agent's proxy, and how it gets the connections to other hosts. */
+  /** Set if the sidecar is the agent's proxy: its URL, and its handler for connections to other hosts. */
   readonly ownProxy: { readonly url: URL; readonly take: Others } | undefined;
   readonly clock: Clock;
   readonly log: Pick<Log, 'warn'>;
@@ -35,14 +35,14 @@ const UNKNOWN_ENDPOINT =
 
 const MAX_LISTED_HOSTS = 10;
 
-/** Listens, and resolves to what the agent's hooks need. Close it after the HTTP port. */
+/** Starts listening, and resolves to the settings for the agent's hooks. Close it after the HTTP port. */
 export async function openCapture(
   { mode, certify, observer }: CaptureWish,
   { table, proxy, ownProxy, clock, log }: CaptureContext,
   portInPod?: number,
 ): Promise<Captured & { close(): Promise<void> }> {
   const options = { ...table.options, proxy: table.options.proxy ?? findAllProxy(process.env) };
-  // The rules of a forward proxy decide which hosts an agent may reach, and capture would take a host out of them.
+  // The rules of a forward proxy decide which hosts an agent may reach, and capture would exempt a host from them.
   const hosts = new CapturedHosts(
     { ...table, options },
     process.env,
@@ -78,7 +78,7 @@ export async function openCapture(
   });
   const port = await server.listen(portInPod ?? 0);
   const watch = { warning: DIRECT[mode], observer, clock, log };
-  // A pod has a watch of its own: sidecar/observe/bypass/.
+  // Pods use separate bypass detection: see sidecar/observe/bypass/.
   const endWatch =
     process.platform === 'linux' && portInPod === undefined
       ? watchDirectCalls({ ...watch, destinations: toWatched(table, process.env) })
@@ -99,7 +99,7 @@ export async function openCapture(
   };
 }
 
-/** The hosts are those of the catalog, so their number is bounded. */
+/** Only catalog hosts are tracked, so the set is bounded. */
 function warnOncePerHost(log: CaptureContext['log']): UnknownRequestListener {
   const reported = new Set<string>();
   return (host, path) => {

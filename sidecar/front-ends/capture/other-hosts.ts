@@ -1,4 +1,4 @@
-// The connections at the capture port that are for other hosts. Their bytes pass unread and uncounted.
+// Relays connections to uncaptured hosts that arrive at the capture port, without inspecting or counting them.
 
 import { connect, isIP, type Socket } from 'node:net';
 import { proxyFor, trustedBy } from '../../../lib/runtime/outbound/egress.ts';
@@ -31,7 +31,7 @@ export function observed(others: Others, observer: HostObserver | undefined): Ot
   };
 }
 
-/** Hands each connection to the user's proxy as it came, so that every kind of sign-in works. */
+/** Relays each connection to the user's proxy unchanged, so that any authentication scheme works. */
 export function toOwnProxy(hop: URL | undefined): Others {
   return (near, { bytes }) => {
     if (hop === undefined) near.resume().end(BAD_GATEWAY);
@@ -46,7 +46,7 @@ export function toOwnProxy(hop: URL | undefined): Others {
 export function toTunnels(options: UpstreamOptions, otherwise: Others): Others {
   return (near, opening) => {
     const { request, bytes, rest } = opening;
-    // The URL of this port has no password. So a client that sends one means the user's proxy.
+    // This port's URL has no password, so a request with credentials is meant for the user's proxy.
     const target =
       request && fieldValue(request.fields, 'proxy-authorization') === undefined ? request.target : '';
     const tunnel = request?.method === 'CONNECT' ? parseTunnelTarget(target) : undefined;
@@ -96,7 +96,7 @@ function startTls(socket: Socket, { host }: ProxyDestination, options: UpstreamO
   return process.getBuiltinModule('node:tls').connect({ socket, host, servername, ca: trustedBy(options) });
 }
 
-/** Each direction ends on its own. A failure of one side ends both. */
+/** Pipes two sockets together, allowing half-close. An error on either side closes both. */
 function join(near: Socket, far: Socket, first: Buffer): void {
   far.allowHalfOpen = true;
   far.on('error', () => near.destroy()).write(first);

@@ -1,4 +1,4 @@
-// Passes a request on, and its response back. Nothing is decided, counted or read.
+// Proxies a request and its response without deciding, counting or inspecting them.
 
 import { pipeline } from 'node:stream';
 import { FIXED_ROLES, fixedRoleOf } from '../../identity/header-roles.ts';
@@ -12,7 +12,7 @@ import { DEFAULT_IDLE_TIMEOUT_MS } from '../http/caller.ts';
 import type { ForwardPort } from '../http/forward-front-end.ts';
 import { readAnswerHeaders, readRequestHeaders } from '../http/header-pass.ts';
 
-/** Who answers if the next hop cannot be reached, and knows the header that must not leave. */
+/** Sends the error response if the next hop is unreachable, and identifies the header that must not be forwarded. */
 export type PassingPort = Pick<ForwardPort, 'deny'> & {
   readonly context: { readonly callers: { readonly userTokens: { readonly header: string } } };
 };
@@ -21,10 +21,13 @@ type Passage = Pick<OutgoingRequest, 'target' | 'fields'> & { readAnswer(fields:
 
 const OF_ONE_HOP = [...FIXED_ROLES].flatMap(([name, role]) => (role === 'hop' ? name : []));
 
-/** A sidecar takes a request with these for one of a web page, which cannot reach the capture port. */
+/**
+ * Headers that would make a sidecar treat the request as coming from a web page. Web pages cannot reach the capture
+ * port.
+ */
 const OF_PAGES = ['origin', 'sec-fetch-site'];
 
-/** To the host that the request named, without Flyball's own headers. */
+/** Forwards the request to its target host, without Flyball's own headers. */
 export function passOn(messages: Messages, host: Upstream, port: PassingPort): void {
   const { target, fields } = messages.request;
   const { forwarded } = readRequestHeaders(fields, fixedRoleOf, port.context.callers.userTokens.header);
@@ -32,7 +35,7 @@ export function passOn(messages: Messages, host: Upstream, port: PassingPort): v
   pass(messages, host, { target, fields: forwarded, readAnswer }, port);
 }
 
-/** To another sidecar, with Flyball's own headers. */
+/** Forwards the request to another sidecar, keeping Flyball's own headers. */
 export function passToSidecar(
   messages: Messages,
   sidecar: Upstream,
@@ -48,7 +51,10 @@ export function passToSidecar(
   );
 }
 
-/** Also passes a WebSocket on. If the next hop cannot be reached, the client gets the same answer as for a call. */
+/**
+ * Forwards a request or a WebSocket. If the next hop is unreachable, the client gets the same error as for a governed
+ * call.
+ */
 function pass(
   messages: Messages,
   { dispatcher, timeouts }: Upstream,

@@ -24,7 +24,7 @@ import { type CaptureContext, openCapture } from './open-capture.ts';
 export type PodCapture = {
   readonly mode: Captured['mode'];
   readonly stateFolder: string;
-  /** By default the port and the folder that injection gives to agents. */
+  /** The port and folder default to the values that are injected into agent containers. */
   readonly port?: number;
   readonly hookFolder?: string;
 };
@@ -40,19 +40,19 @@ const SAVED_CERTIFICATES = z.discriminatedUnion('format', [
   z.object({ format: z.literal(2), ...SHARED, servers: z.array(z.object(SERVER)) }),
 ]);
 
-/** Certificates with less time left are replaced at a start. */
+/** Certificates with less remaining validity are replaced at startup. */
 const LEAST_VALID_MS = 30 * 86_400_000;
 
 /** How often the pod's CAs are checked for a change. */
 const CHECK_MS = 1_000;
 
-/** Resolves once agents may start. Rejects if they could not be captured, with a Problem or the system's error. */
+/** Resolves once agents may start. Rejects with a Problem or a system error if capture cannot be set up. */
 export async function openPodCapture(
   { mode, stateFolder, port = CAPTURE_PORT, hookFolder = POD_HOOK_FOLDER }: PodCapture,
   context: CaptureContext,
 ): ReturnType<typeof openCapture> {
   const { table, clock, log } = context;
-  // A container that was copied from an injected pod has this proxy. Each tunnel would come back for ever.
+  // A container that was copied from an injected pod has this proxy. Each tunnel would loop forever.
   if (table.options.proxy?.httpsProxy === tunnelVariables(port).HTTPS_PROXY)
     throw new Problem('INVALID', 'HTTPS_PROXY of a container names this sidecar: remove it from the pod');
   const file = join(stateFolder, FILE);
@@ -77,7 +77,10 @@ export async function openPodCapture(
   }
 }
 
-/** Writes the folder now, and whenever `podCas` change, until the result is called. Only the first write throws. */
+/**
+ * Writes the folder now, and whenever `podCas` change, until the returned function is called. Only the first write
+ * throws.
+ */
 function keepHookFolder(
   folder: string,
   captured: Captured,
@@ -101,7 +104,7 @@ function keepHookFolder(
   return () => clearInterval(timer);
 }
 
-/** Undefined if new certificates must be made. */
+/** Returns the saved certificates, or undefined if new ones must be generated. */
 async function readSaved(
   file: string,
   wallMs: number,
@@ -116,7 +119,7 @@ async function readSaved(
   } catch (error) {
     if (isMissing(error)) return undefined;
   }
-  // The error may quote the key.
+  // Do not log the error, which may contain the key.
   log.warn(
     'the saved certificates for capture are damaged or near their end, and running agents do not trust the new ones: replace the pod',
     { file },
@@ -124,7 +127,7 @@ async function readSaved(
   return undefined;
 }
 
-/** The sidecar cannot read the roots of an agent's image. So agents trust what it trusts itself. */
+/** The sidecar cannot read the root CAs in an agent's image, so agents get the sidecar's own trust store. */
 function toTrusted(mode: Captured['mode'], cas: readonly string[] = []): TrustedRoots {
   if (mode === 'hooks') return new Map();
   const roots = [...process.getBuiltinModule('node:tls').rootCertificates, ...cas];

@@ -17,11 +17,11 @@ CLOSED.addAddress('100.100.100.200');
 CLOSED.addSubnet('fd00:ec2::', 32, 'ipv6');
 CLOSED.addAddress('fd20:ce::254', 'ipv6');
 
-/** The sentence for a caller. */
+/** The denial message for a blocked host. */
 export const CLOSED_HOST =
   'The forward proxy does not connect to loopback, link-local or metadata addresses: add the host to NO_PROXY, or name it with --upstream.';
 
-/** Whether a `ProxyDestination.host` is closed, as far as that is known without DNS. */
+/** Whether a `ProxyDestination.host` is blocked, as far as that is known without DNS. */
 export function isClosedHost(host: string): boolean {
   const version = isIP(host);
   if (version === 0) return host === 'localhost' || host.endsWith('.localhost');
@@ -29,8 +29,8 @@ export function isClosedHost(host: string): boolean {
 }
 
 /**
- * A `lookup` for sockets that fails if a name has a closed address. The socket connects to the addresses that were
- * checked, so a name cannot change in between.
+ * A `lookup` for sockets that fails if a name resolves to a blocked address. The socket connects to the addresses that
+ * were checked, which prevents DNS rebinding.
  */
 export function createGuardedLookup(resolve: LookupFunction = lookup): LookupFunction {
   return (name, options, done) =>

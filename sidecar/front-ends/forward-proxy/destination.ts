@@ -1,14 +1,14 @@
-// Parses where a request to the forward proxy goes, and who sends it.
+// Parses the destination and the caller of a forward proxy request.
 
 import { RUN_ID } from '../../../lib/agent-env/base-urls.ts';
 import { NAME } from '../../../lib/runtime/name-parsers.ts';
 
-/** A host and a port, in one spelling: the one that is connected to, and that policies match. */
+/** A normalized host and port, used both to connect and to match policies. */
 export type ProxyDestination = {
-  /** In lower case, without a final dot or brackets. An IPv4 address is dotted and decimal. */
+  /** Lower case, without a trailing dot or brackets. An IPv4 address is in dotted decimal form. */
   readonly host: string;
   readonly port: number;
-  /** Has no path. For a tunnel its scheme is http, whatever is sent through it. */
+  /** The origin URL. For a tunnel the scheme is always http, regardless of the tunnelled protocol. */
   readonly url: URL;
 };
 
@@ -23,7 +23,10 @@ export function parseTunnelTarget(target: string): ProxyDestination | undefined 
   return /:\d+$/.test(target) ? toDestination('http', target) : undefined;
 }
 
-/** Undefined unless the target is an http or https URL without user and fragment. The path stays as it was sent. */
+/**
+ * Parses an absolute-form target, preserving the path as sent. Returns undefined unless it is an http or https URL
+ * without user info or a fragment.
+ */
 export function parseAbsoluteTarget(
   target: string,
 ): { readonly destination: ProxyDestination; readonly pathAndQuery: string } | undefined {
@@ -47,7 +50,10 @@ export function portOf({ port, protocol }: URL): number {
   return protocol === 'https:' ? 443 : 80;
 }
 
-/** Parses a Proxy-Authorization header. It names the caller and proves nothing. Undefined if it is invalid. */
+/**
+ * Parses a Proxy-Authorization header, which identifies the caller but does not authenticate it. Returns undefined if
+ * it is invalid.
+ */
 export function parseCaller(authorization: string | undefined): ProxyCaller | undefined {
   if (authorization === undefined) return {};
   const encoded = /^basic +(\S+)$/i.exec(authorization)?.[1] ?? '';

@@ -36,7 +36,7 @@ const BAD_URL = malformed('The target must be a URL of http or https, without a 
 /** How long a client may take to start its request in a tunnel that is expected to carry plain HTTP. */
 const FIRST_BYTES_MS = 5_000;
 
-/** Who asks for which host. */
+/** The caller and the requested destination. */
 type Asked = { readonly destination: ProxyDestination; readonly caller: ProxyCaller };
 
 export class ForwardProxy implements ForwardFrontEnd {
@@ -54,7 +54,7 @@ export class ForwardProxy implements ForwardFrontEnd {
     this.#hosts = new HostTable(this.#sources);
   }
 
-  /** Throws a Problem (INVALID) if the next hop is the port of this sidecar: each request would come back for ever. */
+  /** Throws a Problem (INVALID) if the next hop is the port of this sidecar: each request would loop forever. */
   checkNextHop(ownPort: number): void {
     const { httpProxy = '', httpsProxy = '' } = this.#sources.options.proxy ?? {};
     const hops = [httpProxy, httpsProxy].filter(Boolean).map((text) => new URL(toProxyUrl(text)));
@@ -104,7 +104,7 @@ export class ForwardProxy implements ForwardFrontEnd {
       port.start(new Tunnel(port.context, { messages, handOver, host, caller, isHttp }));
       return;
     }
-    // Nothing is decided yet, because clients show the denial of a request, but not that of a CONNECT.
+    // Defer the decision, because clients display the error for a denied request but not for a denied CONNECT.
     const timer = setTimeout(() => giveUp(), FIRST_BYTES_MS);
     const giveUp = (): boolean => {
       host.isPlain = false;

@@ -1,5 +1,5 @@
-// The hosts that the forward proxy has been asked for. Each counts as an upstream with the host's name, unless it is
-// one that the user has named.
+// The hosts requested through the forward proxy. Each is treated as an upstream named after the host, unless it matches
+// a user-defined upstream.
 
 import type { Socket } from 'node:net';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
@@ -17,7 +17,7 @@ import { CLOSED_HOST, createGuardedLookup, isClosedHost } from './address-guard.
 import { hostOf, type ProxyDestination, portOf } from './destination.ts';
 import { dial } from './next-hop.ts';
 
-/** The most hosts that are remembered. The least recently used is dropped, and its connections close when idle. */
+/** Maximum number of cached hosts. The least recently used is evicted, and its connections close when idle. */
 const MAX_HOSTS = 256;
 
 const LOOKUP = createGuardedLookup();
@@ -30,13 +30,13 @@ const PROVIDER_HOST = denial(
 
 /** One scheme, host and port. */
 export class ProxiedHost {
-  /** The upstream of its calls. */
+  /** The upstream name for calls to this host. */
   readonly name: string;
-  /** Why nothing is forwarded to it, except below the URL of a named upstream. */
+  /** Set if requests to this host are denied. Paths under the URL of a named upstream are exempt. */
   readonly denial: Denial | undefined;
-  /** Set if it serves models: why limits on tokens and dollars deny its calls, and the fix. */
+  /** For a model host: why token and dollar limits deny its calls, and how to fix that. */
   readonly whyUnmetered: string | undefined;
-  /** Tunnels to it are expected to carry plain HTTP. */
+  /** Whether tunnels to this host are expected to carry plain HTTP. */
   isPlain: boolean;
   readonly #destination: ProxyDestination;
   readonly #options: UpstreamOptions;
@@ -64,7 +64,7 @@ export class ProxiedHost {
     this.#options = named.length === 0 ? { ...options, lookup: LOOKUP } : options;
   }
 
-  /** The host with its port, unless that is the usual one. */
+  /** The host and port, omitting the default port. */
   get authority(): string {
     return this.#destination.url.host;
   }
@@ -78,7 +78,7 @@ export class ProxiedHost {
     return this.#named.length > 0;
   }
 
-  /** The named upstream whose URL has this path below it, and the rest of the path. */
+  /** Returns the named upstream whose URL is a prefix of this path, and the rest of the path. */
   findNamed(path: string): { name: string; upstream: Upstream; rest: string } | undefined {
     for (const [address, upstream] of this.#named) {
       const { base } = upstream.paths;
@@ -92,7 +92,7 @@ export class ProxiedHost {
     return undefined;
   }
 
-  /** The whole host as a tool server. */
+  /** An upstream that treats the entire host as a tool server. */
   get upstream(): Upstream {
     if (this.#upstream !== undefined) return this.#upstream;
     const { url } = this.#destination;
@@ -100,10 +100,11 @@ export class ProxiedHost {
     const hasHop = this.#nextHop(url.protocol === 'http:') !== undefined;
     const upstream = createUpstream(this.name, url, OTHER_SERVICE, {
       ...this.#options,
-      // If undici read NO_PROXY in its own way, it might connect directly, without the guard.
+      // If undici interpreted NO_PROXY differently, it might connect directly, without the guard.
       proxy: hasHop && proxy ? { ...proxy, noProxy: '' } : undefined,
     });
-    // The client chose this name. If "mcp" in it made messages free, they would reach a host that a policy denies.
+    // The client controls this name. If "mcp" in it exempted messages from limits, they could reach a host that a
+    // policy denies.
     this.#upstream = { ...upstream, description: '', whyUnmetered: this.whyUnmetered };
     return this.#upstream;
   }
@@ -130,16 +131,16 @@ function isHostOf({ url, regionalHosts, regions }: Provider, host: string): bool
   return regions !== undefined && host.endsWith(`.${domain.join('.')}`) && host.split(/[.-]/).includes(label);
 }
 
-/** How to meter the calls to a host that serves models, or undefined if it is no such host. */
+/** Returns advice on metering calls to a model host, or undefined for other hosts. */
 function describeModelHost(providers: readonly Provider[], host: string): string | undefined {
   const { name, path } = providerAtHost(host) ?? {};
   if (!providers.some((each) => each.name === name)) return undefined;
   const upstream = `${name}=${name}+https://${host}${path}`;
-  // A denial cuts long texts, so the flag comes early.
+  // Long denial messages are truncated, so put the flag first.
   return `Meter this model host with --upstream ${upstream}, or flyball.dev/upstreams. That moves all ${name} calls here.`;
 }
 
-/** What is known about hosts in advance, and how to reach them. */
+/** The preconfigured upstreams and providers, and the options for connecting to them. */
 export type HostSources = Pick<UpstreamTable, 'upstreams' | 'providers' | 'options' | 'heldKeys'>;
 
 export class HostTable {

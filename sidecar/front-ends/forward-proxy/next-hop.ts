@@ -1,4 +1,4 @@
-// Opens the far side of a tunnel: directly, or through the proxy that the agent had before.
+// Opens the upstream side of a tunnel, either directly or through the agent's original proxy.
 
 import { connect, type Socket } from 'node:net';
 import type { ProxySettings } from '../../../lib/runtime/outbound/egress.ts';
@@ -10,13 +10,13 @@ import type { ProxyDestination } from './destination.ts';
 
 const NO_SOCKS = 'A tunnel cannot go through a SOCKS proxy: set HTTPS_PROXY to an HTTP proxy.';
 
-/** The proxy of a user who has only ALL_PROXY. Programs prefer the variables that now name the sidecar. */
+/** Returns the user's proxy if only ALL_PROXY is set. Programs prefer the variables that now point to the sidecar. */
 export function findAllProxy(env: NodeJS.ProcessEnv): ProxySettings | undefined {
   const all = env.all_proxy || env.ALL_PROXY;
   return all ? { httpProxy: all, httpsProxy: all, noProxy: env.no_proxy || env.NO_PROXY || '' } : undefined;
 }
 
-/** Resolves to a connected socket. Rejects with an error for `upstreamFailed`, also once `given` aborts. */
+/** Resolves to a connected socket. Rejects with an error for `upstreamFailed`, including when `given` aborts. */
 export async function dial(
   destination: ProxyDestination,
   options: UpstreamOptions,
@@ -47,7 +47,7 @@ function dialDirectly(
   signal: AbortSignal,
 ): Promise<Socket> {
   return new Promise((resolve, reject) => {
-    // A final dot keeps the resolver from trying its search domains.
+    // A trailing dot keeps the resolver from trying its search domains.
     const name = url.hostname.endsWith('.') ? url.hostname : host;
     const socket = connect({ host: name, port, lookup, signal, noDelay: true });
     socket.on('error', reject).once('connect', () => resolve(socket));

@@ -29,7 +29,7 @@ import type { ProxyCaller } from './destination.ts';
 import type { ProxiedHost } from './host-table.ts';
 import { toEstablished } from './tunnel-head.ts';
 
-/** How long a tunnel will stay open cannot be learned, so it reserves next to nothing and is charged as it runs. */
+/** A tunnel's duration cannot be predicted, so it reserves a minimal amount and is charged as it runs. */
 const COST = createToolCost({ learnedMs: 1, strictMs: 1_000 });
 
 export type TunnelRequest = {
@@ -52,7 +52,7 @@ export class Tunnel implements TrackedRequest {
   readonly #admission: Admission;
   #allowed: AllowedCall | undefined;
   #sides: { readonly near: Duplex; readonly far: Socket } | undefined;
-  /** How many bytes had passed when that number last changed. */
+  /** The number of bytes transferred, and when it last changed. */
   #activity = { bytes: 0, atMs: 0 };
   /** The callback of `start`, until the tunnel ends. */
   #onEnd: (() => void) | undefined;
@@ -155,7 +155,7 @@ export class Tunnel implements TrackedRequest {
     near.pipe(far).pipe(near);
   }
 
-  /** Answers an allowed call that was never connected. */
+  /** Sends an error response for an allowed call that never connected. */
   #fail(denial: Denial, outcome: CallOutcome): void {
     const allowed = this.#allowed;
     if (allowed === undefined) return;
@@ -184,7 +184,7 @@ export class Tunnel implements TrackedRequest {
     });
   }
 
-  /** Closes both sides without a word: a tunnel has no place for one. */
+  /** Closes both sides silently, because a tunnel cannot carry an error message. */
   #cut(outcome: CallOutcome): void {
     this.#sides?.far.destroy();
     this.#end(outcome);
@@ -220,7 +220,7 @@ export class Tunnel implements TrackedRequest {
     else if (uptimeMs() - this.#activity.atMs > this.#given.host.idleMs) this.#cut('complete');
   }
 
-  /** A cancellation cannot name a tunnel. */
+  /** No-op: a cancellation request cannot refer to a tunnel. */
   cancelIf(): void {}
 
   interrupt(denialOf: DenialOf): void {

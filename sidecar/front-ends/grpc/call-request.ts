@@ -31,7 +31,7 @@ import type { ReservedAmounts } from './reservation.ts';
 export type RequestedCall = Pick<DeclaredCost, 'cost' | 'metering'> & {
   readonly call: Call;
   readonly reserved: ReservedAmounts;
-  /** For a tool call: the meter that is given its run time. */
+  /** For a tool call: the meter that records its run time. */
   readonly tool: MeteredTool | undefined;
 };
 
@@ -54,7 +54,7 @@ type DeclaredAmounts = {
   readonly maxOutputTokens: number | undefined;
   readonly computeMs: number | undefined;
   readonly costMicros: number | undefined;
-  /** The amounts are estimates, so they never make a call too large. */
+  /** Whether the amounts are estimates, which never cause a call to be denied as too large. */
   readonly estimated: boolean;
 };
 
@@ -67,7 +67,7 @@ type DeclaredCost = {
 
 const COUNTED: DeclaredCost = { cost: createRequestCost(), metering: 'complete', costMicros: undefined };
 
-/** What it takes to parse a call. */
+/** The dependencies for parsing a call. */
 export type ReadingContext = Pick<GrpcContext, 'workload' | 'roster' | 'prices' | 'tools'> & {
   readonly governor: Pick<GrpcContext['governor'], 'active'>;
 };
@@ -173,7 +173,7 @@ function readAmounts(message: CallMessage, problems: FieldProblems): DeclaredAmo
   };
 }
 
-/** Parses whose limits a Watch request selects. Undefined if the request could not be decoded. */
+/** Parses the selector of a Watch request. Undefined if the request could not be decoded. */
 export function readQuery(request: WatchRequest | undefined, problems: FieldProblems): ViewQuery | undefined {
   if (request === undefined) return undefined;
   if (request.agent !== '' && !NAME.test(request.agent)) problems.add('agent', NO_NAME);
@@ -187,7 +187,7 @@ export function readQuery(request: WatchRequest | undefined, problems: FieldProb
   };
 }
 
-/** A field without presence is unset if it is empty. */
+/** Treats an empty string as unset, for protobuf fields without explicit presence. */
 function givenText(text: string): string | undefined {
   return text === '' ? undefined : text;
 }

@@ -41,7 +41,7 @@ export class Connections {
     return this.#open.get(peer)?.connection;
   }
 
-  /** Closes all connections at once. */
+  /** Closes all connections immediately. */
   destroy(): void {
     for (const { socket } of this.#open.values()) socket.destroy();
   }

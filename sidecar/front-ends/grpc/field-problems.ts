@@ -1,18 +1,21 @@
 // Validates the fields of a request and collects all problems, each with its path and the fix.
 
-/** One wrong field. `description` says what is wrong and what to send instead. It never quotes the caller's input. */
+/** An invalid field. `description` says what is wrong and what to send instead. It never quotes the caller's input. */
 export type FieldProblem = { readonly field: string; readonly description: string };
 
-/** Longest text of a field, in UTF-16 units. */
+/** Maximum length of a string field, in UTF-16 code units. */
 const MAX_TEXT = 256;
 
-/** The most values in a call's arguments, including nested ones. Each takes about 100 bytes while the call is held. */
+/**
+ * Maximum number of values in a call's arguments, including nested ones. Each takes about 100 bytes while the call is
+ * held.
+ */
 const MAX_VALUES = 512;
 
-/** The largest amount: sums of several stay exact in a double. */
+/** Maximum amount, chosen so that sums stay exact in a double. */
 const MAX_AMOUNT = 1e15;
 
-/** Collects what is wrong while fields are read. */
+/** Collects validation errors while fields are parsed. */
 export class FieldProblems {
   readonly found: FieldProblem[] = [];
 
@@ -20,7 +23,7 @@ export class FieldProblems {
     this.found.push({ field, description });
   }
 
-  /** Checks that a text is no longer than an id may be. */
+  /** Checks that a string does not exceed the maximum id length. */
   checkText(field: string, text: string): void {
     if (text.length > MAX_TEXT) this.add(field, `is longer than ${MAX_TEXT} characters; send a shorter name`);
   }

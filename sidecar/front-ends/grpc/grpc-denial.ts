@@ -38,13 +38,13 @@ export type GrpcDenial = Required<
   Pick<ServerErrorResponse, 'code' | 'details' | 'metadata' | 'name' | 'message'>
 >;
 
-/** What is needed besides the denial to build its gRPC error. */
+/** The context needed to build the gRPC error for a denial. */
 export type GrpcDenialContext = BackpressureContext & {
   /** Milliseconds until the caller's deadline; Infinity if it has none. */
   readonly remainingMs: number;
 };
 
-/** The gRPC error for a denied call. For an INVALID denial, `problems` lists the wrong fields. */
+/** The gRPC error for a denied call. For an INVALID denial, `problems` lists the invalid fields. */
 export function toGrpcDenial(
   denial: Denial,
   context: GrpcDenialContext,
@@ -145,7 +145,7 @@ function toQuotaViolation(violation: Violation): {
 /**
  * The value of `grpc-retry-pushback-ms`: whole milliseconds, or -1 for "do not retry". A wait beyond the deadline would
  * make grpc-js report DEADLINE_EXCEEDED instead of our status. A value that is not a whole number would make it retry
- * at once.
+ * immediately.
  */
 function pushbackMs(denial: Denial, remainingMs: number): number {
   const rule = DENY_CLASS_RULES[denial.class];

@@ -45,12 +45,12 @@ const MAX_CONNECTIONS = 256;
 const KEEPALIVE_MS = 5_000;
 const KEEPALIVE_TIMEOUT_MS = 5_000;
 
-/** The time allowed for sending the last responses at shutdown. */
+/** The time allowed for sending the final responses at shutdown. */
 const LAST_ANSWERS_MS = 500;
 
 /** Where to listen. An undefined address is not used. */
 export type GrpcAddresses = {
-  /** On 127.0.0.1; 0 asks the system for a free one. */
+  /** The port on 127.0.0.1; 0 picks a free one. */
   readonly port: number | undefined;
   readonly socket: string | undefined;
 };
@@ -97,12 +97,15 @@ export class GrpcServer {
     );
   }
 
-  /** Reservations that are open and calls that are held. */
+  /** The number of open reservations and held calls. */
   get openCalls(): number {
     return this.#reservations.claims;
   }
 
-  /** Listens; resolves to the port in use. Rejects with the system's error, or a Problem about the socket's path. */
+  /**
+   * Starts listening and resolves to the bound port. Rejects with a system error, or with a Problem if the socket path
+   * is unusable.
+   */
   async listen({ port, socket }: GrpcAddresses): Promise<number | undefined> {
     if (socket !== undefined) await listenOnUnixSocket(this.#createListener(), socket);
     return port === undefined ? undefined : listen(this.#createListener(), '127.0.0.1', port);

@@ -1,4 +1,4 @@
-// The Limits service, which programs call before and after their own calls. It parses requests and answers them from
+// The Limits service, which programs call before and after their own calls. It parses requests and serves them using
 // the reservations and the governor.
 
 import { create } from '@bufbuild/protobuf';
@@ -51,7 +51,7 @@ export type LimitsContext = ReserveContext & {
   readonly watchers: Watchers;
 };
 
-/** The request's bytes are not the expected message. */
+/** The denial for a request that does not decode as the expected message. */
 const NO_MESSAGE = malformed('The request is no such message: use the contracts of proto/flyball/v1.');
 const WRONG_FIELDS = malformed('Fields of the request are wrong.');
 
@@ -248,7 +248,7 @@ function denyEarly(
   return toGrpcDenial(denial, { decisionId, attempt: 1, remainingMs: Number.POSITIVE_INFINITY }, problems);
 }
 
-/** How often the gRPC library's automatic retries have sent this call before (gRPC A6). */
+/** How many times the gRPC library's automatic retries have sent this call before (gRPC A6). */
 function retriesOf(metadata: Metadata): number {
   const attempts = Number.parseInt(String(metadata.get('grpc-previous-rpc-attempts')[0] ?? ''), 10);
   return attempts >= 0 ? attempts : 0;
@@ -271,19 +271,19 @@ function invalid(problems: readonly FieldProblem[]): GrpcDenial {
   return rejected(problems.length > 0 ? WRONG_FIELDS : NO_MESSAGE, problems);
 }
 
-/** The connection or the process has as many reservations as it may have. */
+/** The error for a connection or process that has reached its reservation limit. */
 function tooManyOpen(): GrpcDenial {
   const text = `Too many reservations are open: at most ${MAX_OPEN_PER_CONNECTION} of one connection and ${MAX_OPEN} in all. Settle some, or give them a shorter ttl_ms.`;
   return toGrpcError(status.RESOURCE_EXHAUSTED, text, 'TOO_MANY_RESERVATIONS');
 }
 
-/** The id names no reservation that is remembered. */
+/** The error for an unknown reservation id. */
 function unknownReservation(): GrpcDenial {
   const text = 'No reservation of this id is remembered; nothing was changed.';
   return toGrpcError(status.NOT_FOUND, text, 'RESERVATION_UNKNOWN');
 }
 
-/** The reservation has ended, or it has no ttl and ends with its connection. */
+/** The error for renewing a reservation that has ended, or that has no TTL and is bound to its connection. */
 function notRenewable(why: 'has-ended' | 'is-bound'): GrpcDenial {
   const text =
     why === 'has-ended'

@@ -19,7 +19,7 @@ export type ReportedOutcome = 'complete' | 'failed' | 'not-sent';
 /** The final charge of a call, and the usage behind it. */
 export type ReportedUse = {
   readonly outcome: CallOutcome;
-  /** The amounts by unit; NaN means "as reserved". Undefined: all units are charged as reserved. */
+  /** The amounts by unit; NaN means "as reserved". If undefined, all units are charged as reserved. */
   readonly actual: CostVector | undefined;
   readonly usage: Usage | undefined;
   readonly spendMicros: number | undefined;
@@ -61,7 +61,7 @@ export function asReserved(
   };
 }
 
-/** What a client reports. */
+/** A client's report of how its call ended. */
 export type ClientReport = {
   readonly outcome: ReportedOutcome;
   readonly usage: UsageMessage | undefined;
@@ -70,8 +70,8 @@ export type ClientReport = {
 };
 
 /**
- * The charge by the client's report. A failed call without usage is charged only the call itself, and a tool's run
- * time.
+ * Computes the charge from the client's report. A failed call without usage is charged only the call itself, and a
+ * tool's run time.
  */
 export function toReportedUse(
   reservation: Pick<Reservation, 'reserved' | 'allowed' | 'tool'>,

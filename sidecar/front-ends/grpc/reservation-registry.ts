@@ -8,14 +8,14 @@ import { Ending } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { asReserved, type ReportedUse } from './reported-use.ts';
 import type { GrpcConnection, Reservation } from './reservation.ts';
 
-/** The most open reservations in total and per connection. A call claims its room before it is decided. */
+/** Maximum open reservations, in total and per connection. A call claims capacity before it is decided. */
 export const MAX_OPEN = 16_384;
 export const MAX_OPEN_PER_CONNECTION = 1_024;
 
 /** An ended reservation is remembered until at least MAX_OPEN others have been made. */
 const SLOTS = 2 * MAX_OPEN;
 
-/** A reservation without a ttl lives as long as its connection, and no longer than this. */
+/** Maximum lifetime of a reservation, including one that has no TTL and is bound to its connection. */
 export const MAX_TTL_MS = 86_400_000;
 
 /** The result of looking up a reservation id. */
@@ -23,9 +23,9 @@ export type FoundReservation =
   | { readonly kind: 'open'; readonly reservation: Reservation }
   | { readonly kind: 'ended'; readonly ending: Ending };
 
-/** What a reservation is opened with. */
+/** The parameters of a new reservation. */
 export type OpenedReservation = Pick<Reservation, 'allowed' | 'reserved' | 'tool' | 'connection'> & {
-  /** Undefined: it ends with its connection. */
+  /** The TTL, or undefined if the reservation ends with its connection. */
   readonly ttlMs: number | undefined;
 };
 
@@ -35,17 +35,19 @@ export class ReservationRegistry {
   readonly #released: () => void;
   #claims = 0;
 
-  /** `released` is called whenever room becomes free. */
+  /** `released` is called whenever capacity is freed. */
   constructor(released: () => void) {
     this.#released = released;
   }
 
-  /** Reservations that are open, and calls that may become one. */
+  /** The number of open reservations and pending reserve calls. */
   get claims(): number {
     return this.#claims;
   }
 
-  /** Claims room for one reservation; false if there is none. The claim ends with `release` or with the reservation. */
+  /**
+   * Claims capacity for one reservation; false if there is none. The claim ends with `release` or with the reservation.
+   */
   claim(connection: GrpcConnection): boolean {
     if (this.#claims >= MAX_OPEN || connection.claims >= MAX_OPEN_PER_CONNECTION) return false;
     this.#claims += 1;
@@ -53,14 +55,14 @@ export class ReservationRegistry {
     return true;
   }
 
-  /** Releases a claim, such as that of a call that was not allowed. */
+  /** Releases a claim, for example for a call that was not allowed. */
   release(connection: GrpcConnection): void {
     this.#claims -= 1;
     connection.claims -= 1;
     this.#released();
   }
 
-  /** Opens a reservation in the claimed room and returns its id. */
+  /** Opens a reservation using previously claimed capacity, and returns its id. */
   open({ ttlMs, allowed, reserved, tool, connection }: OpenedReservation): string {
     allowed.expireAfter(ttlMs ?? MAX_TTL_MS);
     const opened: Reservation = {
@@ -78,7 +80,7 @@ export class ReservationRegistry {
     return this.#slots.idOf(opened.at);
   }
 
-  /** The reservation with this id; undefined if it is unknown or forgotten. */
+  /** The reservation with this id; undefined if it is unknown or was evicted. */
   find(id: string): FoundReservation | undefined {
     const at = this.#slots.find(id);
     if (at === undefined) return undefined;
@@ -88,7 +90,7 @@ export class ReservationRegistry {
       : { kind: 'open', reservation };
   }
 
-  /** Restarts the ttl with this length. False if the reservation is bound to its connection. */
+  /** Resets the TTL to `ttlMs`. Returns false if the reservation is bound to its connection. */
   renew(reservation: Reservation, ttlMs: number): boolean {
     if (reservation.ttlTimer === undefined) return false;
     clearTimeout(reservation.ttlTimer);
@@ -139,11 +141,11 @@ const ID_LENGTH = SLOT_LENGTH + 2 * SECRET_LENGTH;
 const SECRET_MASK = 2 ** 30 - 1;
 const PAIR_MASK = 1_023;
 
-// The slots that hold reservations, and their ids. An id has 20 bits of slot and 60 random bits, so a client cannot
-// guess another's id. Ended reservations are kept as numbers in arrays, because an object for each would fill the old
+// The table of reservations and their ids. An id has a 20-bit row index and 60 random bits, so a client cannot guess
+// another's id. Ended reservations are kept as numbers in arrays, because an object for each would fill the old
 // generation and slow the garbage collector.
 
-/** Open reservations by slot, and how each slot's last reservation ended. At most 2^20 slots. */
+/** Open reservations by row, and how each row's last reservation ended. At most 2^20 rows. */
 class ReservationSlots<Reservation, Ending extends number> {
   readonly #open: (Reservation | undefined)[];
   readonly #secrets: Int32Array;
@@ -152,16 +154,19 @@ class ReservationSlots<Reservation, Ending extends number> {
   #pooled = 0;
   #next = 0;
 
-  /** Give more slots than may be open at once. The surplus determines how long ended reservations are remembered. */
+  /**
+   * `slots` must exceed the maximum number of open reservations. The surplus determines how long ended ones are
+   * retained.
+   */
   constructor(slots: number) {
     this.#open = new Array<Reservation | undefined>(slots).fill(undefined);
     this.#secrets = new Int32Array(2 * slots);
     this.#endings = new Uint8Array(slots);
   }
 
-  /** Takes the next free slot for a reservation, and forgets the ended one that was there. */
+  /** Stores a reservation in the next free row, overwriting any ended reservation. */
   take(reservation: Reservation): number {
-    // Most slots are free, so the search is short.
+    // Most rows are free, so the search is short.
     while (this.#open[this.#next] !== undefined) this.#next = (this.#next + 1) % this.#open.length;
     const slot = this.#next;
     this.#next = (slot + 1) % this.#open.length;
@@ -171,14 +176,14 @@ class ReservationSlots<Reservation, Ending extends number> {
     return slot;
   }
 
-  /** The id of the reservation in this slot: 16 characters. */
+  /** The id of the reservation in this row: 16 characters. */
   idOf(slot: number): string {
     const high = this.#secrets[2 * slot] as number;
     const low = this.#secrets[2 * slot + 1] as number;
     return pair(slot >> 10) + pair(slot) + triple(high) + triple(low);
   }
 
-  /** The slot that an id names. Undefined for any other text, and for a forgotten reservation. */
+  /** Returns the row for an id, or undefined if the id is invalid or its reservation was evicted. */
   find(id: string): number | undefined {
     if (id.length !== ID_LENGTH) return undefined;
     const slot = fromBase32(id, 0, SLOT_LENGTH);
@@ -190,17 +195,17 @@ class ReservationSlots<Reservation, Ending extends number> {
     return isKnown ? slot : undefined;
   }
 
-  /** The reservation in a slot; undefined if it has ended. */
+  /** The reservation in a row; undefined if it has ended. */
   openAt(slot: number): Reservation | undefined {
     return this.#open[slot];
   }
 
-  /** How the reservation in this slot ended. */
+  /** How the reservation in this row ended. */
   endingAt(slot: number): Ending {
     return this.#endings[slot] as Ending; // Written by `end` alone.
   }
 
-  /** Marks the reservation in this slot as ended. `ending` is a number from 1 to 255. */
+  /** Marks the reservation in this row as ended. `ending` is a number from 1 to 255. */
   end(slot: number, ending: Ending): void {
     this.#open[slot] = undefined;
     this.#endings[slot] = ending;

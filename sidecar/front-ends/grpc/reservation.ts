@@ -13,14 +13,14 @@ export type ReservedAmounts = {
 
 /** The state of an allowed call. `place` is its index among the reservations bound to its connection. */
 export type Reservation = OpenCall & {
-  /** Its slot among all reservations. */
+  /** The row index in the reservation table. */
   at: number;
   readonly allowed: AllowedCall;
   readonly reserved: ReservedAmounts;
-  /** For a tool call: the meter that is given its run time. */
+  /** For a tool call: the meter that records its run time. */
   readonly tool: MeteredTool | undefined;
   readonly connection: GrpcConnection;
-  /** Undefined: it ends with its connection. */
+  /** The expiry timer, or undefined if the reservation ends with its connection. */
   ttlTimer: NodeJS.Timeout | undefined;
 };
 

@@ -17,7 +17,7 @@ import type { GrpcConnection } from './reservation.ts';
 import type { ReservationRegistry } from './reservation-registry.ts';
 import { toStandingMessage } from './standing-message.ts';
 
-/** The dependencies of a Reserve. */
+/** The dependencies of a Reserve RPC. */
 export type ReserveContext = GrpcContext & AdmissionContext & { readonly reservations: ReservationRegistry };
 
 /** A parsed request, and the callback for its response. */
@@ -27,14 +27,14 @@ type ReserveArguments = {
   readonly requested: RequestedCall;
   /** The deadline in wall-clock milliseconds; Infinity if there is none. */
   readonly deadlineMs: number;
-  /** How often the gRPC library itself has sent this call before. */
+  /** How many times the gRPC library itself has sent this call before. */
   libraryRetries(): number;
   /** Calls `listener` when the caller cancels or disconnects. */
   onCancelled(listener: () => void): void;
   readonly reply: sendUnaryData<ReserveResponse>;
 };
 
-/** Decides a call that has claimed room for a reservation, and responds at once or after a hold. */
+/** Decides a call that has claimed capacity for a reservation, and responds immediately or after a hold. */
 export function reserveCall(context: ReserveContext, given: ReserveArguments): void {
   const { requested, connection, request, deadlineMs } = given;
   const { call, cost, metering } = requested;

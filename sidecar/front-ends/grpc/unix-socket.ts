@@ -7,7 +7,7 @@ import { Problem } from '../../../lib/runtime/problem.ts';
 /** The longest path that both Linux and macOS accept, in bytes and without the terminating zero. */
 const MAX_PATH_BYTES = 103;
 
-/** Only its owner may connect. */
+/** File mode that lets only the owner connect. */
 const OWNER_ONLY = 0o600;
 const NOBODY_ELSE = 0o177;
 

@@ -5,7 +5,7 @@ import { type DescMessage, equals, type MessageShape } from '@bufbuild/protobuf'
 import { type ServerWritableStream, status } from '@grpc/grpc-js';
 import { toGrpcError } from './grpc-denial.ts';
 
-/** The most concurrent readers. */
+/** Maximum number of concurrent watchers. */
 export const MAX_WATCHERS = 32;
 
 /** The interval for checking states for changes. */

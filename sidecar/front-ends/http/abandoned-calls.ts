@@ -1,6 +1,6 @@
 // Decides what happens to a model call whose connection closes early. If its provider is known to continue generating,
-// the sidecar drains the response: it reads and discards the rest, to learn the usage that the provider bills. Any other
-// call is aborted at once, because reading further could keep it running at the user's expense.
+// the sidecar drains the response: it reads and discards the rest, to learn the usage that the provider bills. Any
+// other call is aborted immediately, because reading further could keep it running at the user's expense.
 
 import {
   type AfterDisconnect,
@@ -12,7 +12,7 @@ import type { Log } from '../../../lib/runtime/log.ts';
 import { isLoopback } from '../../../lib/runtime/loopback.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 
-/** The most responses that are drained at once. Each holds an upstream connection, and no more memory than before. */
+/** Maximum number of responses drained concurrently. Each occupies an upstream connection, but no additional memory. */
 export const MAX_DRAINS = 256;
 
 /** How long a response is drained. It equals the default timeout of OpenAI's and Anthropic's SDKs. */
@@ -23,7 +23,7 @@ const OFTEN_REDIRECTED: ReadonlySet<string> = new Set(['openai', 'anthropic']);
 
 type KnownUpstream = Pick<Upstream, 'name' | 'origin' | 'paths' | 'service'>;
 
-/** Knows what each upstream does after a disconnect, and bounds the number and duration of drains. */
+/** Tracks what each upstream does after a disconnect, and bounds the number and duration of drains. */
 export class AbandonedCalls {
   readonly #log: Pick<Log, 'warn'>;
   /** Upstreams are identified by their `paths`, which the copy for a signed call shares. */
@@ -77,8 +77,8 @@ export class AbandonedCalls {
 
 /**
  * Returns the provider that serves an upstream, or undefined for a gateway. An unknown host behind OpenAI's or
- * Anthropic's API is taken for a gateway, unless it is on this machine under the provider's own name: that is how local
- * model servers are used.
+ * Anthropic's API is treated as a gateway, unless it is on this machine under the provider's own name: that is how
+ * local model servers are used.
  */
 function providerOf({ name, origin, service }: KnownUpstream): string | undefined {
   if (!OFTEN_REDIRECTED.has(service.name ?? '')) return service.name;

@@ -1,5 +1,5 @@
 // Prepares an allowed request for forwarding: applies the output cap, requests usage in a stream, and chooses the
-// reader of the answer.
+// response reader.
 
 import { METERED_UNITS } from '../../../core/call/unit.ts';
 import type { AllowedCall } from '../../call/allowed-call.ts';
@@ -74,7 +74,7 @@ export function createForwarding(
   return new Forwarding(context, forwarded, sending);
 }
 
-/** A function of its own, so that the result does not refer to the body. */
+/** A separate function, so that the returned closure does not retain the body. */
 function toReaderFactory(
   { jobs }: ProxyContext,
   { facts: { stream, answers }, endpoint, job }: ReadRequest,
@@ -87,9 +87,9 @@ function toReaderFactory(
 }
 
 /**
- * Whether a stream is asked to report its usage: a limit counts tokens or dollars, or a payer's may, or the charge
- * depends on which model ran, or the upstream is a model server that is known to accept the option.
- * An upstream that has rejected it is not asked again.
+ * Whether to request usage in a stream. True if a limit counts tokens or dollars, or a payer's limit might, or the
+ * charge depends on which model ran, or the upstream is a model server that is known to accept the option. An upstream
+ * that has rejected the option is not asked again.
  */
 export function needsUsage(
   context: ProxyContext,

@@ -22,11 +22,11 @@ import type { ForwardedCall, ForwardedEnd } from './forwarded-call.ts';
 /** A reservation is renewed at most once in this interval. */
 const RENEWAL_INTERVAL_MS = 1_000;
 
-/** How often reservations are checked, and the most jobs that are looked up in the store each time. */
+/** How often reservations are checked, and the maximum number of jobs looked up in the store each time. */
 const SWEEP_MS = 10_000;
 const LOOKUPS_PER_SWEEP = 100;
 
-/** A reservation must end before the governor ends it, which might charge another amount than its estimate. */
+/** A reservation must end before the governor expires it, which might charge an amount other than its estimate. */
 const HOLD_MS = RESERVATION_DEADLINE_MS - 2 * SWEEP_MS;
 
 type JobUpstream = Pick<Upstream, 'origin' | 'paths' | 'seller'>;
@@ -41,7 +41,7 @@ export type BackgroundContext = {
   readonly timers: Timers;
 };
 
-/** What a job needs of its call. */
+/** The subset of a call that a job needs. */
 export type KeptCall = Pick<ForwardedCall, 'renew' | 'settle' | 'pricedBy' | 'progressAt'> & {
   readonly allowed: Pick<ForwardedCall['allowed'], 'toLateCall' | 'defer' | 'ranMs'>;
 };
@@ -51,7 +51,7 @@ type HeldJob = {
   readonly call: KeptCall;
   readonly estimate: CostVector;
   readonly status: number;
-  /** What the headers of its first response said. Those of a poll may not repeat it. */
+  /** The model and tier from the first response's headers. Poll responses may omit them. */
   readonly served: ServedByHeaders | undefined;
   readonly renewedAtMs: number;
 };
@@ -60,13 +60,13 @@ type HeldJob = {
 type Poll = { readonly reader: UsageReader; readonly served: ServedByHeaders | undefined };
 
 /**
- * Each reservation ends exactly once. The first response that reports the end of its job settles it. It ends at its
- * estimate if another process has settled the job, if no response is seen for about 15 minutes, if there are too many, or
- * at shutdown.
+ * Each reservation ends exactly once. The first response that reports the end of its job settles it. It is charged its
+ * estimate if another process has settled the job, if no response is seen for about 15 minutes, if there are too many,
+ * or at shutdown.
  */
 export class BackgroundJobs {
   readonly #context: BackgroundContext;
-  /** By `toLateKey`. Ordered by last renewal, oldest first. */
+  /** Keyed by `toLateKey`. Ordered by last renewal, oldest first. */
   readonly #held = new Map<string, HeldJob>();
   #timer: Timer | undefined;
 
@@ -110,7 +110,7 @@ export class BackgroundJobs {
     });
   }
 
-  /** Ends all reservations at their estimates. */
+  /** Ends all reservations, charging their estimates. */
   close(): void {
     for (const key of this.#held.keys()) this.#defer(key);
     this.#timer?.cancel();

@@ -13,17 +13,17 @@ import type { ServedByHeaders } from '../../protocol/served-usage.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import { NO_FACTS } from './caller.ts';
 
-/** What the price of a call depends on, besides its model, its seller and its usage. It is stored with the job. */
+/** The inputs to a call's price, besides its model, its seller and its usage. They are stored with the job. */
 export type PricedBy = Pick<CallFacts, 'otherModels' | 'imageModel'> & { readonly isRegional: boolean };
 
 type PriceContext = {
   readonly prices: PriceSource;
   readonly seller: Seller | undefined;
-  /** What the headers of the response with the usage say. */
+  /** The model and tier from the headers of the response that reported the usage. */
   readonly served: ServedByHeaders | undefined;
 };
 
-/** Returns undefined unless the request starts a background response. */
+/** Returns the pricing inputs, or undefined unless the request starts a background response. */
 export function toPricedBy(
   facts: CallFacts,
   request: Pick<RequestFacts, 'background' | 'isRegional'>,
@@ -34,7 +34,7 @@ export function toPricedBy(
   return { otherModels, imageModel, isRegional: request.isRegional ?? upstream.isRegional };
 }
 
-/** Returns undefined if the usage cannot be true. */
+/** Prices a background response. Returns undefined if its usage is implausible. */
 export function priceResponse(
   { calls: [{ caller, details }], startedMs }: LateJob,
   usage: Usage,

@@ -74,7 +74,7 @@ export class BatchRequest {
     this.#batches = new OpenBatches(context, request.upstream, this.#api);
   }
 
-  /** Reads what the request needs, and then has its host decide it. */
+  /** Reads the data needed for the decision, then passes the request to its host to decide. */
   async start(): Promise<void> {
     const { kind, id } = this.#route;
     switch (kind) {
@@ -93,7 +93,7 @@ export class BatchRequest {
     }
   }
 
-  /** Some rule, enforced or Shadow, needs the cost or the tools of a batch. */
+  /** Whether any rule, enforced or Shadow, needs the cost or the tools of a batch. */
   get #isNeeded(): boolean {
     const { policies, readsToolCallsInAnswers } = this.#context.governor.active;
     return readsToolCallsInAnswers || policies.rules.some(({ unit }) => METERED_UNITS.has(unit));
@@ -172,7 +172,7 @@ export class BatchRequest {
 
   async #poll(id: string): Promise<void> {
     const batch = await this.#batches.find(id);
-    // The results of a settled batch may be read again, by an agent whose only way out is the sidecar.
+    // The results of a settled batch may be read again, by an agent whose only egress is the sidecar.
     if (batch !== undefined || this.#isNeeded) this.#rewriteUrls();
     const update = (object: JsonObject): void =>
       batch && this.#batches.update(batch, this.#api.toStatus(object));
@@ -239,7 +239,7 @@ export class BatchRequest {
   };
 }
 
-// These are functions of their own, so that their results do not refer to the request's body.
+// These are separate functions, so that the returned closures do not retain the request body.
 
 function toUploadReader(batches: OpenBatches, input: InputSummary): () => UsageReader {
   return () =>

@@ -1,4 +1,5 @@
-// One request's part of the memory for bodies (body-memory.ts), from before its body is read until its answer is sent.
+// One request's share of the body memory budget (body-memory.ts), from before its body is read until its response is
+// sent.
 //
 // The body's buffer is reused only if each of its writes had completed when the upstream responded, and no follow-up
 // request is under way. A request that ends in any other state leaves its buffer to the garbage collector.
@@ -16,19 +17,22 @@ import type { Claim, Claimant } from './body-memory.ts';
 import { tooMuchHeld } from './http-denials.ts';
 import type { ProxyContext } from './proxy-context.ts';
 
-/** While others wait, a client gets this many seconds to start, and this many more to send or read all its bytes. */
+/**
+ * While other requests wait for memory, a client gets this many seconds to start, and this many more to send or read
+ * all its bytes.
+ */
 const STARTING_SECONDS = 2;
 const SENDING_SECONDS = 10;
 
-/** What a request keeps beside the body to send. */
+/** The data that a request retains in addition to its outgoing body. */
 export type BodyCopies = {
   /** The size of the decompressed body. */
   readonly decodedBytes?: number | undefined;
-  /** The size of a body of which parsed values or edited forms are kept. */
+  /** The size of the body, if parsed values or edited copies of it are retained. */
   readonly copiedBytes?: number | undefined;
 };
 
-/** Whoever is responsible for the request now. */
+/** The current owner of the request. */
 type ClaimHost = {
   identify(): Call;
   /** How long the request may wait for memory. */
@@ -51,14 +55,14 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
   #unreadSeconds = 0;
   #keptBytes = 0;
   #work: Promise<unknown> | undefined;
-  /** Set while the body is spare. */
+  /** Releases the body. Set while the claim is in the `spare` state. */
   #drop: (() => void) | undefined;
   /** The result of `allocate`, for as long as it may become reusable. */
   #buffer: Buffer<ArrayBuffer> | undefined;
   /** The capacity of that buffer beyond the body. */
   #unusedBytes = 0;
 
-  /** The claim of this request. If it has one already, `host` takes it over. */
+  /** Returns the request's claim. An existing claim is transferred to `host`. */
   static of(context: ProxyContext, messages: Messages, host: ClaimHost): BodyClaim {
     const { body } = messages;
     const claim = body.gate instanceof BodyClaim ? body.gate : new BodyClaim(context, messages, host);
@@ -113,7 +117,7 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
     return true;
   }
 
-  /** The body has been read. From now on the request keeps these bytes to send, and their copies. */
+  /** Call after reading the body, with the sizes of the outgoing bytes and of the retained copies. */
   keep(sentBytes: number, { decodedBytes = 0, copiedBytes = 0 }: BodyCopies): void {
     this.#keptBytes = Math.max(sentBytes + this.#unusedBytes + decodedBytes, COPIES * copiedBytes);
     this.#count('busy');
@@ -149,7 +153,7 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
     return this.#answer === undefined || this.#context.bodyMemory.mayGrow(this.#answer, resume);
   }
 
-  /** Call this when nothing refers to the answer any more. */
+  /** Call when the response is no longer referenced. */
   endAnswer(): void {
     this.#isOver = true;
     this.keepAnswer(0);
@@ -212,7 +216,7 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
     if (body.waitingBytes < dueBytes) this.evicted();
   }
 
-  /** A small body is part of what any open connection takes, unless it is held. */
+  /** A small body is treated as per-connection overhead and is not counted, unless its call is held. */
   #count(use: 'busy' | 'held' | 'spare'): void {
     const bytes = this.#keptBytes;
     this.#endClaim();

@@ -1,10 +1,11 @@
-// The one budget for the memory that bodies take in a sidecar. All calls in a sidecar have the same priority, so the
-// caller that uses the least is served first, and the one that uses the most gives way first.
+// The sidecar-wide memory budget for request and response bodies. All calls in a sidecar have the same priority, so the
+// caller using the least memory is served first, and the caller using the most is evicted first.
 //
-// Invariant: a request that waits has no part of the budget, and one that has a part never waits for more. An answer
-// does, but the largest waits only for claims that end without it. So claims cannot block each other.
+// Invariant: a waiting request has no memory allocated, and a request with an allocation never waits for more. A
+// response may wait for more, but the largest one waits only for claims that can finish independently. So claims cannot
+// deadlock.
 //
-// Idle buffers take only what the claims leave of the budget, so they never make a request wait.
+// Idle buffers use only unclaimed memory, so they never make a request wait.
 
 import type { FairnessSubject } from '../../../core/call/subject.ts';
 import { collectAbove } from '../../../lib/runtime/spent-buffers.ts';
@@ -12,7 +13,7 @@ import { BufferPool } from './buffer-pool.ts';
 
 const MIB = 2 ** 20;
 
-/** What the process needs for itself and its connections. */
+/** Baseline memory for the process and its connections. */
 const PROCESS_BYTES = 128 * MIB;
 
 /**
@@ -24,37 +25,43 @@ export function budgetBytesOf(limitBytes: number, maxBodyBytes: number): number 
   return Math.max(16 * MIB, Math.floor((limitBytes - PROCESS_BYTES) * (2 / 3)));
 }
 
-/** The most that one claim counts for. So a body of any allowed size can pass, and small ones pass beside it. */
+/**
+ * Maximum fraction of the budget charged to one claim, so that a body of any allowed size fits and leaves room for
+ * small ones.
+ */
 const LARGEST_SHARE = 3 / 4;
 
-/** What the claims that wait may have buffered in all, beside the budget. */
+/** The total that waiting claims may buffer on top of the budget, as a fraction of it. */
 const WAITING_SHARE = 1 / 8;
 
 /** Reading a body with a claim of this size takes about as long as a full garbage collection. */
 const HUGE_CLAIM_BYTES = 16 * MIB;
 
 /**
- * - busy: the body is being read, decided or sent. It keeps its memory.
- * - held: its call is held. It gives way to a caller that uses less.
- * - spare: it is kept in case it is useful. It gives way to any other.
+ * - busy: the body is being read, decided or sent. It cannot be evicted.
+ * - held: its call is held. It can be evicted for a caller that uses less.
+ * - spare: it is kept in case it is useful. It can be evicted for any other claim.
  */
 type Use = 'busy' | 'held' | 'spare';
 
 export interface Claimant {
   /** Called only when memory is short. */
   subject(): FairnessSubject;
-  /** The claim has ended, because its memory is needed or it may not wait. */
+  /** Called when the claim is evicted, because its memory is needed or it may not wait. */
   evicted(): void;
   /** Called every second while claims wait. */
   pressed?(): void;
 }
 
-/** Only `BodyMemory` looks inside. An ended claim is emptied, because the outgrown tables of a set still refer to it. */
+/**
+ * Opaque outside `BodyMemory`. A released claim is cleared, because a Set's old hash tables still reference it after a
+ * resize.
+ */
 export type Claim = {
   claimant: Claimant | undefined;
   subject?: FairnessSubject;
   use: Use | 'waiting';
-  /** What it has, or what it waits for. */
+  /** The bytes granted or, while waiting, requested. */
   bytes: number;
   bufferedBytes: number;
   granted?: (() => void) | undefined;
@@ -62,10 +69,10 @@ export type Claim = {
 
 export class BodyMemory {
   readonly #maxBytes: number;
-  /** Both oldest first. */
+  /** Both sets are ordered oldest first. */
   readonly #claims = new Set<Claim>();
   readonly #waiting = new Set<Claim>();
-  /** The claims that are answers, and those of them that are paused, with what resumes them. */
+  /** The claims for responses, and the resume callbacks of the paused ones. */
   readonly #answers = new Set<Claim>();
   readonly #paused = new Map<Claim, () => void>();
   readonly #pool: BufferPool;
@@ -89,7 +96,7 @@ export class BodyMemory {
     this.#pool.shrinkTo(this.#maxBytes - this.#bytes);
   }
 
-  /** Counts bytes that are in memory already. Beyond the budget, claims are evicted before more is read. */
+  /** Counts bytes that are in memory already. If the budget is exceeded, claims are evicted before more is read. */
   count(claimant: Claimant, use: Use, bytes: number): Claim {
     const claim = { claimant, use, bytes: this.#capped(bytes), bufferedBytes: 0 };
     this.#take(claim);
@@ -114,7 +121,7 @@ export class BodyMemory {
     return claim;
   }
 
-  /** Counts the most that an answer has taken, so that the largest stays the largest. It is never evicted. */
+  /** Records a response's peak size, so that the largest response stays the largest. The claim is never evicted. */
   countAnswer(claimant: Claimant, bytes: number, claim = this.count(claimant, 'busy', 0)): Claim {
     this.#answers.add(claim);
     this.#collectBefore(this.#capped(bytes) - claim.bytes);
@@ -124,14 +131,14 @@ export class BodyMemory {
     return claim;
   }
 
-  /** Whether more of an answer may be read. If not, `resume` is called when it is time to ask again. */
+  /** Whether more of a response may be read. If not, `resume` is called when it is time to check again. */
   mayGrow(answer: Claim, resume: () => void): boolean {
     const mayGrow = this.#bytes <= this.#maxBytes / 2 || this.#growing().has(answer);
     if (!mayGrow) this.#paused.set(answer, resume);
     return mayGrow;
   }
 
-  /** Ends a claim, unless it has ended. */
+  /** Releases a claim. Idempotent. */
   release(claim: Claim | undefined): void {
     if (claim === undefined) return;
     this.#answers.delete(claim);
@@ -149,7 +156,7 @@ export class BodyMemory {
     if (this.#isPressed) for (const claimant of claimantsOf(this.#claims)) claimant?.pressed?.();
   }
 
-  /** Evicts the claims that wait, because the process is shutting down. Later ones do not wait. */
+  /** Evicts all waiting claims at shutdown. Later claims do not wait. */
   drain(): void {
     this.#isDraining = true;
     this.#balanceSoon();
@@ -159,7 +166,9 @@ export class BodyMemory {
     return this.#waiting.size + this.#paused.size > 0;
   }
 
-  /** Answers share half of the budget. Beyond it only the largest goes on, so that it ends and makes room. */
+  /**
+   * Responses share half of the budget. Above that, only the largest may grow, so that it finishes and frees memory.
+   */
   #growing(): ReadonlySet<Claim> {
     const answers = [...this.#answers];
     const fits = this.#evictSpare(0);
@@ -184,7 +193,7 @@ export class BodyMemory {
     this.#balanceSoon();
   }
 
-  /** Deferred, because the governor may be waking the very call that must give way. */
+  /** Deferred, because the governor may be waking the very call that must be evicted. */
   #balanceSoon(): void {
     if (this.#isDue || (!this.#isPressed && this.#bytes <= this.#maxBytes)) return;
     this.#isDue = true;
@@ -261,8 +270,9 @@ export class BodyMemory {
   }
 
   /**
-   * Finds the party that uses the least or the most, then its user, session and claim. Among equals, the oldest is the
-   * least and the newest the most. What a candidate waits for counts as used: for the most, together with the others.
+   * Selects the party with the lowest or highest memory usage, then its user, session and claim. Ties go to the oldest
+   * for `least` and the newest for `most`. A candidate's requested bytes count as used; for `most`, so do those of the
+   * other candidates.
    */
   #choose(candidates: readonly Claim[], wanted: 'least' | 'most'): Claim | undefined {
     const best = (among: readonly Claim[], weigh: (claim: Claim) => number): Claim =>
@@ -279,7 +289,7 @@ export class BodyMemory {
       left = left.filter((claim) => nameOf(claim) === name);
       rivals = rivals.filter((claim) => nameOf(claim) === name);
     }
-    // A session's new request does not push out its own older ones.
+    // A session's new request does not evict its own older ones.
     const waiting = left.filter(({ use }) => use === 'waiting');
     return best(waiting.length > 0 ? waiting : left, ({ bytes }) => bytes);
   }

@@ -35,8 +35,9 @@ export class BufferPool {
   }
 
   /**
-   * Takes back the result of `acquire`, and detaches all views of it, so that none can show a later body. Native code
-   * does not notice that: no read or write of the buffer may be pending. A buffer that is not returned is collected.
+   * Returns an acquired buffer to the pool, and detaches all views of it, so that none can show a later body. Native
+   * code does not notice that: no read or write of the buffer may be pending. A buffer that is not returned is
+   * collected.
    */
   release({ buffer }: Buffer<ArrayBuffer>): void {
     if (buffer.byteLength > MAX_IDLE_BYTES) freeBuffer(buffer);

@@ -1,4 +1,4 @@
-// Works out what a call is charged when it ends, from what its HTTP exchange has shown.
+// Computes a call's final charge from the outcome of its HTTP exchange.
 
 import { isPlausible } from '../../../core/call/plausible-usage.ts';
 import type { Usage } from '../../../core/call/usage.ts';
@@ -15,39 +15,39 @@ export type UpstreamFailure = { readonly reason: Reason; readonly status: number
 /** What is known about a call when it ends. */
 export type EndedCall = {
   readonly outcome: CallOutcome;
-  /** The request was written to a connection, so the upstream may have seen it. */
+  /** Whether the request was written to a connection, so the upstream may have seen it. */
   readonly wasSent: boolean;
   /** The HTTP status from the upstream; 0 if there was no response. */
   readonly status: number;
-  /** Undefined for calls that are only counted. */
+  /** The call's meter; undefined for calls that are only counted. */
   readonly metered: MeteredModelCall | undefined;
   /** How long the tool ran; undefined if this is not a tool call, or its server did not run it. */
   readonly ranMs: number | undefined;
-  /** Undefined if there was no answer, or the answer is not parsed. */
+  /** The usage reader; undefined if there was no response or it is not parsed. */
   readonly reader: UsageReader | undefined;
-  /** The model and tier that the headers of the answer name. */
+  /** The model and tier reported in the response headers. */
   readonly served?: ServedByHeaders | undefined;
-  /** The request asked the provider to keep running even if the connection closes. */
+  /** Whether the request asked the provider to keep running even if the connection closes. */
   readonly isBackground: boolean;
   readonly failure?: UpstreamFailure | undefined;
   /** The output cap that the sidecar imposed, in tokens; undefined if it imposed none. */
   readonly outputCap?: number | undefined;
-  /** The most output tokens of the call, by a cap that its server obeys; undefined if there is none. */
+  /** The call's maximum output tokens, if it has a cap that the server enforces. */
   readonly mostOutput?: number | undefined;
   /** Set if the response of a model call lacks its final event. */
   readonly cutOff?: CutOff | undefined;
-  /** The client disconnected, and the sidecar read the response to its end. */
+  /** Whether the client disconnected, and the sidecar read the response to its end. */
   readonly wasDrained?: boolean;
 };
 
 /** What a call is charged, and whether that is an estimate. */
 export type CallCharge = {
-  /** Undefined if the call is charged as reserved. */
+  /** The final usage; undefined if the call is charged as reserved. */
   readonly ending: CallEnding | undefined;
   readonly metered: MeteredUse | undefined;
   readonly estimated: boolean;
   readonly error: EstimateError | undefined;
-  /** The answer reached the output cap that the sidecar imposed. */
+  /** Whether the response reached the output cap that the sidecar imposed. */
   readonly isCut: boolean;
 };
 
@@ -63,9 +63,9 @@ const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]
  * - A call that is only counted: the request.
  * - The provider's usage report is complete: the reported usage.
  * - The report is incomplete: the reported input, and the larger of the reported output and the output seen.
- * - An upstream error before any output, a success without an answer, or a connection that broke before the answer: the
- *   request, but no tokens.
- * - A successful answer that cannot be parsed, or a background call without usage: as reserved.
+ * - An upstream error before any output, a success without a model response, or a connection that broke before the
+ *   response: the request, but no tokens.
+ * - A successful response that cannot be parsed, or a background call without usage: as reserved.
  * - Anything else: the estimated input and the output seen. This includes a timeout, because the upstream may have been
  *   working all that time.
  *
@@ -73,7 +73,7 @@ const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]
  * strict limit that includes a connection that broke before the response, and the call keeps its reservation unless its
  * provider is known to stop.
  *
- * An estimate of the output exceeds `mostOutput` only if the answer is too long for it.
+ * An estimate of the output exceeds `mostOutput` only if the response is too long for it.
  */
 export function chargeOf(ended: EndedCall): CallCharge {
   if (ended.wasDrained) return chargeOf({ ...ended, outcome: 'complete', wasDrained: false });
@@ -107,7 +107,7 @@ function guessCharge(
   };
 }
 
-/** A report that cannot be true counts as none. */
+/** Returns the reported usage, ignoring an implausible report. */
 function usageOf({ reader, served }: EndedCall): Usage | undefined {
   const usage = reader?.usage();
   if (usage === undefined || !isPlausible(usage)) return undefined;
@@ -122,7 +122,7 @@ function isFinal({ outcome, reader }: EndedCall): boolean {
   return outcome === 'complete' && reader?.ending !== 'failed' && !lacksOutput;
 }
 
-/** Whether a connection to the provider closed before the response ended: the sidecar's, or that of a gateway. */
+/** Whether a connection to the provider closed before the response ended: the sidecar's, or a gateway's. */
 function wasInterrupted({ outcome, status }: EndedCall): boolean {
   return outcome !== 'complete' || GATEWAY_TIMEOUTS.has(status);
 }

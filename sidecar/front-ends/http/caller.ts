@@ -1,4 +1,5 @@
-// Finds out who makes a request, and for whom. Also reads the client's timeout and retry count from its headers.
+// Identifies the agent that makes a request, and on whose behalf. Also reads the client's timeout and retry count from
+// its headers.
 
 import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import type { Delegation } from '../../../core/call/delegation.ts';
@@ -23,7 +24,7 @@ import { type RequestHeaders, readRequestHeaders } from './header-pass.ts';
 
 const NO_TOOLS: readonly string[] = [];
 
-/** The facts of a call whose body is not read. */
+/** Default call attributes for a request whose body is not read. */
 export const NO_FACTS: CallFacts = {
   kind: 'HTTP',
   model: '',
@@ -35,7 +36,7 @@ export const NO_FACTS: CallFacts = {
   features: undefined,
 };
 
-/** Where a request goes, as far as it is known. */
+/** The destination of a request, to the extent known. */
 type CalledTarget = Pick<Call, 'upstream' | 'method' | 'path'> & {
   readonly service: Pick<Service, 'sessionNames'>;
 };
@@ -50,15 +51,15 @@ type RequestContent = {
 };
 
 /**
- * Finds the agents that a request is made for, from its baggage. Calls `found` once, synchronously if possible. With a
- * denial, the request must not be made.
+ * Resolves the delegating agents from a request's baggage. Calls `found` once, synchronously if possible. If it passes
+ * a denial, the request must not be forwarded.
  */
 export type FindDelegation = (
   baggage: string,
   found: (delegation: Delegation | undefined, denial?: Denial) => void,
 ) => void;
 
-/** What the callers of one port are recognized by. */
+/** The sources used to identify callers on one port. */
 export type CallerSources = {
   readonly userTokens: UserTokens;
   readonly headerRoles: HeaderRoles;
@@ -70,20 +71,22 @@ export type CallerSources = {
 
 type CallerContext = Pick<CallContext, 'workload' | 'governor'> & { readonly callers: CallerSources };
 
-/** The agent and the run that the address of a request names. */
+/** The agent and run specified in a request's URL. */
 type NamedCaller = { readonly agent?: string | undefined; readonly run?: string | undefined };
 
 /** The caller of one request. Exchanges, sockets and tunnels all begin with its `verify`. */
 export class RequestCaller {
   /** The headers as the client sent them. */
   readonly headers: RequestHeaders;
-  /** Undefined unless the request is sampled for tracing. */
+  /** The call's trace, if the request is sampled. */
   trace: CallTrace | undefined;
-  /** Set once a body has shown that OpenClaw calls. The later calls on a WebSocket need not show it again. */
+  /**
+   * Set once a body identifies the client as OpenClaw, so that later calls on the same WebSocket are recognized too.
+   */
   openClaw: OpenClawCall | undefined;
   readonly #context: CallerContext;
   readonly #named: NamedCaller;
-  /** The client that a body has shown by its instructions. */
+  /** The client, as identified by the system instructions in the body. */
   #instructed: Client | undefined;
   #verified: VerifiedUser | undefined;
   #delegation: Delegation | undefined;
@@ -106,9 +109,9 @@ export class RequestCaller {
   }
 
   /**
-   * Finds out for which user and for which calling agents the request is made. Calls `done` once, when the limits of
-   * those agents are active. That is at once, unless a new token must be verified or the control plane asked. The
-   * client may have disconnected meanwhile. With a denial, the request must not be made.
+   * Resolves the request's user and delegating agents. Calls `done` once, when the limits of those agents are active.
+   * This is synchronous unless a new token must be verified or the control plane queried, in which case the client may
+   * have disconnected. If `done` gets a denial, the request must not be forwarded.
    */
   verify(done: (denial?: Denial) => void): void {
     const { userTokens, findDelegation } = this.#context.callers;
@@ -139,7 +142,7 @@ export class RequestCaller {
     return [this.agent, this.#verified?.user, headers.get('flyball-user'), session];
   }
 
-  /** Looks in the body of a call for a client that its headers do not show. */
+  /** Detects the client from the request body, for clients that cannot be identified by their headers. */
   recognize(request: OutlinedBody): void {
     const userAgent = this.headers.single.get(CLIENT_HEADER);
     this.#instructed ??= clientOfInstructions(userAgent, request);
@@ -163,7 +166,7 @@ export class RequestCaller {
       verifiedUser: this.#verified?.user,
       said: headers.get('flyball-user') ?? facts.user,
     });
-    // Not the payer's own session, whose slots the payer may fill with its messages.
+    // Use a session distinct from the payer's, whose slots may all be taken by the payer's own messages.
     const served = delegation && `${delegation.payers[0].session}/${caller.agent}`;
     const said = sessionOf(service.sessionNames, headers, facts.session);
     const named = cleanId(said ?? served ?? this.openClaw?.session ?? run ?? workload.pod);

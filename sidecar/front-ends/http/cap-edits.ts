@@ -1,6 +1,6 @@
-// Works out the output cap with which a model call goes out. Servers differ in the fields that they obey: Ollama ignores
+// Computes the output cap to send with a model call. Servers differ in the fields that they honor: Ollama ignores
 // `max_completion_tokens`, OpenAI's newer models reject `max_tokens`, and some providers reject both together. Under a
-// strict limit the body is edited until the cap holds. Otherwise it stays as it is.
+// strict limit the body is edited so that the cap is enforced. Otherwise it is left unchanged.
 
 import type { AllowedCall } from '../../call/allowed-call.ts';
 import type { Splice } from '../../protocol/json/body-splice.ts';
@@ -12,9 +12,9 @@ import type { KnownFacts } from './read-request.ts';
 
 /** The output cap of a request as it is sent. */
 export type CapEdits = {
-  /** The cap that a strict limit imposed, for each answer and for all. Undefined if the call keeps its own. */
+  /** The cap that a strict limit imposed, per choice and in total. Undefined if the call keeps its own cap. */
   readonly imposed: { readonly each: number; readonly all: number } | undefined;
-  /** The most output tokens of the call; undefined if no cap is known to hold. */
+  /** The call's maximum output tokens; undefined if no cap is known to be enforced. */
   readonly mostTokens: number | undefined;
   readonly splices: readonly Splice[];
   /** Adds `max_tokens` for a server that may need it or reject it. */
@@ -23,7 +23,9 @@ export type CapEdits = {
 
 const NO_SPLICES: readonly Splice[] = [];
 
-/** `rejections` keeps a `trial` from being repeated in vain. */
+/**
+ * Plans the body edits that enforce the output cap. `rejections` prevents repeating a `trial` that has already failed.
+ */
 export function planCapEdits(
   facts: KnownFacts,
   allowed: readonly AllowedCall[],
@@ -34,7 +36,7 @@ export function planCapEdits(
   const unedited = statedCapOf(facts, allowed);
   const { imposed } = unedited;
   const tokens = imposed?.each ?? output?.tokens;
-  // A cap of 0 has no equivalent that every server obeys.
+  // A cap of 0 has no equivalent that every server honors.
   if (output === undefined || !tokens) return unedited;
   const model = calls[0]?.model ?? '';
   const need = secondCapNeed(upstream, model, rejections.hasSecondCap(upstream, model, tokens));
@@ -49,7 +51,7 @@ export function planCapEdits(
   return { ...unedited, splices, trial: { splice: second, onRejected } };
 }
 
-/** The cap that the limits or the request state, without the edits that make it hold. */
+/** The cap set by the limits or the request, without the edits that enforce it. */
 function statedCapOf({ output, calls: [call] }: KnownFacts, allowed: readonly AllowedCall[]): CapEdits {
   const imposed = imposedCapOf(output, allowed);
   const mostTokens = call?.isUnbounded ? undefined : (imposed?.all ?? call?.maxOutputTokens);
@@ -68,8 +70,8 @@ function imposedCapOf(output: OutputField | undefined, allowed: readonly Allowed
 }
 
 /**
- * Whether to send `max_tokens` too. The model servers that a user can name all accept it. It is worth a trial if the
- * address of OpenAI leads to an unknown server, and the model is not one of OpenAI's.
+ * Whether to send `max_tokens` as well. All supported self-hosted model servers accept it. It is worth trying if
+ * OpenAI's base URL points to an unknown server and the model is not one of OpenAI's.
  */
 function secondCapNeed(
   upstream: Upstream,
@@ -82,10 +84,13 @@ function secondCapNeed(
   return isUnknown && !wasRejected && !TAKES_COMPLETION_TOKENS.test(model) ? 'trial' : 'none';
 }
 
-/** The most models that are remembered for one upstream. It is bounded because callers choose the names. */
+/** Maximum number of models tracked per upstream. It is bounded because callers choose the names. */
 const MAX_MODELS = 1_000;
 
-/** The edits of a body that upstreams have rejected. Each is known by its `paths`, which the copy for a signed call shares. */
+/**
+ * Tracks the body edits that upstreams have rejected. Upstreams are keyed by `paths`, which is shared with the copy
+ * made for a signed call.
+ */
 export class RejectedEdits {
   /** Upstreams that reject the option to report usage in a stream. */
   readonly usageOption = new WeakSet<Upstream['paths']>();

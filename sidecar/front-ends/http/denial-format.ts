@@ -8,7 +8,7 @@ import { routeOf } from '../../protocol/route.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 
 /**
- * Returns the function that renders the denial. `url` may be any text. The first match decides the format:
+ * Returns the function that renders the denial. `url` may be any string. The first match decides the format:
  * - the upstream that the path starts with (`/openai/...`, `/@agent/openai/...`, `/upstream/openai/...`)
  * - the API that has a model call at this path (`POST /v1/messages`)
  * - problem details
@@ -32,7 +32,9 @@ export function denialFormatOf(
   return http.toDenialResponse;
 }
 
-/** The same for a relay in front of a sidecar. It records no decision, so its response has no id of one. */
+/**
+ * Renders a denial for a relay in front of a sidecar. A relay records no decision, so the response has no decision id.
+ */
 export function toRelayDenial(
   upstreams: ReadonlyMap<string, Pick<Upstream, 'service'>>,
   method: string,

@@ -1,4 +1,4 @@
-// A model call as admission steps may edit it: with a note added, or for another model.
+// A model call that admission steps can edit, by adding a note or switching the model.
 
 import type { Price } from '../../../core/prices/price.ts';
 import type { EditableModelCall, ModelVariant } from '../../call/admission-step.ts';
@@ -33,14 +33,14 @@ type ChangedRequest = Pick<ModelRequest, 'target' | 'endpoint'> & {
 type ParsedCall = Pick<ModelRequest, 'endpoint' | 'body'> & {
   readonly facts: RequestFacts;
   readonly turn: ReadTurn | undefined;
-  /** Those that `body` already has. */
+  /** The notes already present in `body`. */
   readonly notes: Notes;
 };
 
 export class EditableCall implements EditableModelCall {
-  /** The notes that the request has when it is read again. */
+  /** The notes to include when the request is parsed again. */
   notes: Notes;
-  /** What is sent instead of the call; undefined while it has its own model. */
+  /** The replacement call; undefined unless the model was switched. */
   changed: MeteredCalls | undefined;
   readonly #prices: Prices;
   readonly #request: ProxiedRequest;
@@ -139,7 +139,10 @@ function withModel(
   return { model, target: { ...target, path, pathAndQuery }, endpoint: route.endpoint, body };
 }
 
-/** Undefined if something else determines the model, such as a deployment name in the path. */
+/**
+ * Parses the rewritten request. Returns undefined if something else determines the model, such as a deployment name in
+ * the path.
+ */
 function read({ model, target, endpoint, body }: ModelRequest): ChangedRequest | undefined {
   const parsed = endpoint.parseRequest(body);
   if (parsed.kind === 'invalid') return undefined;

@@ -1,7 +1,7 @@
-// One request on its way through the sidecar. Start here to follow a call.
+// The lifecycle of one request in the sidecar. Start here to follow a call.
 //
 // The methods of `Exchange` are in the order in which a request passes them:
-// 1. Identify and route: `start` verifies the caller (caller.ts), and `#route` finds out what the path means.
+// 1. Identify and route: `start` verifies the caller (caller.ts), and `#route` resolves the path.
 // 2. Read the body, once there is memory for it (body-claim.ts): `#readToolCall`, `#readBatch`, or `ModelCall`
 //    (model-call.ts). Other routes go straight to step 3.
 // 3. Decide: `#decide` estimates the cost, and submits the calls to the admission steps (sidecar/call/admission.ts).
@@ -85,12 +85,12 @@ export class Exchange implements OpenCall {
     return this.#admission.isHeld || this.#model?.isHeld === true;
   }
 
-  /** The calls that were forwarded. Also valid after the exchange has ended. */
+  /** The calls that were forwarded. Remains valid after the exchange has ended. */
   get sent(): readonly Call[] {
     return this.#forwarding?.calls.map(({ allowed }) => allowed.call) ?? [];
   }
 
-  /** The exchange has started and has not ended. */
+  /** Whether the exchange has started and has not ended. */
   get #isOpen(): boolean {
     return this.#onEnd !== undefined;
   }
@@ -129,7 +129,7 @@ export class Exchange implements OpenCall {
         this.#toModelCall(route.endpoint).read();
         return;
       case 'late':
-        // Without the code that reads the call, its cost is unknown.
+        // If the parser fails to load, the call's cost is unknown.
         void route.load(this.#request.headers.single).then(
           (endpoint) => this.#isOpen && this.#toModelCall(endpoint).read(),
           () => this.#decide({ facts: NOT_READ, isUnreadable: true }),
@@ -214,7 +214,7 @@ export class Exchange implements OpenCall {
 
   // 3. Decide
 
-  /** Estimates the cost of the calls and submits them. They are allowed or denied at once, or after a hold. */
+  /** Estimates the cost of the calls and submits them. They are allowed or denied immediately, or after a hold. */
   #decide(read: ReadRequest, extras: ReadExtras = {}): void {
     if (!this.#isOpen) return;
     const { model, asking, readAgain, batch } = extras;
@@ -304,7 +304,7 @@ export class Exchange implements OpenCall {
     else this.#forwarding.end(outcome, done);
   }
 
-  // Events from outside
+  // External events
 
   /** See `Forwarding.topUp`. */
   topUp(): void {
@@ -325,7 +325,9 @@ export class Exchange implements OpenCall {
     return typeof name === 'string' && names.includes(name);
   }
 
-  /** Interrupts a call in flight if it has a denial now. A call that the client runs cannot be interrupted. */
+  /**
+   * Interrupts an in-flight call if `denialOf` now denies it. A call that the client runs itself cannot be interrupted.
+   */
   interrupt(denialOf: DenialOf): void {
     const forwarding = this.#forwarding;
     const { isStdio, declared } = this.#request.upstream;
@@ -338,18 +340,18 @@ export class Exchange implements OpenCall {
     );
   }
 
-  /** Called at shutdown. Ends a stream that only listens. Other calls may still finish. */
+  /** Called at shutdown. Ends a listen-only stream. Other calls may still finish. */
   drain(): void {
     if (this.#request.toolMessage?.isListening) this.#endEarly('shutdown');
   }
 
-  /** Ends the call at once and settles what it used. */
+  /** Aborts the call immediately and settles its usage. */
   stop(): void {
     this.#end('shutdown');
     this.#request.messages.response.destroy();
   }
 
-  /** Ends the response without an answer, unless the answer is already being sent. */
+  /** Ends the response without a result, unless the result is already being sent. */
   #endEarly(outcome: 'client-abort' | 'shutdown'): void {
     if (!(this.#forwarding?.mayEndEarly ?? this.isHeld)) return;
     const { response } = this.#request.messages;

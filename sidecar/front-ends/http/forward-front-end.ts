@@ -15,11 +15,11 @@ export type TrackedRequest = Pick<
 > &
   Partial<Pick<Exchange, 'drain'>>;
 
-/** What the HTTP port does for such a front end. */
+/** The operations that the HTTP port provides to these front ends. */
 export type ForwardPort = {
   readonly context: ProxyContext;
   readonly roster: AgentRoster;
-  /** Serves the request like one to a base URL. */
+  /** Serves the request as if it had been sent to a base URL. */
   serve(messages: Messages, target: UpstreamTarget, upstream: Upstream): void;
   start(request: TrackedRequest): void;
   deny(messages: Messages, denial: Denial, agent?: string): void;

@@ -1,5 +1,5 @@
-// Tops up and settles one allowed call, from the usage in its answer. It keeps no bytes of the request or the answer,
-// so it can be kept after its exchange has ended.
+// Tops up and settles one allowed call, from the usage in its response. It keeps no bytes of the request or the
+// response, so it can be kept after its exchange has ended.
 
 import { actualOf, timedActualOf } from '../../../core/decide/settlement.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
@@ -21,11 +21,11 @@ export type ForwardedEnd = Omit<EndedCall, 'metered' | 'ranMs' | 'outputCap' | '
 
 /** The meters that estimate a call's cost and learn from its real usage. */
 export type CallMeters = {
-  /** Undefined for calls that are only counted. */
+  /** The model meter; undefined for calls that are only counted. */
   readonly metered: MeteredModelCall | undefined;
-  /** Undefined if this is not a tool call. */
+  /** The tool meter; undefined if this is not a tool call. */
   readonly tool: MeteredTool | undefined;
-  /** Undefined unless the call runs a model on the user's own machines, and so costs its time. */
+  /** The compute time meter; set only for calls to self-hosted models. */
   readonly timed?: MeteredTool | undefined;
   /** See `CallFacts.isRefunded`. */
   readonly isRefunded?: (() => boolean) | undefined;
@@ -37,9 +37,9 @@ export type CallMeters = {
 
 /** Sends a request in place of the upstream's dispatcher, for a protocol whose calls may outlast their responses. */
 export interface CallRelay extends Pick<Dispatcher, 'dispatch'> {
-  /** Why it did not send the request. Set before `onError` is called. */
+  /** Why the relay did not send the request. Set before `onError` is called. */
   readonly denial: Denial | undefined;
-  /** Called when the response has ended. True: the relay settles the call later. */
+  /** Called when the response has ended. Returns true if the relay will settle the call later. */
   keep(call: ForwardedCall, end: ForwardedEnd): boolean;
 }
 
@@ -66,7 +66,7 @@ export class ForwardedCall {
     return this.#meters.pricedBy;
   }
 
-  /** The call is charged by the usage in its response. */
+  /** Whether the call is charged by the usage in its response. */
   get isMetered(): boolean {
     return this.#meters.metered !== undefined;
   }

@@ -1,5 +1,5 @@
-// Forwards an allowed request to its upstream and streams the answer back. Whatever happens, a forwarding ends exactly
-// once, and then settles its calls. It may outlast its client: see abandoned-calls.ts.
+// Forwards an allowed request to its upstream and streams the response back. Whatever happens, a forwarding ends
+// exactly once, and then settles its calls. It may outlast its client: see abandoned-calls.ts.
 
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { AfterDisconnect } from '../../../core/providers/disconnects.ts';
@@ -29,29 +29,29 @@ import type { AllowedRequest, BatchHooks } from './read-request.ts';
 import type { SentModelCall } from './redirects.ts';
 
 /**
- * The most informational (1xx) responses that are forwarded. Without a bound, an upstream could fill the sidecar's
- * memory.
+ * Maximum number of informational (1xx) responses that are forwarded. Without a bound, an upstream could fill the
+ * sidecar's memory.
  */
 const MAX_INFORMATIONAL = 16;
 
-/** An edit of the body that is tried first, and left out if the upstream rejects it. */
+/** A speculative body edit. If the upstream rejects it, the request is resent without it. */
 type TrialEdit = {
   toRequest(plain: OutgoingRequest, asksForUsage: boolean): OutgoingRequest;
   /** Called if the upstream accepts the request only without the edit. */
   onRejected(): void;
 };
 
-/** What a forwarding needs only until its answer begins. Nothing else of it refers to the body. */
+/** State that is needed only until the response starts. No other forwarding state references the body. */
 export type Sending = {
   readonly request: OutgoingRequest;
   /** Creates a copy of the request that asks for usage in its stream; undefined if not needed. */
   readonly toAskingRequest: (() => OutgoingRequest) | undefined;
   readonly trial: TrialEdit | undefined;
-  /** Undefined if this is not a model call. */
+  /** The model call being sent, if any. */
   readonly modelCall: SentModelCall | undefined;
 };
 
-/** What a forwarding needs until it ends. */
+/** State that is needed for the lifetime of a forwarding. */
 export type ForwardedRequest = Pick<AllowedRequest, 'begin' | 'toDenialResponse'> & {
   readonly messages: Messages;
   readonly upstream: Upstream;
@@ -63,12 +63,12 @@ export type ForwardedRequest = Pick<AllowedRequest, 'begin' | 'toDenialResponse'
   readonly calls: readonly ForwardedCall[];
   /** The output cap that the sidecar wrote into the body; undefined if the client's cap is unchanged. */
   readonly outputCap: number | undefined;
-  /** The provider keeps running even if the connection closes. */
+  /** Whether the provider keeps running even if the connection closes. */
   readonly isBackground: boolean;
-  /** The client displays the usage of limits itself (client-limits.ts). */
+  /** Whether the client displays the usage of limits itself (client-limits.ts). */
   readonly showsLimits: boolean;
   readonly keepBatch: BatchHooks['keep'];
-  /** `usageSpliced` is true if the reader must remove the usage event from the answer. */
+  /** `usageSpliced` is true if the reader must remove the usage event from the response. */
   createReader(head: AnswerHead, usageSpliced: boolean): UsageReader | undefined;
 };
 
@@ -77,9 +77,12 @@ const isMetered = (call: ForwardedCall): boolean => call.isMetered;
 export class Forwarding implements ResponseHandler {
   readonly #context: ProxyContext;
   readonly #forwarded: ForwardedRequest;
-  /** Undefined once the answer has begun. */
+  /** Cleared when the response starts. */
   #sending: Sending | undefined;
-  /** The lists of parts that dispatchers have got. They keep a request until its response ends, so these are emptied. */
+  /**
+   * The body part lists passed to dispatchers. A dispatcher retains its request until the response ends, so the lists
+   * are emptied to free the body.
+   */
   readonly #sentParts: Buffer[][] = [];
   #response: Messages['response'];
   #state: 'sent' | 'answering' | 'done' = 'sent';
@@ -91,16 +94,19 @@ export class Forwarding implements ResponseHandler {
   #served: ServedByHeaders | undefined;
   #informational = 0;
   #isSettled = false;
-  /** Why the answer was not passed on. */
+  /** Why the response was not forwarded. */
   #rejection: UpstreamFailure | undefined;
   #isOpenStream = false;
   /** Called when the calls are settled. */
   #onSettled: (() => void) | undefined;
-  /** The sidecar asked for usage. It removes that event from the answer, so the upstream's content-length is wrong. */
+  /**
+   * Whether the sidecar asked for usage. It removes that event from the response, so the upstream's content-length is
+   * wrong.
+   */
   #asksForUsage: boolean;
   readonly #watched: WatchedAnswer | undefined;
   readonly #isStreamed: boolean;
-  /** Set once the client has left and the rest of the response is read only for its usage. */
+  /** Set once the client has disconnected and the rest of the response is read only for its usage. */
   #drain: { readonly release: () => void; isComplete: boolean } | undefined;
 
   constructor(context: ProxyContext, forwarded: ForwardedRequest, sending: Sending) {
@@ -113,7 +119,7 @@ export class Forwarding implements ResponseHandler {
     this.#watched = WatchedAnswer.of(forwarded.calls, context.clock, this.#isStreamed);
   }
 
-  /** True if no answer has started, or if the answer is an event stream that may end after any event. */
+  /** True if no response has started, or if the response is an event stream that may end after any event. */
   get mayEndEarly(): boolean {
     return this.#state === 'sent' || (this.#state === 'answering' && this.#isOpenStream);
   }
@@ -147,7 +153,7 @@ export class Forwarding implements ResponseHandler {
     });
   }
 
-  /** The request with a body that can be taken back, unless that is small. */
+  /** Returns the request with a body whose buffers can be released early. A small body is left as is. */
   #lend(request: OutgoingRequest): OutgoingRequest {
     const { body } = request;
     const isLarge =
@@ -178,7 +184,7 @@ export class Forwarding implements ResponseHandler {
    * rest of the response is read. The call keeps its reservation and its slots until then.
    */
   startDrain(): boolean {
-    // A trial may send the request a second time, and nobody is left to want that.
+    // A trial edit may resend the request, which is pointless once the client has disconnected.
     const isReadable = this.#wasSent && !this.#transfer?.endsWithClient && this.#sending?.trial === undefined;
     if (this.#state === 'done' || !isReadable || this.#afterDisconnect() !== 'continues') return false;
     // A later poll has the usage of a background call. A batch can be settled only if its id is read.
@@ -188,14 +194,17 @@ export class Forwarding implements ResponseHandler {
     return release !== undefined;
   }
 
-  /** Stops reading a response whose client has left. Returns false if the client is still there. */
+  /** Stops reading a response whose client has disconnected. Returns false if the client is still connected. */
   abortDrain(): boolean {
     if (this.#drain === undefined) return false;
     if (this.#state !== 'done') this.#abort('client-abort');
     return true;
   }
 
-  /** Undefined unless this is a model call whose response lacks its final event so far. */
+  /**
+   * The provider's behavior after a disconnect. Undefined unless this is a model call whose final event has not
+   * arrived.
+   */
   #afterDisconnect(): AfterDisconnect | undefined {
     const { calls, isBackground, upstream } = this.#forwarded;
     if (this.#reader?.ending === 'whole' || !calls.some(isMetered)) return undefined;
@@ -218,7 +227,7 @@ export class Forwarding implements ResponseHandler {
   }
 
   #abort(outcome: CallOutcome): void {
-    // Abort first: settling gives the slot to a held call, which is sent at once.
+    // Abort first: settling gives the slot to a held call, which is sent immediately.
     this.#transfer?.abort();
     this.#reader?.end();
     this.#settle(outcome);
@@ -229,8 +238,8 @@ export class Forwarding implements ResponseHandler {
   }
 
   /**
-   * Records that the answer is not passed on, or only in part. Returns the denial for the client. `hasBegun` is true if
-   * the client has already received a status.
+   * Records that the response is not forwarded, or only in part. Returns the denial for the client. `hasBegun` is true
+   * if the client has already received a status.
    */
   reject(denial: Denial, hasBegun: boolean): HttpResponse {
     const { decisionId, toDenialResponse } = this.#forwarded;
@@ -270,7 +279,7 @@ export class Forwarding implements ResponseHandler {
     // The upstream responded before the request ended, so the rest of the request cannot be delivered.
     if (!messages.body.isComplete) this.#response.keepsAlive = false;
     this.#response = this.#forwarded.begin(status, out, reason);
-    // The head of a stream is flushed at once. The head of a plain answer is sent with its first bytes.
+    // Flush the headers of a stream immediately. For other responses, send them with the first body bytes.
     if (!isStreamType(contentType)) return;
     this.#isOpenStream = contentLength === undefined && contentType.startsWith('text/event-stream');
     this.#response.flushHead();
@@ -353,7 +362,7 @@ export class Forwarding implements ResponseHandler {
     this.#settle('complete');
   }
 
-  /** Reads the end of the answer. Returns the last bytes for the client. */
+  /** Reads the end of the response. Returns the last bytes for the client. */
   #readLast(data: Buffer): Buffer {
     const reader = this.#reader;
     const out = reader === undefined || data.length === 0 ? data : reader.push(data);
@@ -387,8 +396,8 @@ export class Forwarding implements ResponseHandler {
     this.#state = 'done';
     this.#drain?.release();
     whenRead(this.#reader, () => {
-      // A client that disconnects after the final event has the whole answer. The wrapper of a stdio server disconnects
-      // to signal that the call has ended.
+      // A client that disconnects after the final event has the complete response. The wrapper of a stdio server
+      // disconnects to signal that the call has ended.
       const isOver = this.#reader?.ending === 'whole' || this.#forwarded.upstream.isStdio;
       const isWhole = outcome === 'client-abort' && isOver && this.#drain === undefined;
       if (outcome === 'complete') this.#watched?.end(this.#reader);

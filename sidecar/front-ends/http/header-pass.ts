@@ -14,8 +14,8 @@ export type RequestHeaders = {
   /** Alternating names and values for the upstream. */
   readonly forwarded: string[];
   /**
-   * By lower-case name: the headers that may occur only once, those of the client, and Flyball's baggage. Those that
-   * name a caller are text, as in a body.
+   * Single-valued headers, client headers and Flyball's baggage, by lower-case name. Headers that identify the caller
+   * are decoded as text, like body fields.
    */
   readonly single: ReadonlyMap<string, string>;
   /** The first header that occurred twice although it may occur only once; undefined if there is none. */
@@ -46,7 +46,7 @@ export function forOtherBody(headers: RequestHeaders): RequestHeaders {
   return withForwarded(headers, withoutFields(headers.forwarded, BODY_HEADERS));
 }
 
-/** The same headers, with another list to forward. */
+/** Returns a copy of `headers` with a different `forwarded` list. */
 export function withForwarded(headers: RequestHeaders, forwarded: string[]): RequestHeaders {
   const nameAt = forwarded.findIndex((name, at) => at % 2 === 0 && name.toLowerCase() === 'accept-encoding');
   return { ...headers, forwarded, acceptEncodingAt: nameAt < 0 ? -1 : nameAt + 1 };
@@ -116,7 +116,7 @@ export type AnswerHeaders = {
   readonly forwarded: string[];
   readonly contentType: string;
   readonly contentEncoding: string;
-  /** The declared length in bytes; undefined when the answer is chunked or ends with the connection. */
+  /** The declared length in bytes; undefined when the response is chunked or ends with the connection. */
   readonly contentLength: string | undefined;
 };
 

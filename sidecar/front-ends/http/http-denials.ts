@@ -45,7 +45,10 @@ export function bodyTooLarge(maxBytes: number, sentBytes = maxBytes): Denial {
   return denial('TOO_LARGE', 'BODY_TOO_LARGE', detail);
 }
 
-/** Denies a request whose body has no room in memory. The wait has jitter that depends on the connection. */
+/**
+ * Denies a request whose body does not fit in the memory budget. The retry delay has jitter that depends on the
+ * connection.
+ */
 export function tooMuchHeld(connectionId: number): Denial {
   const detail = 'Send fewer large requests at once and without pauses, or give the sidecar more memory.';
   return unavailable('TOO_MUCH_HELD', hashString(String(connectionId)), detail);

@@ -1,5 +1,5 @@
-// The sidecar's HTTP port, where every HTTP call enters. It keeps the calls in progress: tops them up, interrupts them
-// and drains them. request-router.ts finds out what each request is for.
+// The sidecar's HTTP port, where every HTTP call enters. It tracks the calls in progress: tops them up, interrupts them
+// and drains them. request-router.ts routes each request.
 
 import { denyStopped } from '../../../core/stops/stop.ts';
 import { MAX_HEAD_BYTES } from '../../../lib/runtime/head-size.ts';
@@ -42,7 +42,7 @@ export type HttpProxyOptions = Omit<
   | 'knownRuns'
 > & {
   readonly steps: readonly AdmissionStep[];
-  /** As `process.constrainedMemory` reports it. */
+  /** The memory limit reported by `process.constrainedMemory`. */
   readonly memoryLimitBytes: number;
   /** Timeouts for the head of a request, and for the whole request. */
   readonly headersTimeoutMs: number;
@@ -52,7 +52,8 @@ export type HttpProxyOptions = Omit<
   ToolServersOptions;
 
 /**
- * At shutdown, the time to finish reading large answers so that their calls are settled. It usually takes milliseconds.
+ * At shutdown, the time to finish reading large responses so that their calls are settled. It usually takes
+ * milliseconds.
  */
 const READING_MS = 2_000;
 
@@ -113,12 +114,12 @@ export class HttpProxy {
     }, TOP_UP_INTERVAL_MS).unref();
   }
 
-  /** The number of calls in progress: being read, held, or waiting for the end of their answer. */
+  /** The number of calls in progress: being read, held, or waiting for the end of their response. */
   get openCalls(): number {
     return this.#open.size;
   }
 
-  /** Calls in progress by the agent that makes them. */
+  /** Counts the calls in progress per agent. */
   openByAgent(): ReadonlyMap<string, OpenCount> {
     const counts = new Map<string, OpenCount>();
     for (const { agent, isHeld } of this.#open.all()) {
@@ -144,19 +145,22 @@ export class HttpProxy {
     return this.#server.isListening;
   }
 
-  /** Listens; resolves to the port in use. Rejects with the system's error (EADDRINUSE, EACCES). */
+  /** Starts listening and resolves to the bound port. Rejects with a system error such as EADDRINUSE or EACCES. */
   listen(host: string, port: number): Promise<number> {
     return this.#server.listen(host, port);
   }
 
-  /** Serves a connection that came to another port. Its requests go to `frontEnd`, or else where those of this port do. */
+  /**
+   * Serves a connection accepted on another port. Its requests go to `frontEnd` if provided, and are otherwise routed
+   * as usual.
+   */
   accept(open: OpenSocket, frontEnd?: ForwardFrontEnd): void {
     this.#server.accept(open, frontEnd === undefined ? this.#router : this.#router.through(frontEnd));
   }
 
   /**
    * Shuts down gracefully: accepts no new calls, gives open calls `graceMs` to finish, then ends them. Held calls are
-   * denied at once. Resolves when every call is settled and every connection is closed.
+   * denied immediately. Resolves when every call is settled and every connection is closed.
    */
   async close(graceMs: number): Promise<void> {
     const closed = this.#server.close();

@@ -11,12 +11,12 @@ import { limitName } from '../../../core/denial/violation.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Standing } from '../../../core/view/standing.ts';
 
-/** The most limits that one response lists. The tightest come first. */
+/** Maximum number of limits listed in one response, tightest first. */
 const MAX_LIMITS = 4;
 
 const texts = new WeakMap<LimitRule, LimitText>();
 
-/** Appends the headers for these limits. Limits of Shadow policies are left out. */
+/** Appends the headers for these limits. Limits of Shadow policies are omitted. */
 export function appendLimitHeaders(headers: string[], standings: readonly Standing[]): void {
   const enforced = standings.filter(({ rule }) => !rule.shadow);
   if (enforced.length === 0) return;

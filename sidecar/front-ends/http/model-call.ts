@@ -1,5 +1,5 @@
-// The HTTP side of one model call: reads its body, applies the rules on the model's tools to the request, and has the
-// tool calls in its answer decided.
+// The HTTP side of one model call: reads its body, applies tool rules to the request, and submits the tool calls in its
+// response for a decision.
 
 import type { Denial } from '../../../core/denial/denial.ts';
 import { mayMissCache } from '../../../core/runaways/cache-misses.ts';
@@ -22,7 +22,7 @@ import type { RedirectedCall } from './redirects.ts';
 
 type Parsed = Extract<ParsedBody, { kind: 'parsed' }>;
 
-/** What a request needs only until it is decided. It may refer to copies of the body. */
+/** Request state that is needed only until the decision. It may reference copies of the body. */
 export type ReadExtras = Pick<SubmittedCalls, 'readAgain' | 'batch'> &
   BodyCopies & {
     readonly model?: EditableCall;
@@ -30,7 +30,7 @@ export type ReadExtras = Pick<SubmittedCalls, 'readAgain' | 'batch'> &
     readonly asking?: RequestFacts | undefined;
   };
 
-/** The exchange that a model call belongs to. After it has ended, it ignores every call. */
+/** The exchange that a model call belongs to. After it has ended, it ignores all method calls. */
 export type ModelCallHost = Pick<TurnHost, 'room' | 'mayCopy' | 'fail'> & {
   decide(read: ReadRequest, extras?: ReadExtras): void;
   deny(denial: Denial): void;
@@ -42,11 +42,11 @@ export class ModelCall {
   readonly #endpoint: Endpoint;
   readonly #host: ModelCallHost;
   #facts = NO_FACTS;
-  /** The request fetches an answer that the provider has stored. */
+  /** Whether the request fetches a response stored at the provider. */
   #isFetched = false;
   /** The turn that has prepared the request, until the request is sent. */
   #prepared: ModelTurn | undefined;
-  /** Undefined unless the answer passes through it. */
+  /** The turn that filters the response, if any. */
   #turn: ModelTurn | undefined;
 
   constructor(context: ProxyContext, request: ProxiedRequest, endpoint: Endpoint, host: ModelCallHost) {
@@ -56,12 +56,12 @@ export class ModelCall {
     this.#host = host;
   }
 
-  /** A tool call in the answer is held. */
+  /** Whether a tool call in the response is held. */
   get isHeld(): boolean {
     return this.#turn?.isHeld === true;
   }
 
-  /** Gives up the body that is kept for a follow-up request. Undefined if none is kept. */
+  /** A function that releases the body that is kept for a follow-up request. Undefined if none is kept. */
   get dropBody(): (() => void) | undefined {
     const turn = this.#turn;
     return turn && (() => turn.dropBody());
@@ -87,17 +87,17 @@ export class ModelCall {
     this.#prepare(parsed);
   }
 
-  /** Takes the GET with which a client follows a redirect of its model call. */
+  /** Handles the GET with which a client follows a redirect of its model call. */
   follow(call: RedirectedCall): void {
     this.#facts = call.facts.calls[0] ?? NO_FACTS;
     this.#host.decide(call);
   }
 
-  /** Takes a request that polls a background job. */
+  /** Handles a request that polls a background job. */
   poll(id: string): void {
     const job = { upstream: this.#request.upstream, id };
     this.#isFetched = true;
-    // The response is read in any case: the store may be unavailable now.
+    // Always read the response, because the store may be temporarily unavailable.
     void this.#context.jobs
       .isOpen(job)
       .then((isAboutOpenJob) =>
@@ -107,7 +107,7 @@ export class ModelCall {
 
   /**
    * Passes the response through a turn, if the active rules need that. Call it when the request is sent, and again when
-   * its answer begins.
+   * its response starts.
    */
   guardAnswer(): void {
     const turn = this.#turn ?? this.#prepared ?? this.#toTurn();
@@ -160,7 +160,7 @@ export class ModelCall {
     else this.#parseRewritten(prepared, decide);
   }
 
-  /** Decides a request that the sidecar makes, because every tool call of an answer was withheld. */
+  /** Decides the follow-up request that the sidecar sends when all tool calls in a response were withheld. */
   #askAgain(toBody: () => Buffer | Denial): void {
     this.#request.restore();
     this.#parseRewritten(toBody(), (facts, body) => {
@@ -210,7 +210,9 @@ export class ModelCall {
     else this.#host.decide(read);
   }
 
-  /** Undefined if no rule applies to a model's tools and no tool call was ever withheld. */
+  /**
+   * Creates the turn, or returns undefined if no rule applies to a model's tools and no tool call was ever withheld.
+   */
   #toTurn(): ModelTurn | undefined {
     const { governor, withheld } = this.#context;
     const { tools } = this.#endpoint;

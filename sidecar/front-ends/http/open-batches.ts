@@ -1,8 +1,8 @@
-// The batches of one upstream as jobs of late settlement (sidecar/late/), with the notes that connect their requests:
+// The batches of one upstream as late settlement jobs (sidecar/late/), with the notes that connect their requests:
 //
 //   upload ─(note: summary of the input)→ creation ─(job)→ status ─(note: batch of the result file)→ results
 //
-// Each of these requests may pass another process.
+// Each of these requests may be handled by a different process.
 
 import * as z from 'zod/mini';
 import { parseJsonText } from '../../../core/common/json-text.ts';
@@ -31,7 +31,9 @@ export type OpenBatch = StartedBatch & { readonly id: string };
 /** Creates the reader that settles a batch from its results. */
 export type CreateResultsReader = () => UsageReader;
 
-/** The lookups for the lists of batches that a process has passed on. Their notes do not exist before they end. */
+/**
+ * Pending lookups for the batch lists that this process has forwarded. Their notes exist only after the lookups finish.
+ */
 const listLookups = new WeakMap<LateSettlements, Promise<unknown>>();
 
 export class OpenBatches {
@@ -77,7 +79,7 @@ export class OpenBatches {
     return { id, models, details, startedMs: job.startedMs, isRegional: this.#upstream.isRegional };
   }
 
-  /** Settles a batch if its status shows its whole cost. Otherwise notes which file will. */
+  /** Settles a batch if its status reports the full cost. Otherwise records which result file will report it. */
   update(batch: OpenBatch, { id, billedRequests, total, resultFile }: BatchStatus): void {
     if (id !== batch.id || billedRequests === undefined) return;
     const { late, prices } = this.#context;
@@ -102,13 +104,18 @@ export class OpenBatches {
     );
   }
 
-  /** For the results of the batch `id`, which have a line for each request. Undefined unless that batch is open. */
+  /**
+   * Returns a reader factory for the results of batch `id` (one line per request), or undefined if the batch is not
+   * open.
+   */
   async readerOfBatch(id: string): Promise<CreateResultsReader | undefined> {
     const batch = await this.find(id);
     return batch && (() => this.#toReader(batch, batch.details.requests));
   }
 
-  /** For the content of a file. Undefined unless it has the results of an open batch. */
+  /**
+   * Returns a reader factory for a file's content, or undefined unless the file contains the results of an open batch.
+   */
   async readerOfFile(file: string): Promise<CreateResultsReader | undefined> {
     await listLookups.get(this.#context.late);
     const note = RESULTS_NOTE.safeParse(await this.#recall(file)).data;
@@ -116,7 +123,7 @@ export class OpenBatches {
     return note && batch && (() => this.#toReader(batch, note.results));
   }
 
-  /** Counting the results tells a whole file from a part of it, however the transfer has ended. */
+  /** Creates a reader that counts results to detect a truncated file, regardless of how the transfer ended. */
   #toReader(batch: OpenBatch, expectedResults: number): UsageReader {
     const bill = new BatchBill(batch, this.#context.prices);
     return new ResultsReader({

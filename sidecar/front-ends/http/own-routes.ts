@@ -25,7 +25,7 @@ const UNKNOWN_DECISION = 'No decision of this id is remembered; older ones are i
 const OWN_PATHS =
   '/upstream/NAME/..., /v1/about, /v1/limits, /v1/usage, /v1/tasks, /v1/decisions/ID, and without an agent /v1/top.';
 
-/** The sources of the responses. */
+/** The data sources for these endpoints. */
 type OwnContext = {
   readonly own: OwnRoutes;
   readonly userTokens: UserTokens;
@@ -70,7 +70,7 @@ function describeUnknown(path: string, providers: readonly ProviderAddress[]): s
   const meant = nearestProvider(first);
   if (meant !== undefined && PROVIDERS.some((provider) => provider.name === meant))
     return `Unknown provider: ${suggestProvider(first, [meant])}.`;
-  // All providers would not fit into a denial.
+  // The full provider list would not fit in a denial message.
   return `Known paths: ${standardProviders(providers).map(toPath).join('')}/PROVIDER/..., ${OWN_PATHS}`;
 }
 
@@ -87,7 +87,7 @@ function limitsQuery(
   return { agent, verifiedUser, user: header('flyball-user'), session: header('flyball-session') ?? run };
 }
 
-/** Undefined if the path has no view. */
+/** Returns the view at this path, or undefined if there is none. */
 function viewOf(own: OwnRoutes, { agent, path }: OwnTarget): unknown {
   switch (path) {
     case '/v1/about':

@@ -21,7 +21,7 @@ export type ParsedBody =
       readonly kind: 'parsed';
       readonly facts: RequestFacts;
       readonly decoded: Buffer;
-      /** Undefined if `readsTurn` returned false, or the request has no history. */
+      /** The parsed turn; undefined if `readsTurn` returned false, or the request has no history. */
       readonly turn: ReadTurn | undefined;
       readonly asking?: RequestFacts | undefined;
     }
@@ -34,7 +34,7 @@ export type ParsedBody =
 
 type ReadBody = Exclude<ParsedBody, { kind: 'too-large' }>;
 
-/** `decoded` is the same buffer as `sent`, unless that is compressed. */
+/** `decoded` is the same buffer as `sent`, unless the body is compressed. */
 type WholeBody =
   | { readonly kind: 'whole'; readonly sent: Buffer; readonly decoded: Buffer }
   | Exclude<ParsedBody, { kind: 'parsed' }>;
@@ -45,7 +45,7 @@ export type BodyReading = {
   readonly maxBytes: number;
   /** Whether any rule needs the turn of this request. */
   readonly readsTurn: (facts: RequestFacts) => boolean;
-  /** Recognizes what the same caller has sent before. Called only for a large conversation. */
+  /** Creates a finder for content that the same caller has sent before. Called only for a large conversation. */
   readonly toFinder?: () => RunFinder;
 };
 

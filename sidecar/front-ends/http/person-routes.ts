@@ -7,7 +7,7 @@ import { sendResponse, toJsonResponse } from '../../protocol/response/send-respo
 import { fieldValue } from '../../transport/http1/fields.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 
-/** `views` answer GET, `actions` POST. */
+/** `views` handle GET requests, and `actions` handle POST requests. */
 export type SidecarAdminRoutes = PrivateRoutes & { readonly confirmation: Confirmation };
 
 /**

@@ -55,14 +55,14 @@ export class ProxiedRequest {
   readonly upstream: Upstream;
   readonly caller: RequestCaller;
   headers: RequestHeaders;
-  /** Set by `readTool` if the request is in a protocol of tool servers. */
+  /** Set by `readTool` if the request uses a tool protocol. */
   toolMessage: ToolMessage | undefined;
   /** Set if limits on tokens and dollars must deny this request: one sentence with the cause and the fix. */
   whyUnmetered: string | undefined;
   readonly #context: ProxyContext;
-  /** As the client has sent them. */
+  /** The original messages and target, as sent by the client. */
   readonly #given: Pick<ProxiedRequest, 'messages' | 'target'>;
-  /** Undefined while the request has its original model. */
+  /** The replacement model, if the model was switched. */
   #model: string | undefined;
 
   constructor(context: ProxyContext, messages: Messages, target: UpstreamTarget, upstream: Upstream) {
@@ -97,7 +97,7 @@ export class ProxiedRequest {
     this.headers = this.caller.headers;
   }
 
-  /** Reads the body as a request to a tool server, and replaces an earlier reading. See `ToolServers.read`. */
+  /** Parses the body as a request to a tool server, replacing any earlier result. See `ToolServers.read`. */
   readTool(
     pathNames: readonly string[],
     earlier: ToolBody | undefined,
@@ -121,14 +121,14 @@ export class ProxiedRequest {
     });
   }
 
-  /** The call that the request makes with these facts. See `RequestContent`. */
+  /** Builds the request's `Call` from `facts`. See `RequestContent`. */
   identify(facts = NO_FACTS, isUnreadable = false, inputTokens = 0): Call {
     const { upstream, path } = this.target;
     const called = { upstream, service: this.upstream.service, method: this.messages.request.method, path };
     return this.caller.identify(called, { facts, isUnreadable, inputTokens });
   }
 
-  /** The caller to whom the tool calls in this model call's answer are attributed. */
+  /** The caller to whom the tool calls in this model call's response are attributed. */
   toModelCaller(facts: CallFacts): ModelCaller {
     const sent = this.#model === undefined ? facts : { ...facts, model: this.#model };
     return {
@@ -198,7 +198,7 @@ export class ProxiedRequest {
     return modelsBeside(own.facts)?.map((other) => this.#meterOther(other, own, request));
   }
 
-  /** The call as it would be with another of its models. An unknown model is estimated like the requested one. */
+  /** Meters the call for one of its alternative models. An unknown model is estimated like the requested one. */
   #meterOther(
     { model, role }: OtherModel,
     own: MeteredOwnModel,
@@ -217,13 +217,16 @@ export class ProxiedRequest {
     };
   }
 
-  /** Undefined unless the call may run a model on the user's own machines. */
+  /** Returns the compute time meter if the call may run a self-hosted model. */
   #timeOf({ kind, model }: CallFacts, isUnreadable: boolean): MeteredTool | undefined {
     const isTimed = this.upstream.seller?.billing === 'time' && (kind === 'LLM' || isUnreadable);
     return isTimed ? this.#context.tools.open(this.target.upstream, model) : undefined;
   }
 
-  /** Undefined if limits may count the call's cost. A call whose tool calls would escape their rules does not qualify. */
+  /**
+   * Returns why the call cannot be metered, or undefined if it can. A call whose tool calls would bypass tool rules
+   * counts as unmetered.
+   */
   #unreadCost(facts: CallFacts, isUnreadable: boolean): { readonly why?: string } | undefined {
     const why = this.whyUnmetered ?? this.upstream.whyUnmetered;
     if (why !== undefined) return { why };
@@ -261,7 +264,7 @@ export class ProxiedRequest {
   }
 }
 
-/** The facts of a model call with the tier that its headers ask for, if its body asks for none. */
+/** Adds the service tier from the request headers to `facts`, unless the body specifies one. */
 export function withTier({ upstream, headers }: ProxiedRequest, facts: CallFacts): CallFacts {
   const tiers = upstream.service.tierHeaders?.map((name) => toTier(headers.single.get(name)));
   const tier = facts.tier ?? tiers?.find((each) => each !== undefined);
@@ -277,7 +280,7 @@ function ownServerFlagOf(
     : undefined;
 }
 
-/** Whether the tool's name and arguments are the whole call, so that its path says nothing about it. */
+/** Whether the tool name and arguments fully describe the call, so that its path is irrelevant. */
 function isWholeWithoutPath({ kind, pathTool }: CallFacts): boolean {
   return kind === 'Tool' || Boolean(pathTool);
 }
@@ -297,7 +300,7 @@ function toRepeatable(request: ProxiedRequest, call: Call, body: Buffer | undefi
   };
 }
 
-/** The meter outlasts the body, to which its output cap refers. A small body is not worth the copy. */
+/** Drops the output cap's reference to the body, because the meter outlives the body. Skipped for small bodies. */
 function withoutBody(
   metered: MeteredModelCall | undefined,
   body: Buffer | undefined,

@@ -17,15 +17,15 @@ import type { RejectedEdits } from './cap-edits.ts';
 import type { Redirects } from './redirects.ts';
 import type { ToolServers } from './tool-servers.ts';
 
-/** What every exchange needs. */
+/** The dependencies of every exchange. */
 export type ProxyContext = AdmissionContext & {
   readonly log: Pick<Log, 'warn'>;
   readonly meter: Meter;
   readonly prices: Prices;
   readonly maxBodyBytes: number;
-  /** Read the turn of every model call, for the rule "cache misses". */
+  /** Whether to parse the turn of every model call, for the "cache misses" rule. */
   readonly measuresCacheLoss?: boolean | undefined;
-  /** Tool calls that were withheld from models' answers. */
+  /** Tool calls that were withheld from model responses. */
   readonly withheld: RecordStore;
   readonly toolCatalog: ToolCatalog;
   readonly offerCache: OfferCache;

@@ -17,10 +17,10 @@ import type { JobKey } from './background-jobs.ts';
 import { NO_FACTS } from './caller.ts';
 import type { CallMeters, ForwardedCall, ForwardedEnd } from './forwarded-call.ts';
 
-/** The facts of a request. `body` is undefined if it was not read. */
+/** The parsed attributes of a request. `body` is undefined if it was not read. */
 export type KnownFacts = Omit<RequestFacts, 'body'> & { readonly body: Buffer | undefined };
 
-/** The facts of a request whose body is not read. The answer itself shows whether it is a stream. */
+/** Defaults for a request whose body is not read. Streaming is detected from the response. */
 export const NOT_READ: KnownFacts = {
   calls: [NO_FACTS],
   stream: false,
@@ -33,11 +33,11 @@ export type ReadRequest = {
   readonly facts: KnownFacts;
   /** True if the request may have a cost that cannot be read. */
   readonly isUnreadable?: boolean;
-  /** Undefined if the answer is not parsed. */
+  /** The endpoint that parses the response, if it is parsed. */
   readonly endpoint?: Endpoint;
   /** The background job that this request polls. */
   readonly job?: JobKey;
-  /** That job is open and has a concurrency slot, so this request takes none. */
+  /** Whether the polled job is open. It then has a concurrency slot, so this request does not need one. */
   readonly isAboutOpenJob?: boolean;
   /** Set if the request belongs to a batch. It takes the place of `endpoint`. */
   readonly batch?: BatchHooks | undefined;
@@ -59,7 +59,7 @@ export type MeteredCalls = { readonly read: ReadRequest; readonly calls: readonl
 
 export type AllowedRequest = MeteredCalls & {
   readonly result: Extract<CallsResult, { kind: 'allowed' }>;
-  /** Begins the client's response with the head of the upstream's. Returns the writer for the rest. */
+  /** Starts the client's response with the upstream's status and headers. Returns the writer for the body. */
   begin(status: number, fields: Fields, reason: string): ResponseWriter;
   toDenialResponse(recorded: RecordedDenial): HttpResponse;
 };

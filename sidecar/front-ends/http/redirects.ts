@@ -10,7 +10,7 @@ import type { UpstreamTarget } from '../../upstream/target.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { AllowedRequest, ReadRequest } from './read-request.ts';
 
-/** The most redirects that are remembered; the oldest is evicted. Clients follow a redirect at once. */
+/** Maximum number of stored redirects; the oldest is evicted. Clients follow a redirect immediately. */
 const MAX_REDIRECTS = 1_000;
 
 /** The features that the estimator assumes for a body too large to scan: all of it is code. */
@@ -20,12 +20,12 @@ const PREFIX = '/v1/redirects/';
 
 type RedirectingUpstream = Pick<Upstream, 'name' | 'origin' | 'paths'>;
 
-/** A model call as it was allowed. */
+/** A model call and the decision that allowed it. */
 export type SentModelCall = Pick<AllowedRequest, 'read' | 'result'>;
 
 export type RedirectTarget = UpstreamTarget & {
   /**
-   * The model call that was redirected. After 301 to 303, a client fetches the answer with GET and does not send the
+   * The model call that was redirected. After 301 to 303, a client fetches the response with GET and does not send the
    * body again.
    */
   readonly followed?: RedirectedCall | undefined;
@@ -38,7 +38,7 @@ export class Redirects {
   readonly #log: Pick<Log, 'warn'>;
   readonly #targets = new BoundedMap<RedirectTarget>(MAX_REDIRECTS);
   readonly #warned = new Set<string>();
-  /** Made for the first redirect, so that a sidecar starts without node:crypto. */
+  /** Created on the first redirect, so that a sidecar starts without node:crypto. */
   #secret: Buffer | undefined;
 
   constructor(log: Pick<Log, 'warn'>) {
@@ -61,7 +61,7 @@ export class Redirects {
     { followed: _, ...target }: RedirectTarget,
     sent?: SentModelCall,
   ): string {
-    // Such a client follows the redirect through the forward proxy.
+    // A forward proxy client already follows redirects through the proxy.
     if (target.isAbsolute) return location;
     const from = origin + paths[target.below] + target.pathAndQuery;
     const url = URL.canParse(location, from) ? new URL(location, from) : undefined;
@@ -76,8 +76,8 @@ export class Redirects {
     }
     const rewritten: UpstreamTarget = { ...target, below: 'origin', pathAndQuery: url.pathname + url.search };
     this.#secret ??= randomBytes(32);
-    // Equal redirects share a path, so that a burst of them does not evict its own first entries. A GET on that path
-    // cannot distinguish them, and counts as the latest.
+    // Identical redirects share a path, so that a burst of them does not evict its own first entries. A GET on that
+    // path cannot distinguish them, and counts as the latest.
     const path = PREFIX + createHmac('sha256', this.#secret).update(JSON.stringify(rewritten)).digest('hex');
     this.#targets.setNewest(path, { ...rewritten, followed: sent && toFollowed(sent) });
     return path;

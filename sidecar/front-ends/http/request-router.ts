@@ -1,4 +1,4 @@
-// Finds out what a request on the HTTP port is for: an upstream, a WebSocket, another host, or one of the sidecar's own
+// Routes each request on the HTTP port to an upstream, a WebSocket, another host, or one of the sidecar's own
 // endpoints. Each request to an upstream becomes an `Exchange` (exchange.ts).
 
 import type { Socket } from 'node:net';
@@ -52,21 +52,21 @@ export type RouterOptions = TaskRouterOptions & {
   readonly person?: SidecarAdminRoutes | undefined;
   readonly providers: readonly Provider[];
   readonly upstreams: ReadonlyMap<string, Upstream>;
-  /** For a name that `upstreams` lacks. */
+  /** Fallback for names that are not in `upstreams`. */
   readonly catalog?: Pick<CatalogUpstreams, 'get'>;
   readonly signing: SigningSettings;
   /** The agent names that are accepted in a path. */
   readonly roster: AgentRoster;
   /** Called for the first WebSocket. Undefined if WebSockets are turned off. */
   readonly openSockets?: OpenSockets | undefined;
-  /** Undefined unless the forward proxy is turned on. */
+  /** The forward proxy, if enabled. */
   readonly forward?: ForwardFrontEnd | undefined;
 };
 
-/** What the HTTP port does for its router. */
+/** The operations that the HTTP port provides to the router. */
 type RoutedPort = {
   isTakingCalls(): boolean;
-  /** Starts the request, and keeps it until it has ended. */
+  /** Starts the request, and tracks it until it ends. */
   track(request: TrackedRequest): void;
 };
 
@@ -105,7 +105,7 @@ export class RequestRouter implements RequestHandler {
     else this.#serveThrough(forward, messages);
   }
 
-  /** The handler of a connection whose requests this front end sees first. */
+  /** Returns a handler that offers each request to `frontEnd` first. */
   through(frontEnd: ForwardFrontEnd): RequestHandler {
     return {
       onRequest: (messages) => this.#serveThrough(frontEnd, messages),
@@ -219,7 +219,7 @@ export class RequestRouter implements RequestHandler {
     return upstream !== undefined && this.#socketKindOf(messages, target, upstream) !== undefined;
   }
 
-  /** Undefined unless the request opens a WebSocket that the sidecar serves. */
+  /** Returns the kind of WebSocket that the request opens, or undefined if it opens no supported one. */
   #socketKindOf(
     { request, switchProtocols }: Messages,
     target: UpstreamTarget,
@@ -227,7 +227,7 @@ export class RequestRouter implements RequestHandler {
   ): SocketKind | undefined {
     if (switchProtocols === undefined || this.#options.openSockets === undefined) return undefined;
     if (request.method !== 'GET' || request.upgrade?.toLowerCase() !== 'websocket') return undefined;
-    // After a 426 the client calls over HTTP, where its signature is renewed.
+    // After a 426 the client falls back to HTTP, where its request can be re-signed.
     return isSigned(request, service) ? undefined : socketKindOf(service, target.path);
   }
 
@@ -302,7 +302,10 @@ export class RequestRouter implements RequestHandler {
 
 const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path: '' };
 
-/** An offer of HTTP/2 may be ignored (RFC 9110, 7.8), and some clients always make it. */
+/**
+ * Whether the request switches protocols. An h2c upgrade, which some clients always offer, may be ignored (RFC 9110,
+ * 7.8).
+ */
 function isSwitch({ method, upgrade = 'h2c' }: RequestHead): boolean {
   return method === 'CONNECT' || upgrade.toLowerCase() !== 'h2c';
 }

@@ -1,8 +1,8 @@
-// The routes for tools that run inside the caller, which `limited()` of the clients uses. A reservation is an ordinary
-// exchange with a stand-in upstream, whose answer lasts as long as the tool runs.
+// The routes for tools that run inside the caller, which the client libraries' `limited()` uses. A reservation is an
+// ordinary exchange with a stub upstream, whose response lasts as long as the tool runs.
 //
 // - POST /v1/reservations?tool=NAME takes the arguments of the call. 201 allows it, and that response stays open.
-// - POST /v1/reservations/ID takes how the call ended, and ends that response. So does closing its connection.
+// - POST /v1/reservations/ID reports how the call ended, and ends that response. So does closing its connection.
 
 import { UNKNOWN } from '../../../core/call/call.ts';
 import { namesOfTool } from '../../../core/call/tool-name.ts';
@@ -27,7 +27,7 @@ import { isAmount, parseToolReport, type ToolReport, toReportedCharge } from './
 
 export const RESERVATIONS_PATH = '/v1/reservations';
 
-/** The conventions of the clients. A model reads their denials as the result of its tool call. */
+/** The service definition for the client libraries. Its denials are returned to the model as tool results. */
 export const RESERVATION_SERVICE: Service = {
   version: '',
   freePosts: [],
@@ -46,13 +46,13 @@ const MAX_REPORT_BYTES = 1_024;
 const NOT_POST = unknownRoute(`${RESERVATIONS_PATH} takes only POST.`);
 const NOT_OPEN = { title: 'Not Found', status: 404, detail: 'No reservation of this id is open.' };
 
-/** What the proxy does for these routes. */
+/** The operations that the proxy provides to these routes. */
 export type ReservationActions = {
   start(target: UpstreamTarget, upstream: Upstream): void;
   deny(reason: Denial): void;
 };
 
-/** Serves both routes, and knows the open reservations. */
+/** Serves both routes, and tracks the open reservations. */
 export class ReservationRoutes {
   readonly #open = new Map<string, (report: ToolReport) => void>();
 
@@ -83,7 +83,7 @@ export class ReservationRoutes {
         else if (given.outcome === 'failed') handler.onError(new Error('the tool has failed'));
         else response.destroy();
       });
-      // Only the head of an event stream is sent before its first bytes.
+      // Use an event stream, because only then are the headers flushed before the body.
       const fields = ['content-type', 'text/event-stream', 'reservation-id', id];
       handler.onHead({ status: 201, reason: 'Created', fields });
     };
@@ -110,7 +110,7 @@ export class ReservationRoutes {
   }
 }
 
-/** The call that a query declares, and the name of its upstream. If it is invalid, one sentence about the problem. */
+/** Parses the declared call and its upstream name from a query string. Returns an error message if it is invalid. */
 function parseQuery(query: URLSearchParams): { readonly name: string; readonly facts: CallFacts } | string {
   const [tool, name = UNKNOWN, user, session, price] = ['tool', 'upstream', 'user', 'session', 'costUsd'].map(
     (key) => query.get(key) || undefined,

@@ -1,5 +1,5 @@
-// Requests with an AWS signature. Each is read whole and checked before it becomes an exchange, because the signature
-// covers the body as the client sent it.
+// Requests with an AWS signature. Each is fully buffered and checked before it becomes an exchange, because the
+// signature covers the body as the client sent it.
 
 import type { Denial } from '../../../core/denial/denial.ts';
 import { inSlices } from '../../../lib/runtime/slices.ts';
@@ -12,9 +12,9 @@ import { bodyTooLarge } from './http-denials.ts';
 
 /** `start` or `deny` is called once, unless the client disconnects first. */
 type Outcomes = {
-  /** The client has signed for the upstream's own host, not for the sidecar. */
+  /** Whether the client signed the request for the upstream's host rather than the sidecar's. */
   readonly isForUpstream: boolean;
-  /** `upstream` signs what is sent to it. */
+  /** Starts the exchange. `upstream` signs the outgoing request. */
   start(messages: Messages, upstream: Upstream): void;
   deny(denial: Denial): void;
 };
@@ -46,7 +46,7 @@ export class SignedRequests {
 
   admit(messages: Messages, upstream: Upstream, outcomes: Outcomes): void {
     const { request, body, connection } = messages;
-    // Its body does not end before the answer has begun.
+    // A streaming body does not end until after the response has started.
     if (fieldValue(request.fields, 'x-amz-content-sha256')?.startsWith('STREAMING-')) {
       outcomes.deny(malformed(SIGNED_EVENTS));
       return;

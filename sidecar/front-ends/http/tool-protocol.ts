@@ -1,6 +1,6 @@
-// The port behind which the protocols of tool servers live. A protocol is a folder in sidecar/, and a row in
-// sidecar/start/tool-protocols.ts. The rows are asked in their order. A request that none takes is plain HTTP: one call
-// of the tool that its path names.
+// The interface for tool server protocols. Each protocol has a folder in sidecar/ and an entry in
+// sidecar/start/tool-protocols.ts. The entries are tried in order. A request that matches none is plain HTTP: one call
+// to the tool named by its path.
 
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { type CallCost, NO_COST } from '../../../core/call/cost.ts';
@@ -24,23 +24,30 @@ import type { Upstream } from '../../upstream/upstream.ts';
 import type { FindDelegation } from './caller.ts';
 import type { CallRelay } from './forwarded-call.ts';
 
+/**
+ * Recognizes the requests of one tool server protocol, and extracts their calls.
+ *
+ * @example
+ * // Always reads the body, then falls through to plain HTTP.
+ * const protocol: ToolProtocol = { needsBody: () => true, read: () => undefined };
+ */
 export interface ToolProtocol {
   /** Whether the body is read even if no policy limits tools. */
   needsBody(head: ToolHead): boolean;
-  /** If so, a body that is read is awaited however long it pauses, and the head alone decides nothing. */
+  /** Whether to wait for the complete body however long it pauses, and never decide from the headers alone. */
   needsWholeBody?(head: ToolHead): boolean;
   /**
-   * Undefined if the request is not in this protocol. `body` is undefined if there is none. Long work is done in steps.
-   * A request may be read more than once.
+   * Parses a request, or returns undefined if it does not use this protocol. `body` is undefined if there is none. Long
+   * work is done in steps. A request may be read more than once.
    */
   read(head: ToolHead, body?: ToolBody): ToolRequest | undefined | Steps<ToolRequest | undefined>;
-  /** Renders denials for a request whose head alone says that it is in this protocol. */
+  /** Returns the denial renderer for a request that can be identified as this protocol without its body. */
   denialFormatOf?(request: RequestHead, path: string): Protocol['toDenialResponse'] | undefined;
-  /** Takes a request to the sidecar's own paths as one to an upstream that exists only in the sidecar. */
+  /** Maps a request for one of the sidecar's own paths to a virtual upstream inside the sidecar. */
   standInFor?(method: string, target: OwnTarget): Pick<ToolHead, 'target' | 'upstream'> | undefined;
-  /** Adds the protocol's requests about tasks to those of `others`. */
+  /** Extends `others` with this protocol's task requests. */
   withTasks?(others: TaskProtocol): TaskProtocol;
-  /** Only the first row that has it is asked. */
+  /** Resolves the delegating agents. Only the first protocol that defines it is used. */
   readonly findDelegation?: FindDelegation;
 }
 
@@ -49,15 +56,15 @@ export type ToolBody = {
   readonly sent: Buffer | undefined;
   /** The decoded bytes that were inspected; undefined if the body cannot be decoded. */
   readonly seen: Buffer | undefined;
-  /** Undefined if the body cannot be parsed. */
+  /** The parsed body; undefined if parsing failed. */
   readonly json: JsonBody | undefined;
 };
 
 /** A request to a tool server that has been read. */
 export type ToolRequest = {
-  /** Empty if the request is free. */
+  /** The calls in the request; empty if the request is free. */
   readonly calls: readonly CallFacts[];
-  /** Undefined for plain HTTP. */
+  /** The protocol-specific handling; undefined for plain HTTP. */
   readonly message?: ToolMessage;
   /** If `denial` or `answer` is set, the sidecar responds itself and the governor is not called. */
   readonly denial?: Denial;
@@ -66,29 +73,29 @@ export type ToolRequest = {
   readonly edit?: MessageEdit | undefined;
 };
 
-/** How a request differs from plain HTTP until it ends. Whatever is left out is as in plain HTTP. */
+/** Protocol-specific handling for one request. Omitted members default to plain HTTP behavior. */
 export interface ToolMessage {
   readonly toDenialResponse: Protocol['toDenialResponse'];
   /** Renders the body of a denial as the last event of a stream. */
   toErrorEvent?(body: string): string;
   readonly hold?: HoldPolicy;
   readonly traced?: TracedMessage | undefined;
-  /** A repeat has another body, so only its tool and its arguments show that it is one. */
+  /** Whether each request has a unique id in its body, so that retries must be recognized by tool and arguments. */
   readonly hasOwnId?: boolean;
   toCost?(plain: CallCost): CallCost;
   /** `call` is the first allowed call, if the request makes one. If this is set, the response is not compressed. */
   toRelay?(call: Call | undefined): CallRelay | undefined;
-  /** Gets each piece of the response's body as the server sent it, before the calls are settled. */
+  /** Receives each chunk of the response body as the server sent it, before the calls are settled. */
   onData?(data: Buffer): void;
   /** The name by which the same agent can cancel the request at the same upstream. */
   readonly name?: string | undefined;
   /** The names of the requests that this one cancels. They end with an empty event stream. */
   readonly cancels?: readonly string[];
-  /** The request only listens for messages from the server. A shutdown ends it like a cancellation. */
+  /** Whether the request only listens for messages from the server. A shutdown ends it like a cancellation. */
   readonly isListening?: boolean;
 }
 
-/** What the proxy knows of a request to a tool server. */
+/** The proxy's view of a request to a tool server. */
 export type IdentifiedRequest = {
   readonly messages: Messages;
   readonly upstream: Upstream;
@@ -97,14 +104,14 @@ export type IdentifiedRequest = {
   identify(facts: CallFacts): Call;
 };
 
-/** A request before its body is read, and what the policies say about it as plain HTTP. */
+/** A tool request before its body is read, with the policies that match it as plain HTTP. */
 export class ToolHead {
   readonly request: RequestHead;
   readonly upstream: Upstream;
   readonly target: UpstreamTarget;
-  /** '' or starts with `?`. */
+  /** The query string including `?`, or '' if there is none. */
   readonly query: string;
-  /** The call of the request if it is plain HTTP, without its arguments. */
+  /** The call, without arguments, if the request is treated as plain HTTP. */
   readonly plain: CallFacts;
   readonly governor: Governor;
   readonly identify: IdentifiedRequest['identify'];
@@ -119,7 +126,7 @@ export class ToolHead {
     this.identify = identified.identify.bind(identified);
   }
 
-  /** `plain`, with the arguments in this body. */
+  /** Returns `plain` with the arguments from `body`. */
   toPlain(body: ToolBody | undefined): CallFacts {
     return body === undefined ? this.plain : { ...this.plain, args: argumentsOf(body, this.request.fields) };
   }
@@ -153,18 +160,18 @@ function argumentsOf({ seen, json }: ToolBody, fields: Fields): Call['args'] {
   return mayBeForm ? UNREADABLE_ARGS : json.value;
 }
 
-/** The most confirmed endpoints of one upstream. The oldest is evicted. */
+/** Maximum number of confirmed endpoints per upstream. The oldest is evicted. */
 const MAX_CONFIRMED = 64;
 
 /**
- * Where upstreams speak one protocol. Only their configuration and their servers can say so: a client could disguise a
- * plain call as a free request of the protocol.
+ * Tracks the upstream endpoints that speak one protocol. Only configuration and server responses are trusted for this,
+ * because a client could disguise a plain call as a free protocol request.
  */
 export class ToolEndpoints {
-  /** By `paths`, which the copies of an upstream share. */
+  /** Keyed by `paths`, which the copies of an upstream share. */
   readonly #confirmed = new WeakMap<Upstream['paths'], BoundedMap<true>>();
 
-  /** Without `endpoint`: whether the upstream has any. */
+  /** Whether `endpoint` is confirmed or, if it is omitted, whether any endpoint of the upstream is. */
   has({ paths }: Upstream, endpoint?: string): boolean {
     const confirmed = this.#confirmed.get(paths);
     return confirmed !== undefined && (endpoint === undefined || confirmed.has(endpoint));

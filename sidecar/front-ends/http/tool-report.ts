@@ -1,4 +1,4 @@
-// What a client reports of a tool that it has run itself, and what that call is charged.
+// Parses a client's report on a tool that it ran itself, and computes the charge.
 
 import { type CallCost, STRENGTHS } from '../../../core/call/cost.ts';
 import { countedTokens } from '../../../core/call/counted-tokens.ts';
@@ -12,7 +12,7 @@ import type { CallFacts, ReportedCharge } from '../../protocol/protocol.ts';
 const OUTCOMES = ['complete', 'failed', 'cancelled'] as const;
 const AMOUNTS = ['computeMs', 'costUsd', 'inputTokens', 'outputTokens'] as const;
 
-/** The largest amount. In micro-dollars, sums of several still stay exact in a double. */
+/** Maximum amount, chosen so that sums in micro-dollars stay exact in a double. */
 const MAX_AMOUNT = 1e9;
 
 /** How a call ended, and what it used. Without `computeMs`, it ran for as long as its reservation was open. */
@@ -20,7 +20,7 @@ export type ToolReport = { readonly outcome: (typeof OUTCOMES)[number] } & {
   readonly [Name in (typeof AMOUNTS)[number]]?: number | undefined;
 };
 
-/** Parses a report; unknown fields are ignored. If it is invalid, returns one sentence about the problem. */
+/** Parses a report; unknown fields are ignored. If it is invalid, returns an error message. */
 export function parseToolReport(text: string): ToolReport | string {
   const json = parseJsonText(text);
   if (!isMap(json) || !OUTCOMES.some((outcome) => outcome === json.outcome))

@@ -1,5 +1,5 @@
-// Finds the calls in requests to tool servers, in whichever protocol they are (tool-protocol.ts), and ends the requests
-// that their clients cancel.
+// Finds the calls in requests to tool servers, for any protocol (tool-protocol.ts), and ends the requests that their
+// clients cancel.
 
 import { UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
@@ -21,10 +21,10 @@ import {
   type ToolRequest,
 } from './tool-protocol.ts';
 
-/** `body` is undefined if it was not looked at. */
+/** `body` is undefined if it was not inspected. */
 export type ToolRead = (request: ToolRequest, body: ToolBody | undefined) => void;
 
-/** The requests of one agent to one upstream that have one of these names. See `ToolMessage.cancels`. */
+/** Selects the requests to cancel, by agent, upstream and request name. See `ToolMessage.cancels`. */
 export type Cancellation = {
   readonly agent: string;
   readonly upstream: Upstream;
@@ -47,12 +47,15 @@ export type ToolServersOptions = {
 
 type OpenRequests = { all(): readonly { readonly isHeld: boolean; cancelIf(given: Cancellation): void }[] };
 
-/** The body of a declared call is its arguments, in no protocol. */
+/** The body of a declared call contains only its arguments, with no protocol envelope. */
 const DECLARED: readonly ToolProtocol[] = [
   { needsBody: () => true, needsWholeBody: () => true, read: () => undefined },
 ];
 
-/** The most upstreams that UNREAD_MODEL names. It is bounded because clients of the forward proxy choose them. */
+/**
+ * Maximum number of upstreams for which UNREAD_MODEL is logged. Forward proxy clients choose the hosts, so this must be
+ * bounded.
+ */
 const MAX_UNREAD_MODELS = 100;
 
 const UNREAD_MODEL =
@@ -72,7 +75,7 @@ export class ToolServers {
 
   /**
    * Calls `done` at most once, possibly after the client has disconnected. A plain HTTP body is read only if a policy
-   * limits tools. To read a request again, pass the body of the last reading as `earlier`.
+   * limits tools. To read a request again, pass the previously read body as `earlier`.
    */
   read(
     request: IdentifiedRequest,
@@ -111,7 +114,7 @@ export class ToolServers {
 
   /**
    * Warns once that a tool server is known to serve models, or receives what looks like a model call while a rule needs
-   * to see models' answers.
+   * to see model responses.
    */
   warnOfUnreadModel({ name, whyUnmetered }: Pick<Upstream, 'name' | 'whyUnmetered'>): void {
     if (this.#unreadModels.has(name) || this.#unreadModels.size >= MAX_UNREAD_MODELS) return;
@@ -139,8 +142,8 @@ const OTHER_CHARSET = /charset\s*=(?!\s*"?(?:utf-?8|us-ascii|iso-8859-1)\b)/i;
 const DUPLEX_PAUSE_MS = 1_000;
 
 /**
- * A body that may be JSON is read whole, whatever its content type. Uploads and streams are passed through. Calls `done`
- * at most once, possibly after the client has disconnected. `maxBytes` bounds the body both as sent and as
+ * A body that may be JSON is fully buffered, whatever its content type. Uploads and streams are passed through. Calls
+ * `done` at most once, possibly after the client has disconnected. `maxBytes` bounds the body both as sent and as
  * decoded. With `mayBeDuplex`, a body that pauses is passed through unparsed.
  */
 export function readToolBody(

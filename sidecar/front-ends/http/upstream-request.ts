@@ -54,15 +54,15 @@ export function toExactTarget(
   return { ...target, below: 'origin', pathAndQuery: path + target.pathAndQuery.slice(1) };
 }
 
-/** Sets accept-encoding to `identity`, so that the answer can be edited. */
+/** Sets accept-encoding to `identity`, so that the response can be edited. */
 export function askUncompressed(headers: Pick<RequestHeaders, 'forwarded' | 'acceptEncodingAt'>): void {
   if (headers.acceptEncodingAt < 0) headers.acceptEncodingAt = headers.forwarded.push('accept-encoding');
   headers.forwarded[headers.acceptEncodingAt] = 'identity';
 }
 
 /**
- * Returns the request with the option to report usage in its stream. The answer must be uncompressed, so that the extra
- * event can be removed.
+ * Returns the request with the option to report usage in its stream. The response must be uncompressed, so that the
+ * extra event can be removed.
  */
 export function askingForUsage(request: OutgoingRequest, sent: SentRequest, splice: Splice): OutgoingRequest {
   const { forwarded, acceptEncodingAt } = sent.headers;
@@ -71,7 +71,7 @@ export function askingForUsage(request: OutgoingRequest, sent: SentRequest, spli
   return withSplices({ ...request, fields: headers }, sent, [splice]);
 }
 
-/** Returns the request with the body of `sent`, which gets these edits beside its own. */
+/** Returns the request with the body of `sent`, applying these edits in addition to its own. */
 export function withSplices(
   request: OutgoingRequest,
   { body, splices }: SentRequest,

@@ -1,8 +1,8 @@
-// What the relay and the gate have in common: each takes a request, and passes it on to the next hop.
+// Code shared by the relay and the gate, which both forward requests to the next hop.
 //
-// A request is executed at most once. The relay sends its head with `Expect: 100-continue`, and the gate passes
-// nothing on before the body begins. So the relay may send it again after any failure before the 100, and after a
-// response with RESEND_HEADER. See docs/adr/0067-one-server-for-a-team.md.
+// A request is executed at most once. The relay sends its head with `Expect: 100-continue`, and the gate forwards
+// nothing before the body begins. So the relay may send it again after any failure before the 100, and after a response
+// with RESEND_HEADER. See docs/adr/0067-one-server-for-a-team.md.
 
 import { type ClientRequest, type IncomingMessage, type Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -21,7 +21,7 @@ import { toRelayDenial } from '../http/denial-format.ts';
 export const TOKEN_HEADER = 'flyball-user-token';
 /** Marks a request that has no body. The relay gives it an empty one, so that the gate has something to wait for. */
 export const NO_BODY_HEADER = 'flyball-no-body';
-/** Marks a response to a request that was certainly not executed, because the server stops. */
+/** Marks a response to a request that was certainly not executed, because the server is shutting down. */
 export const RESEND_HEADER = 'flyball-resend';
 
 const HOP_HEADERS = ['connection', 'keep-alive', 'proxy-connection', 'te', 'upgrade', 'expect'];
@@ -31,20 +31,22 @@ const SERVICES = new Map(BUILT_IN_PROVIDERS.map((service) => [service.name, { se
 export type Hop = {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
-  /** The request opens a WebSocket. */
+  /** Whether the request opens a WebSocket. */
   readonly isSocket: boolean;
 };
 
-/** With room for the member's token and the headers that Flyball adds. The sidecar applies the exact size. */
+/**
+ * The header size limit, plus room for the member's token and Flyball's headers. The sidecar enforces the exact limit.
+ */
 const MAX_HOP_HEAD_BYTES = MAX_HEAD_BYTES + 16 * 1_024;
 
 export const SERVER_OPTIONS = {
   maxHeaderSize: MAX_HOP_HEAD_BYTES,
-  // The sidecar has the timeouts for bodies. The idle timeout is its own, for the same reason.
+  // The sidecar enforces body timeouts. The idle timeout matches the sidecar's, and is long for the same reason.
   requestTimeout: 0,
   headersTimeout: 20_000,
   keepAliveTimeout: 65_000,
-  // Other offers, such as h2c, may be ignored (RFC 9110, 7.8).
+  // Other upgrades, such as h2c, may be ignored (RFC 9110, 7.8).
   shouldUpgradeCallback: (request: IncomingMessage) =>
     request.method === 'GET' && request.headers.upgrade?.toLowerCase() === 'websocket' && !hasBody(request),
 };
@@ -72,7 +74,9 @@ export function serveHops(server: Server, serve: (hop: Hop) => void): void {
   });
 }
 
-/** Answers a request that cannot be read, unless a response is under way. Node's own answer names no cause. */
+/**
+ * Responds to a malformed request, unless a response is in progress. Node's default response does not state the cause.
+ */
 function refuse({ code }: NodeJS.ErrnoException, socket: Duplex, latest: ServerResponse | undefined): void {
   const other = code === 'ERR_HTTP_REQUEST_TIMEOUT' ? 'too-slow' : 'malformed';
   const denial = malformed(FAULTS[code === 'HPE_HEADER_OVERFLOW' ? 'too-large' : other]);
@@ -82,10 +86,10 @@ function refuse({ code }: NodeJS.ErrnoException, socket: Duplex, latest: ServerR
     socket.end(`${toHeadLines(status, fields)}connection: close\r\n\r\n${body}`, () => socket.destroy());
 }
 
-/** The request's headers for the next hop, without those of these lower-case names. */
+/** The request's headers for the next hop, excluding the lower-case names in `without`. */
 export function nextFields({ request, isSocket }: Hop, without: readonly string[]): string[] {
   const named = (request.headers.connection ?? '').split(',').map((name) => name.trim().toLowerCase());
-  // A body that lost its framing would be read as a further request.
+  // A body that lost its framing would be read as a separate request.
   const ofHop = named.filter((name) => name !== 'content-length' && name !== 'transfer-encoding');
   const dropped = new Set([...HOP_HEADERS, ...ofHop, ...without]);
   const fields = request.rawHeaders.filter(
@@ -95,8 +99,8 @@ export function nextFields({ request, isSocket }: Hop, without: readonly string[
 }
 
 /**
- * Makes `sent` the request that passes the hop on. It reads heads as large as a hop's, and ends when the client has
- * left, or has been answered before its body was sent.
+ * Ties the outgoing request `sent` to the hop. It accepts the same header sizes, and is aborted if the client
+ * disconnects or gets its response before the body was sent.
  */
 export function bindToHop({ request, response }: Hop, sent: ClientRequest): void {
   Object.assign(sent, { maxHeaderSize: MAX_HOP_HEAD_BYTES, maxHeadersCount: 0 });
@@ -108,10 +112,10 @@ export function bindToHop({ request, response }: Hop, sent: ClientRequest): void
   sent.once('close', () => response.headersSent || response.off('close', abort));
 }
 
-/** Streams the answer to the client, at the client's pace. An answer that breaks off breaks off for the client too. */
+/** Streams the response to the client with backpressure. If it is truncated, the client's response is aborted too. */
 export function passAnswer({ response }: Hop, answer: IncomingMessage, more: Fields = []): void {
   const fields = withoutFields(answer.rawHeaders, [...HOP_HEADERS, 'transfer-encoding', 'trailer']);
-  // Node flushes a head in the socket's encoding, and UTF-8 would change the bytes of its values.
+  // Node flushes headers in the socket's encoding, and UTF-8 would change the bytes of their values.
   response.socket?.setDefaultEncoding('latin1');
   response.writeHead(answer.statusCode ?? 502, [...fields, ...more]).flushHeaders();
   answer.once('error', () => response.socket?.destroySoon());
@@ -122,7 +126,7 @@ export function passAnswer({ response }: Hop, answer: IncomingMessage, more: Fie
   answer.pipe(response, { end: false });
 }
 
-/** Passes the 101 on, and then all bytes in both directions. */
+/** Forwards the 101 response, then pipes bytes in both directions. */
 export function passSocket({ request }: Hop, answer: IncomingMessage, next: Duplex, early: Buffer): void {
   const { socket } = request;
   socket.write(`HTTP/1.1 101 Switching Protocols\r\n${toFieldLines(answer.rawHeaders)}\r\n`, 'latin1');
@@ -132,7 +136,7 @@ export function passSocket({ request }: Hop, answer: IncomingMessage, next: Dupl
   socket.pipe(next).pipe(socket);
 }
 
-/** Sends a whole response of this hop's own. */
+/** Sends a complete response generated by this hop. */
 export function respond({ request, response }: Hop, answer: HttpResponse, more: Fields = []): void {
   const { status, fields, body } = toWholeResponse(answer);
   response.writeHead(status, [...fields, ...more]).end(body);

@@ -1,4 +1,4 @@
-// Who may call a team server: the user of a valid token or client certificate that is not revoked.
+// Authenticates team server members by a valid, unrevoked token or client certificate.
 
 import type { IncomingMessage } from 'node:http';
 import type { TLSSocket } from 'node:tls';
@@ -22,7 +22,7 @@ export type Member = {
 };
 
 export type MemberAccess = {
-  /** The member who makes the request, or a sentence on why there is none. Never rejects. */
+  /** Resolves to the authenticated member, or to an error message. Never rejects. */
   memberOf(request: IncomingMessage): Promise<Member | string>;
   isRevoked(member: Member): boolean;
 };
@@ -32,7 +32,7 @@ const NO_CREDENTIAL =
 const NO_TOKENS = 'This team server accepts no tokens: give --cert and --key instead of --token.';
 
 /**
- * Follows the user keys and the file of --revoked. Throws a Problem (INVALID) if one cannot be used. Keys at a URL are
+ * Watches the user keys and the --revoked file. Throws a Problem (INVALID) if one cannot be used. Keys at a URL are
  * fetched only by `sidecarTokens`, so that the sidecar's log and `/readyz` describe the keys that verify members.
  */
 export async function openMemberAccess(
@@ -78,7 +78,7 @@ async function ofToken(token: string, tokens: UserTokens | undefined): Promise<M
 }
 
 function ofCertificate(socket: TLSSocket, nowMs: number): Member | string {
-  // It is null once the socket has closed, and empty if the client has sent none.
+  // The certificate is null once the socket has closed, and empty if the client sent none.
   const certificate = socket.getPeerCertificate();
   if (certificate?.raw === undefined) return NO_CREDENTIAL;
   if (!socket.authorized) return `The client certificate is not accepted (${socket.authorizationError}).`;
@@ -90,7 +90,7 @@ function ofCertificate(socket: TLSSocket, nowMs: number): Member | string {
     : 'The client certificate must name its user in one common name (CN).';
 }
 
-/** Each line counts as it is, and without a comment. So neither reading of a `#` lets anyone in. */
+/** Each line is revoked both verbatim and with its comment stripped, so an ambiguous `#` never grants access. */
 function parseRevoked(text: string): ReadonlySet<string> {
   const lines = text.split('\n').flatMap((line) => [line, line.replace(/\s#.*/, '')]);
   const names = lines.map((line) => plain(line).replace(/^serial=/, ''));
@@ -98,7 +98,7 @@ function parseRevoked(text: string): ReadonlySet<string> {
   return new Set([...names, ...serials].filter((name) => name !== ''));
 }
 
-/** A revocation must not fail on what its writer cannot see. */
+/** Normalizes a name, so that invisible differences cannot defeat a revocation. */
 function plain(name: string): string {
   return name
     .replace(/\p{Cf}/gu, '')

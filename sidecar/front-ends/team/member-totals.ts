@@ -4,7 +4,7 @@ import type { Call } from '../../../core/call/call.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { type UsageRow, UsageTotals } from '../../observe/records/usage-totals.ts';
 
-/** Beyond this, the totals of the user who has not called for the longest time are dropped. */
+/** Maximum number of tracked users. The least recently active user's totals are evicted. */
 const MAX_USERS = 1_000;
 
 export class MemberTotals extends UsageTotals {

@@ -8,9 +8,9 @@ import { toJsonResponse } from '../../protocol/response/send-response.ts';
 import type { MemberTotals } from './member-totals.ts';
 
 export type MemberViews = {
-  /** `agent` is undefined if the path names none. */
+  /** Returns the user's usage. `agent` is undefined if the path specifies no agent. */
   usage(user: string, agent: string | undefined, openCalls: number): HttpResponse;
-  /** Another user's decision is not found. */
+  /** Returns one of the user's decisions. Responds with 404 for another user's decision. */
   decision(user: string, id: string): HttpResponse;
 };
 
@@ -25,7 +25,7 @@ export function createMemberViews(
   totals: MemberTotals,
   usualAgent: string,
 ): MemberViews {
-  // Totals begin again after a restart. By this name a run knows not to subtract the earlier ones.
+  // Totals reset on restart. A new name signals to runs that they must not subtract earlier totals.
   const pod = `team-${randomBytes(8).toString('hex')}`;
   return {
     usage: (user, named, openCalls) => {

@@ -1,4 +1,5 @@
-// Checks certificates and keys before TLS gets them. TLS would ignore a wrong CA file, and trust the public CAs instead.
+// Checks certificates and keys before they are passed to TLS. TLS would ignore an invalid CA file, and trust the public
+// CAs instead.
 
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
@@ -10,7 +11,7 @@ export type Pems = { readonly cert?: string; readonly key?: string; readonly ca?
 
 type Three = readonly (string | undefined)[];
 
-/** Both lists are certificate, key and CAs. Throws a Problem (INVALID) that names the file. */
+/** Both tuples are ordered as certificate, key and CAs. Throws a Problem (INVALID) that names the file. */
 export function toPems([certFile, keyFile, caFile]: Three, [cert, key, ca]: Three): Pems {
   if (ca !== undefined) toCertificate(ca, caFile);
   const trust = ca === undefined ? {} : { ca };

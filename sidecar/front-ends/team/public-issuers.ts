@@ -5,7 +5,7 @@ import type { SidecarSettings } from '../../settings/settings.ts';
 type PublicIssuer = {
   readonly name: string;
   readonly issuer: RegExp;
-  /** The URL of keys that it shares among its customers. */
+  /** Matches the URL of signing keys that the issuer shares among its customers. */
   readonly keys: RegExp;
   /** The claim that names the customer, with a placeholder for its value. */
   readonly example: string;
@@ -13,7 +13,7 @@ type PublicIssuer = {
 
 const ENTRA = String.raw`^https://(login\.microsoftonline\.(com|us)|(login|sts)\.windows\.net)/`;
 
-/** Entra ID's tenants that are not one organization. The id is that of all personal Microsoft accounts. */
+/** Entra ID tenants that span organizations. The GUID is the tenant of all personal Microsoft accounts. */
 const OPEN_TENANTS = 'common|organizations|consumers|9188040d-6c67-4c5b-b112-36a304b66dad';
 
 const PUBLIC_ISSUERS: readonly PublicIssuer[] = [
@@ -43,7 +43,7 @@ const PUBLIC_ISSUERS: readonly PublicIssuer[] = [
   },
 ];
 
-/** Claims that the tokens of other customers have with the same values. */
+/** Claims that can have the same values in other customers' tokens. */
 const COMMON_CLAIMS: readonly string[] = ['iss', 'aud', 'email_verified'];
 
 /** A warning if these settings admit the other customers of a known issuer; otherwise undefined. */

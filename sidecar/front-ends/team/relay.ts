@@ -1,5 +1,5 @@
-// The relay of `flyball run --join https://HOST`: a port on loopback that stands for the team server, so that agents
-// need to know neither TLS nor tokens. It waits while the server restarts.
+// The relay of `flyball run --join https://HOST`: a loopback port that proxies to the team server, so that agents need
+// not handle TLS or tokens. It waits while the server restarts.
 
 import { createServer } from 'node:http';
 import type { Readable, Writable } from 'node:stream';
@@ -25,13 +25,16 @@ import {
 import { describeFailure, openServerLink, type ServerLink } from './server-link.ts';
 import type { MemberSettings } from './settings.ts';
 
-/** Longer than the drain and the start of a server in deploy/, and shorter than the 300 s of Node's `fetch`. */
+/** Longer than a server in deploy/ takes to drain and restart, and shorter than the 300 s timeout of Node's `fetch`. */
 const MAX_WAIT_MS = 180_000;
 const FIRST_PAUSE_MS = 50;
 const MAX_PAUSE_MS = 1_000;
-/** The time for the server to take a request. A connection may be dead without a sign, as after the laptop slept. */
+/**
+ * Timeout for the server to accept a request. A connection may have died silently, for example while the laptop was
+ * asleep.
+ */
 const CONTINUE_MS = 10_000;
-/** The same for a WebSocket, whose handshake includes that of the provider. */
+/** Timeout for a WebSocket handshake, which includes the handshake with the provider. */
 const HANDSHAKE_MS = 60_000;
 const MAX_KEPT_BYTES = 128 * 2 ** 20;
 
@@ -41,7 +44,7 @@ type RelayContext = {
   readonly link: ServerLink;
   readonly room: Room;
   readonly maxWaitMs: number;
-  /** Reports why a request waits, or with undefined that the server has answered. */
+  /** Reports why a request is waiting, or undefined once the server has responded. */
   waiting(cause: string | undefined): void;
 };
 
@@ -76,7 +79,7 @@ export async function startRelay(
 }
 
 async function relay(hop: Hop, context: RelayContext): Promise<void> {
-  // A page in a browser must not call with the member's token.
+  // A web page must not be able to make calls with the member's token.
   const problem = requestProblem(hop.request.rawHeaders);
   if (problem !== undefined) return denyHop(hop, malformed(problem));
   const body = new BufferedBody(hop.request, context.room);
@@ -130,7 +133,7 @@ function attempt(hop: Hop, body: BufferedBody, { link, waiting }: RelayContext):
       resolve('it is stopping');
     });
     sent.on('error', (error) => {
-      // The call may have been executed. The agent sees what it would see of a broken connection to its provider.
+      // The call may have been executed, so close the connection as if the provider's connection had failed.
       if (state === 'taken') response.destroy();
       resolve(state === 'offered' ? describeFailure(error) : undefined);
     });
@@ -148,10 +151,10 @@ function toServerFields(hop: Hop): string[] {
   return [...nextFields(hop, [...own, 'content-length']), ...expect, ...empty];
 }
 
-/** The bytes that the copies of one relay may still take. */
+/** The remaining memory budget for one relay's buffered bodies. */
 type Room = { freeBytes: number };
 
-/** The body of a relayed request. It is streamed, and a copy is kept until the answer begins, to send it again. */
+/** The body of a relayed request. It is streamed, and a copy is kept until the response starts, for retries. */
 class BufferedBody {
   readonly #source: Readable;
   readonly #room: Room;
@@ -163,12 +166,12 @@ class BufferedBody {
     this.#room = room;
   }
 
-  /** False after `drop`, and for a body that did not fit. */
+  /** Whether the body can be resent. False after `drop`, or if it did not fit in memory. */
   get isKept(): boolean {
     return this.#pieces !== undefined;
   }
 
-  /** Sends the whole body, at the pace of `sink`. Nothing is read before the first call. */
+  /** Sends the entire body, with backpressure from `sink`. Nothing is read before the first call. */
   sendTo(sink: Writable): void {
     for (const piece of this.#pieces ?? []) sink.write(piece);
     this.#source.pipe(sink);
@@ -189,7 +192,7 @@ class BufferedBody {
   }
 }
 
-/** A tiny piece takes more memory than its bytes. */
+/** The memory used by a buffered chunk, including per-chunk overhead. */
 function costOf(piece: Buffer): number {
   return piece.length + 128;
 }

@@ -20,7 +20,7 @@ const MAX_DETAIL = 300;
 
 export type ServerLink = {
   readonly origin: string;
-  /** Starts a request. No proxy of the environment is used, and the server's certificate is always verified. */
+  /** Starts a request. Proxy environment variables are ignored, and the server's certificate is always verified. */
   send(method: string, path: string, fields: Fields): ClientRequest;
   close(): void;
 };
@@ -51,7 +51,7 @@ export async function openServerLink(
         method,
         path,
         headers: [...fields, ...token.current],
-        // Node writes a head with Expect in the socket's encoding, and UTF-8 would change the bytes of its values.
+        // With Expect, Node writes headers in the socket's encoding, and UTF-8 would change the bytes of their values.
       }).once('socket', (socket) => socket.setDefaultEncoding('latin1')),
     close: () => agent.current.destroy(),
   };
@@ -61,7 +61,7 @@ export async function openServerLink(
   throw new Problem('INVALID', `the team server at ${url.origin} ${problem}`);
 }
 
-/** The cause and the fix of a failed connection. */
+/** Describes why a connection failed and how to fix it. */
 export function describeFailure({ code = 'ETIMEDOUT' }: NodeJS.ErrnoException): string {
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
     return 'its certificate is for another name; join it by that name';
@@ -72,7 +72,7 @@ export function describeFailure({ code = 'ETIMEDOUT' }: NodeJS.ErrnoException): 
   return `no answer (${code}); check the address, and that it runs`;
 }
 
-/** Anything else in the file may be another secret, and is not sent. */
+/** Builds the token header. Content that is not a JWT may be another secret, so it is never sent. */
 function toTokenField(text: string | undefined, file: string | undefined): Fields {
   if (text === undefined) return [];
   const token = text.replace(/^\s*Bearer\s|\s/gi, '');
@@ -81,7 +81,7 @@ function toTokenField(text: string | undefined, file: string | undefined): Field
   throw new Problem('INVALID', `${file} holds no token: ${fix}`);
 }
 
-/** Undefined if the server accepts the member. */
+/** Checks that the server accepts the member. Resolves to an error message, or undefined on success. */
 async function probe(link: ServerLink): Promise<string | undefined> {
   const sent = link.send('GET', '/v1/about', ['host', '127.0.0.1']);
   const timer = setTimeout(() => sent.destroy(new Error()), PROBE_MS);

@@ -1,4 +1,4 @@
-// The settings of a team server, and those with which a run joins one.
+// Settings for running a team server and for joining one.
 
 import { hostPort, string } from '../../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../../lib/runtime/settings.ts';
@@ -67,12 +67,12 @@ export const MEMBER_SETTINGS = {
 export type ServerSettings = SettingsOf<typeof SERVER_SETTINGS>;
 export type MemberSettings = SettingsOf<typeof MEMBER_SETTINGS>;
 
-/** The flag or variable of each setting that the user gave. */
+/** The flag or environment variable through which the user specified each setting. */
 type Given = ReadonlyMap<string, string>;
 
 /**
- * One sentence if these settings would serve other machines without TLS or without a user, would give them AWS
- * credentials, or have no effect.
+ * Returns an error message if these settings would serve other machines without TLS or without authentication, would
+ * give them AWS credentials, or have no effect.
  */
 export function serverProblem(
   given: Given,
@@ -88,9 +88,9 @@ export function serverProblem(
     : '--listen: other machines are served only with tokens or client certificates; give --user-keys FILE or --client-ca FILE';
 }
 
-/** One sentence if a team server would be joined without a credential, or a flag has no effect. */
+/** Returns an error message if a team server would be joined without a credential, or a flag has no effect. */
 export function memberProblem(given: Given, isTeam: boolean): string | undefined {
-  // Variables may stay set for the runs that do join a team.
+  // Ignore environment variables, which may be set for other runs that do join a team.
   const flags = new Map([...given].filter(([, origin]) => origin.startsWith('--')));
   if (!isTeam) return withoutEffect(flags, MEMBER_SETTINGS, '--join https://HOST');
   if (given.has('cert') !== given.has('key')) return '--cert and --key belong together: give both';

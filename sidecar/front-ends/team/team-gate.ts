@@ -1,5 +1,5 @@
-// The port of a team server for other machines. It ends TLS, finds the member, and passes the request to the sidecar's
-// port on loopback.
+// The team server's listener for remote machines. It terminates TLS, authenticates the member, and forwards the request
+// to the sidecar's loopback port.
 
 import { once } from 'node:events';
 import { Agent, request as send } from 'node:http';
@@ -37,7 +37,7 @@ const MAX_CONNECTIONS = 4_096;
 const HANDSHAKE_MS = 10_000;
 /** A laptop that has gone to sleep must not keep its calls open. */
 const PROBE_AFTER_MS = 30_000;
-/** After the sidecar has stopped, the time for slow clients to read the end of their answers. */
+/** After the sidecar has stopped, the time for slow clients to read the end of their responses. */
 const LAST_BYTES_MS = 5_000;
 const POLL_MS = 20;
 
@@ -54,7 +54,7 @@ export type TeamGateParts = {
 type OpenRequest = { readonly member: Member; readonly agent: string | undefined; readonly socket: Socket };
 
 type MemberRoute =
-  /** The sidecar serves it, and keeps users apart. */
+  /** Forwarded to the sidecar, which isolates users from each other. */
   | { readonly kind: 'passed'; readonly agent: string | undefined }
   /** The sidecar would show the data of other users, so the gate serves these. */
   | { readonly kind: 'usage'; readonly agent: string | undefined }
@@ -102,23 +102,23 @@ export class TeamGate {
     serveHops(this.#server, (hop) => void this.#serve(hop).catch(() => hop.response.destroy()));
   }
 
-  /** Resolves to the port in use. Rejects with the system's error. */
+  /** Resolves to the bound port. Rejects with a system error. */
   listen({ host, port }: HostPort): Promise<number> {
     return listen(this.#server, host, port);
   }
 
-  /** New connections get these certificates. Open calls go on. */
+  /** Uses these certificates for new connections. Open calls continue. */
   renew(pems: Pems): void {
     this.#server.setSecureContext(pems);
     this.#ca = pems.ca;
   }
 
-  /** Breaks off the open calls and WebSockets of members who are revoked now. */
+  /** Aborts the open calls and WebSockets of revoked members. */
   endRevoked(): void {
     for (const { member, socket } of this.#open) if (this.#parts.access.isRevoked(member)) socket.destroy();
   }
 
-  /** Takes no more calls, lets `closeSidecar` drain the open ones, and closes all connections. */
+  /** Stops accepting calls, lets `closeSidecar` drain the open ones, and closes all connections. */
   async close(closeSidecar: () => Promise<void>): Promise<void> {
     this.#isStopping = true;
     // The `close` of node:http also destroys connections whose last bytes are not written yet.
@@ -197,7 +197,7 @@ export class TeamGate {
     bindToHop(hop, sent);
     sent.once('upgrade', (answer, socket, early) => passSocket(hop, answer, socket, early));
     sent.once('response', (answer) => {
-      // An upstream cannot send this header. Without the stop, it would be the stored result of a task.
+      // An upstream cannot send this header. Outside a shutdown, it would come from a task's stored result.
       const isUnsent = this.#isStopping && answer.headers['flyball-reason'] === 'SHUTTING_DOWN';
       passAnswer(hop, answer, isUnsent ? RESEND : []);
     });
@@ -206,7 +206,7 @@ export class TeamGate {
       if (pass.wasRead()) response.destroy();
       else this.#askToResend(hop);
     });
-    // A body without framing would reach the sidecar as a further request, so none is sent.
+    // A body without framing would reach the sidecar as a separate request, so none is sent.
     if (hop.isSocket || request.headers[NO_BODY_HEADER] !== undefined) sent.end();
     else request.pipe(sent);
   }
@@ -226,7 +226,8 @@ function toSidecarFields(hop: Hop, passHeader: string): string[] {
 }
 
 /**
- * What a member may request. Only listed routes are served, so a new route of the sidecar is local until it is added.
+ * The allowlist of routes for members. Only listed routes are served, so a new route of the sidecar is local until it
+ * is added.
  */
 function memberRouteOf(method: string, url: string): MemberRoute {
   const target = parseTarget(PROVIDERS, method, url);

@@ -1,11 +1,12 @@
-// How the gate names a verified user to the sidecar in its own process: by a pass in the place of a user token.
+// Lets the gate identify a verified user to the in-process sidecar, with an internal credential (a pass) instead of a
+// user token.
 
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Claims } from '../../identity/claims.ts';
 import type { UserTokens } from '../../identity/user-tokens.ts';
 
 export type UserPass = {
-  /** The header that proves the user. */
+  /** The header that authenticates the user. */
   readonly field: readonly [name: string, value: string];
   /** Whether the sidecar has read the pass. It executes no call before that. */
   readonly wasRead: () => boolean;
@@ -19,7 +20,7 @@ export class UserPasses {
   #count = 0;
   #tokens: UserTokens | undefined;
 
-  /** The sidecar's tokens, and the passes. */
+  /** Returns a verifier that accepts passes as well as the sidecar's tokens. */
   extend(tokens: UserTokens): UserTokens {
     this.#tokens = tokens;
     return {
@@ -39,7 +40,7 @@ export class UserPasses {
     };
   }
 
-  /** Throws before `extend`. */
+  /** Issues a pass for a user. Throws if `extend` has not been called. */
   issue(user: string, claims: Claims = {}): UserPass {
     if (this.#tokens === undefined) throw new Error('no sidecar accepts passes');
     const number = ++this.#count;

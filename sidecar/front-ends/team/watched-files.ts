@@ -1,4 +1,4 @@
-// A value that is made from files, and made again when they change, so that credentials are renewed without a restart.
+// A value loaded from files and reloaded when they change, so that credentials rotate without a restart.
 
 import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
 import { readTextFile } from '../../../lib/runtime/text-file.ts';
@@ -7,16 +7,16 @@ const POLL_MS = 500;
 
 export type Watched<Value> = { readonly current: Value };
 
-/** Who is notified of changes, and until when. */
+/** The change listener, and the signal that stops watching. */
 export type Watching = {
   readonly signal: AbortSignal;
-  /** Receives one line for people about each change. */
+  /** Receives a human-readable line for each change. */
   say(sentence: string): void;
 };
 
 /**
- * Makes the value from the texts of `files`, in their order; an undefined file has an undefined text. Throws a Problem
- * (INVALID) if the first read or `make` fails. After a later failure the last good value stays.
+ * Builds the value from the contents of `files`, in order; an undefined path yields undefined. Throws a Problem
+ * (INVALID) if the first read or `make` fails. After a later failure the last good value is kept.
  */
 export async function watchFiles<Value>(
   files: readonly (string | undefined)[],

@@ -3,13 +3,13 @@
 import { scanAgain } from '../../protocol/json/json-outline.ts';
 import { startsWith } from '../../protocol/json/json-tokens.ts';
 
-/** The bytes of a value in its event. */
+/** The byte range of a value within its event. */
 export type ValueSpan = { readonly start: number; readonly end: number };
 
 /** Longer than any type, id or model name. */
 const MAX_TEXT_BYTES = 1_024;
 
-/** More than any event has. */
+/** More fields than any real event has. */
 const MAX_FIELDS = 256;
 
 export class EventFields {
@@ -22,8 +22,8 @@ export class EventFields {
   }
 
   /**
-   * Undefined unless the bytes are one JSON object whose names differ in more than case. Servers disagree on which of
-   * two such fields counts.
+   * Indexes an event's fields. Returns undefined unless it is a single JSON object whose keys are unique ignoring case,
+   * because servers disagree on which duplicate wins.
    */
   static of(bytes: Buffer): EventFields | undefined {
     const scan = scanAgain(bytes);
@@ -50,7 +50,7 @@ export class EventFields {
     return this.bytes.subarray(start, end);
   }
 
-  /** '' unless the field is a short string. */
+  /** Returns the field's value if it is a short string, and '' otherwise. */
   text(name: string): string {
     return scanAgain(this.value(name)).readString(MAX_TEXT_BYTES) ?? '';
   }
@@ -68,7 +68,7 @@ export function typeOf(event: Buffer): string {
   return LEADING_TYPE.exec(event.toString('latin1', 0, 96))?.[1] ?? EventFields.of(event)?.text('type') ?? '';
 }
 
-/** The id of the response that an event names; '' if it names none. */
+/** Returns the event's response id, or '' if it has none. */
 export function responseIdOf(event: EventFields | undefined): string {
   return event === undefined
     ? ''

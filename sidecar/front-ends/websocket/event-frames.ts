@@ -1,11 +1,11 @@
-// Converts between the messages of a socket and server-sent events, the form in which an `Exchange` reads answers.
+// Converts between the messages of a socket and server-sent events, the form in which an `Exchange` reads responses.
 
 const LINE_FEED = 0x0a;
 const CARRIAGE_RETURN = 0x0d;
 const DATA = Buffer.from('data: ');
 const END_BYTES = '\n\n'.length;
 
-/** An event for each message. A carriage return, which JSON has only as white space, becomes a space. */
+/** Encodes each message as an event. Carriage returns, which can only be whitespace in JSON, become spaces. */
 export function toFrames(messages: readonly Buffer[]): Buffer {
   let bytes = 0;
   for (const { length } of messages) bytes += DATA.length + length + END_BYTES;
@@ -18,7 +18,7 @@ export function toFrames(messages: readonly Buffer[]): Buffer {
     frames[at - 2] = 0;
     frames[at - 1] = 0;
   }
-  // One search of all messages costs as much as that of a single one.
+  // Searching all messages together costs about the same as searching one.
   if (frames.includes(LINE_FEED) || frames.includes(CARRIAGE_RETURN))
     return Buffer.concat(messages.map(toLines));
   at = 0;
@@ -35,7 +35,7 @@ function toLines(message: Buffer): Buffer {
   return Buffer.from(`data: ${lines}\n\n`, 'latin1');
 }
 
-/** The data of each event. `frames` are whole events, as `toFrames` and the sidecar's own code write them. */
+/** The data of each event. `frames` are complete events, as `toFrames` and the sidecar's own code write them. */
 export function messagesOf(frames: Buffer): Buffer[] {
   const { buffer, byteOffset } = frames;
   const messages: Buffer[] = [];

@@ -1,11 +1,11 @@
-// Frames many short WebSocket messages at once. The package ws would write two buffers for each.
+// Frames many short WebSocket messages in one batch. The ws package would write two buffers for each.
 
-/** The first byte of a frame that is a whole message, and the second if two bytes of length follow. */
+/** Frame header bytes: the first byte of an unfragmented message, and the marker for a 16-bit length. */
 const WHOLE_TEXT = 0x81;
 const WHOLE_BINARY = 0x82;
 const TWO_BYTE_LENGTH = 126;
 
-/** The most bytes of one batch, with `MAX_HEAD_BYTES` for each message. */
+/** Maximum size of one batch, counting `MAX_HEAD_BYTES` per message. */
 export const MAX_BATCH_BYTES = 16 * 1_024;
 export const MAX_HEAD_BYTES = 4;
 

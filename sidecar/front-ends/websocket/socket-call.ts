@@ -30,20 +30,20 @@ export type CallSocket = {
 };
 
 export interface SocketCallListener extends CallOutput {
-  /** The call is allowed, with this body. Called again for each follow-up request after withheld tool calls. */
+  /** Sends the body of an allowed call. Called again for each follow-up request after withheld tool calls. */
   send(body: Buffer): void;
 }
 
 export class SocketCall implements Dispatcher, Transfer {
   readonly endsWithClient = true;
-  /** The call was allowed, and has gone to the upstream. */
+  /** Whether the call was allowed and sent upstream. */
   wasSent = false;
-  /** The upstream was silent for too long. */
+  /** Whether the upstream exceeded the idle timeout. */
   hasTimedOut = false;
   readonly #socket: CallSocket;
   readonly #listener: SocketCallListener;
   readonly #response: CallResponse;
-  /** Set while the upstream owes an answer. */
+  /** Set while an upstream response is pending. */
   #handler: ResponseHandler | undefined;
   #hasBegun = false;
   #isTimed = false;
@@ -57,17 +57,17 @@ export class SocketCall implements Dispatcher, Transfer {
     this.#response = new CallResponse(listener);
   }
 
-  /** The call was sent, and its answer has not ended. */
+  /** Whether the call was sent and its response has not ended. */
   get isRunning(): boolean {
     return this.#handler !== undefined;
   }
 
-  /** The running call has had an event. */
+  /** Whether the running call has received an event. */
   get hasBegun(): boolean {
     return this.#hasBegun;
   }
 
-  /** Has the call decided. Without an endpoint it is a session whose cost cannot be read, and which may be silent. */
+  /** Submits the call for a decision. Without an endpoint it represents an unmetered session, which may stay idle. */
   start(endpoint: Endpoint | undefined, sent: Buffer): void {
     const { messages, target, upstream } = this.#socket.request;
     const fields = withoutFields(messages.request.fields, ['content-encoding']);
@@ -86,7 +86,7 @@ export class SocketCall implements Dispatcher, Transfer {
     });
   }
 
-  /** Passes on part of the answer, as server-sent events. `isLast` ends the answer. */
+  /** Forwards part of the response, as server-sent events. `isLast` ends the response. */
   receive(frames: Buffer, isLast: boolean): void {
     const handler = this.#handler;
     if (handler === undefined) return;
@@ -96,7 +96,7 @@ export class SocketCall implements Dispatcher, Transfer {
     else handler.onData(frames);
   }
 
-  /** The upstream has rejected the call before it began. `event` goes to the agent. */
+  /** Reports that the upstream rejected the call before it started. `event` is forwarded to the agent. */
   reject(status: number, fields: Fields, event: Buffer): void {
     const handler = this.#detach();
     handler?.onHead({ status, reason: '', fields });
@@ -141,7 +141,7 @@ export class SocketCall implements Dispatcher, Transfer {
     this.#socket.upstream.release(this);
   }
 
-  /** Closing the socket is the one way to abort that every upstream knows. */
+  /** Aborts by closing the socket, the only method that every upstream supports. */
   abort(): void {
     if (this.#detach() !== undefined) this.#listener.breakOff();
   }
@@ -176,25 +176,25 @@ export class SocketCall implements Dispatcher, Transfer {
   }
 }
 
-/** Precedes the body of the denial with which a stop ends an answer. No server-sent event starts like this. */
+/** Prefix of the denial body sent when a stop interrupts a response. No server-sent event starts like this. */
 const INTERRUPTION = 'interrupted: ';
 const INTERRUPTED = httpStatusOf({ class: 'FORBIDDEN', reason: 'INTERRUPTED' });
 
 /** Receives the output of one call. */
 interface CallOutput {
-  /** An event for the agent. */
+  /** Delivers an event to the agent. */
   deliver(event: Buffer): void;
-  /** The sidecar has denied or interrupted the call. */
+  /** Called when the sidecar denies or interrupts the call. */
   deny(denial: HttpResponse): void;
-  /** The answer cannot be finished, so the socket must close. */
+  /** Called when the response cannot be completed, so the socket must close. */
   breakOff(): void;
   /** Called once, when the call has ended. */
   ended(): void;
 }
 
-// The response of a call on a socket. An `Exchange` writes HTTP to it, and messages come out.
+// Adapts the HTTP response that an `Exchange` writes to WebSocket messages.
 
-/** The socket applies the agent's backpressure for all of its calls, so this response is never behind. */
+/** The socket applies the agent's backpressure for all of its calls, so this response never signals backpressure. */
 class CallResponse implements ResponseWriter {
   keepsAlive = true;
   readonly isBehind = false;
@@ -224,7 +224,7 @@ class CallResponse implements ResponseWriter {
     for (const event of messagesOf(data)) this.#output.deliver(event);
   }
 
-  /** An error arrives in one piece. That of an upstream is already an event. */
+  /** An error body arrives in a single chunk. An upstream's error is already formatted as an event. */
   end(data: Buffer): void {
     if (this.#isOver) return;
     const { status = 200, fields = [] } = this.#head ?? {};
@@ -246,7 +246,7 @@ class CallResponse implements ResponseWriter {
     this.close();
   }
 
-  /** Ends the call. If its answer has not ended, it is settled as one whose client has disconnected. */
+  /** Ends the call. If its response has not ended, it is settled as one whose client has disconnected. */
   close(): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -261,7 +261,7 @@ class CallResponse implements ResponseWriter {
   }
 
   flushHead(): void {
-    // A call on a socket has no head.
+    // A call on a socket has no headers to flush.
   }
 }
 

@@ -1,16 +1,16 @@
-// One end of a proxied WebSocket: the agent or the upstream. The package ws reads the frames, and writes all but those
-// of short messages for an agent.
+// One end of a proxied WebSocket: the agent or the upstream. The ws package reads all frames, and writes all except
+// short messages to an agent.
 
 import type { Duplex } from 'node:stream';
 import { WebSocket } from 'ws';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import { MAX_BATCH_BYTES, MAX_HEAD_BYTES, type Message, toServerFrames } from './server-frames.ts';
 
-/** A peer that is held is still read up to this many bytes, so that its pings and its close are noticed. */
+/** A paused peer is still read up to this many bytes, so that its pings and its close are noticed. */
 const READ_AHEAD_BYTES = 256 * 1_024;
-/** What a waiting message takes besides its bytes. It bounds the number of empty messages. */
+/** Memory overhead per queued message. It bounds the number of empty messages. */
 const MESSAGE_OVERHEAD_BYTES = 256;
-/** How long a peer may take to confirm a close, and how long if it has not yet read what came before. */
+/** Timeouts for a peer to acknowledge a close: normally, and when it still has unread data. */
 const CLOSING_MS = 2_000;
 const SLOW_CLOSING_MS = 60_000;
 
@@ -29,13 +29,13 @@ type Role = 'agent' | 'upstream';
 
 interface PeerListener {
   onMessage(message: Message): void;
-  /** `isBehind` has become false. */
+  /** Called when `isBehind` becomes false. */
   onDrain(): void;
-  /** Called once. Nothing follows. */
+  /** Called once, as the final callback. */
   onClose(code: number, reason: Buffer): void;
 }
 
-/** What ws itself uses to adopt a connection. Its public entries perform the handshake through node:http. */
+/** The internal ws API for adopting a connection. The public API performs the handshake through node:http. */
 type Adopting = WebSocket & {
   _isServer: boolean;
   setSocket(stream: Duplex, head: Buffer, options: object): void;
@@ -54,11 +54,11 @@ export class SocketPeer {
   readonly #holders = new Set<unknown>();
   #waiting: Message[] = [];
   #waitingBytes = 0;
-  /** Short messages for an agent. Those of one read leave in one write. */
+  /** Pending short messages for the agent. Messages from one read are batched into one write. */
   #unsent: Message[] = [];
   #unsentBytes = 0;
   #closing: NodeJS.Timeout | undefined;
-  /** Reports the close of an upstream, after its waiting messages. */
+  /** Reports that the upstream closed, after its queued messages are delivered. */
   #reportClose: (() => void) | undefined;
 
   /** `stream` has finished its handshake, without extensions. A message over `maxBytes` closes it with 1009. */
@@ -106,7 +106,7 @@ export class SocketPeer {
     return this.#socket.readyState === WebSocket.OPEN;
   }
 
-  /** The peer reads more slowly than messages are sent to it. */
+  /** Whether the peer is reading more slowly than messages are sent to it. */
   get isBehind(): boolean {
     return this.#stream.writableNeedDrain;
   }

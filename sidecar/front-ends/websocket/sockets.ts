@@ -1,4 +1,4 @@
-// The front end for WebSockets. It answers handshakes and keeps the open sockets. Start here to follow a socket:
+// The front end for WebSockets. It handles handshakes and tracks the open sockets. Start here to follow a socket:
 // 1. `serve` verifies the caller, and checks that the socket can be governed.
 // 2. The socket is opened at the upstream, before the agent gets its 101.
 // 3. proxied-socket.ts connects both, and a `Session` turns their messages into calls.
@@ -26,17 +26,17 @@ import { openVoiceSession, voiceDenialOf } from './realtime/voice-sessions.ts';
 import { Conversations } from './responses/conversations.ts';
 import { ResponsesSession } from './responses/responses-session.ts';
 
-/** The most sockets, open or opening. Each has two connections. */
+/** Maximum number of sockets, open or opening. Each has two connections. */
 const MAX_SOCKETS = 1_024;
 
-/** Codex waits 15 s for a handshake. After this time it is better served over HTTP. */
+/** Handshake timeout. Codex waits 15 s, but after this long it is better to fall back to HTTP. */
 const RESPONSES_HANDSHAKE_MS = 5_000;
 const VOICE_HANDSHAKE_MS = 30_000;
 
-/** For this long, an upstream without Responses over WebSocket is not asked again. */
+/** How long to remember that an upstream does not support Responses over WebSocket. */
 const DECLINED_MS = 60_000;
 
-/** Statuses that say that the upstream has no such socket, whoever asks. */
+/** Status codes that mean the upstream does not support this WebSocket for any caller. */
 const NO_SUCH_SOCKET: ReadonlySet<number> = new Set([200, 404, 405, 426, 501]);
 
 export class Sockets implements SocketFrontEnd {
@@ -123,7 +123,10 @@ export class Sockets implements SocketFrontEnd {
       : openVoiceSession(socket);
   }
 
-  /** Always 426: only then does Codex go on over HTTP at once, where it gets the real error. */
+  /**
+   * Always responds with 426, the only status that makes Codex fall back to HTTP immediately, where it gets the real
+   * error.
+   */
   #decline(upstream: Upstream, result: Exclude<HandshakeResult, { kind: 'switched' }>): Denial {
     const failure = result.kind === 'failed' ? upstreamFailed(result.error, result.wasSent) : undefined;
     const status = result.kind === 'refused' ? result.head.status : 0;
@@ -143,7 +146,7 @@ function useHttp(cause: string): Denial {
 function refuse({ context, request, caller }: Handshake, reason: Denial): void {
   const { response } = request.messages;
   const identified = caller.identify();
-  // A socket that goes on over HTTP is not a denied call of its upstream.
+  // A fallback to HTTP does not count as a denied call to the upstream.
   const call = reason.reason === 'UPGRADE_NOT_FORWARDED' ? { ...identified, upstream: UNKNOWN } : identified;
   response.keepsAlive = false;
   sendResponse(response, caller.toDenialResponse(deny(context, { call, denial: reason })));
@@ -160,7 +163,7 @@ function passRefusal(
   response.end(body);
 }
 
-/** The most bytes of an error response that are passed on. */
+/** Maximum size of a forwarded error response. */
 const MAX_REFUSAL_BYTES = 64 * 1_024;
 
 type HandshakeResult =

@@ -3,7 +3,7 @@
 const LINE_FEED = 0x0a;
 
 /**
- * Yields each line with its line feed, and any rest after the last one. Yields undefined for a line longer than
+ * Yields each line with its line feed, and any remainder after the last one. Yields undefined for a line longer than
  * `maxBytes`.
  */
 export async function* readLines(

@@ -25,7 +25,7 @@ const MAX_OPEN = 512;
  */
 const IN_ORDER_MS = 250;
 
-/** The most ids of unanswered requests that are remembered. A cancelled request may never be answered. */
+/** Maximum number of pending request ids to track. A cancelled request may never get a response. */
 const MAX_UNANSWERED = 10_000;
 
 /** The client or the server. */
@@ -61,8 +61,8 @@ export class Relay {
   readonly #open = new Set<OpenLine>();
   readonly #deciding = new Set<Promise<void>>();
   /**
-   * The requests that the server has not answered, by `roundedKeyOf`. Undefined once two of them may have had one id:
-   * from then on an error does not show which request did not run.
+   * Requests awaiting a server response, keyed by `roundedKeyOf`. Becomes undefined once two may have shared an id,
+   * because an error then no longer identifies which request did not run.
    */
   #unanswered: Set<string> | undefined = new Set();
 
@@ -129,7 +129,9 @@ export class Relay {
     if (denial?.kind === 'failed') await this.#fail(asked, denial.problem);
   }
 
-  /** Undefined if every sidecar allows the line. */
+  /**
+   * Asks each sidecar in turn. Returns the first decision that does not allow the line, or undefined if all allow it.
+   */
   async #askAll(
     line: Buffer,
     open: OpenLine,
@@ -203,12 +205,12 @@ export class Relay {
     if (request === undefined) return;
     const { open, id } = request;
     open.ids = open.ids.filter((each) => each !== id);
-    // The error of a line that is still held is that of an earlier request with its id.
+    // If the line is still held, the error belongs to an earlier request with the same id.
     if (isUnrun && open.allowed.length === this.#parts.sidecars.length) open.unrun.push(id);
     if (open.ids.length === 0) await this.#close(open);
   }
 
-  /** Resolves when calls that did not run are refunded, so that the client can repeat them at once. */
+  /** Resolves when calls that did not run are refunded, so that the client can retry them immediately. */
   async #close(open: OpenLine): Promise<void> {
     const { unrun, allowed, ending } = open;
     this.#open.delete(open);

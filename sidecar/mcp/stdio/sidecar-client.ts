@@ -12,7 +12,7 @@ import { DENIED } from '../own-responses.ts';
 const TIMEOUT_MS = 45_000;
 
 export type MessageDecision =
-  /** `endUnrun` ends the calls, and says which of them did not run. It never rejects. */
+  /** `endUnrun` ends the calls, and reports which of them did not run. It never rejects. */
   | { readonly kind: 'allowed'; endUnrun(ids: readonly RpcId[]): Promise<unknown> }
   /** The message must not reach the server. `response` goes to the client. */
   | { readonly kind: 'answered'; readonly response: Buffer }
@@ -67,8 +67,8 @@ export class SidecarClient {
 
   #post(route: string, body: Buffer, signal: AbortSignal | undefined): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
-      // No HTTP agent: the arguments must not reach a proxy of the environment, and the connection must end with the
-      // call.
+      // No HTTP agent: the arguments must not reach a proxy configured in the environment, and the connection must end
+      // with the call.
       const sent = request(
         new URL(route, this.#url),
         { method: 'POST', agent: false, signal },

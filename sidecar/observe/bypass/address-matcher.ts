@@ -22,7 +22,7 @@ export const SYSTEM_NAMES: DnsResolver = {
 /** `sure`: only the upstream is at that address. `hint`: other sites may share it. */
 export type JudgedSighting = Sighting & {
   readonly certainty: 'sure' | 'hint';
-  /** The address is in the provider's own network, where it serves more than models. */
+  /** Whether the address is in the provider's own network, which also hosts services other than models. */
   readonly isAtProvider: boolean;
 };
 
@@ -65,7 +65,7 @@ export class AddressMatcher {
     this.#clock = clock;
   }
 
-  /** The sightings among these remote endpoints: those that belong to an upstream. Never rejects. */
+  /** Returns a sighting for each remote endpoint that belongs to an upstream. Never rejects. */
   async judge(remotes: readonly TcpEndpoint[]): Promise<readonly JudgedSighting[]> {
     const ports = new Set(remotes.map(({ port }) => port));
     const entries = this.#entries.filter(({ destination }) => ports.has(destination.port));

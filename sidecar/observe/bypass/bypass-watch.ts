@@ -54,7 +54,7 @@ export class BypassWatch {
     });
   }
 
-  /** Scans now, and from then on until it is closed. */
+  /** Scans immediately, and then periodically until closed. */
   start(): void {
     void this.scan().then(() => {
       if (this.#isClosed) return;
@@ -103,12 +103,12 @@ export class BypassWatch {
 }
 
 type ForeignOptions = {
-  /** Where the tables of sockets are: /proc/net. */
+  /** The folder with the socket tables, normally /proc/net. */
   readonly folder: string;
   readonly own: OwnConnections;
   /** A port that this process listens on. */
   readonly ownPort: number;
-  /** Connections to other ports are of no interest. */
+  /** The remote ports to watch. Connections to other ports are ignored. */
   readonly remotePorts: ReadonlySet<number>;
   /** The ports of the proxies and gateways in the pod that the sidecar is configured to use. */
   readonly proxyPorts: readonly number[];
@@ -117,7 +117,10 @@ type ForeignOptions = {
 /** The outbound ports of the proxies of Istio (also in ambient mode) and Linkerd. */
 const MESH_PORTS = [15_001, 4_140];
 
-/** Finds such connections, and leaves out doubtful ones. `find` rejects if the pod's sockets cannot be read. */
+/**
+ * Finds connections that the sidecar did not open, skipping ambiguous ones. `find` rejects if the pod's sockets cannot
+ * be read.
+ */
 export class ForeignConnections {
   readonly #options: ForeignOptions;
   /**

@@ -11,7 +11,7 @@ import { endpointOf } from './endpoint.ts';
 export type Destination = {
   /** The name of the upstream, or of its provider. */
   readonly upstream: string;
-  /** A name, or a plain address. */
+  /** A host name or IP address. */
   readonly host: string;
   readonly port: number;
   /** Whether it is the only site at that address and port. `if-service`: only if its name is a cluster Service's. */
@@ -49,7 +49,7 @@ export function toPodRoutes(
     const { address, port } = endpointOf(url);
     return [{ upstream: name, host: address, port, isAlone: false, networks: ownNetworks }];
   });
-  // A server in the pod is also called by its own probes, and a proxy leads to any site.
+  // Skip servers in the pod, which their own probes also call, and proxies, which can lead to any site.
   const outside = configured
     .filter(({ address }) => !isLoopback(address))
     .filter(({ address, port }) => !proxies.some((each) => each.address === address && each.port === port))
@@ -70,7 +70,7 @@ export function toPodRoutes(
 }
 
 function isAloneAt({ paths }: Configured, host: string, port: number): Destination['isAlone'] {
-  // Other paths of that server may be anything.
+  // Other paths on that server may belong to unrelated services.
   if (paths.root !== '') return false;
   if (isIP(host) !== 0 || !WEB_PORTS.has(port)) return true;
   return /^[^.]+(?:\.[^.]+(?:\.svc(?:\..*)?)?)?$/.test(host) ? 'if-service' : false;

@@ -10,12 +10,12 @@ export function toPlainAddress(address: string): string {
   return new SocketAddress({ address, family: 'ipv6' }).address.replace(/^::ffff:(?=\d+\.)/, '');
 }
 
-/** `10.0.0.1:80`, `[fd00::1]:80`. */
+/** Formats an endpoint as `10.0.0.1:80` or `[fd00::1]:80`. */
 export function formatEndpoint({ address, port }: TcpEndpoint): string {
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
 }
 
-/** Where a URL leads; `address` may be a name. */
+/** The endpoint of a URL; `address` may be a host name. */
 export function endpointOf({ hostname, port, protocol }: URL): TcpEndpoint {
   const usualPort = protocol === 'https:' ? 443 : 80;
   return {

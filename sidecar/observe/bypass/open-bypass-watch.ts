@@ -13,16 +13,16 @@ import type { BypassWatchOptions } from './bypass-watch.ts';
 import { toPodRoutes } from './destinations.ts';
 import { OwnConnections } from './own-connections.ts';
 
-/** What is known once the sidecar listens. */
+/** Options that are available only once the sidecar is listening. */
 type Listening = Pick<BypassWatchOptions, 'ownPort'> & {
-  /** Has any call come to this process? */
+  /** Whether this process has received any call. */
   readonly hasCalled: () => boolean;
   readonly upstreams: ReadonlyMap<string, Upstream>;
   readonly control: ControlPlane | undefined;
 };
 
 export type OpenedBypassWatch = {
-  /** Takes the `User-Agent` of a request. */
+  /** Records the `User-Agent` of a request. */
   readonly clientSeen: (userAgent: string | undefined) => void;
   start(listening: Listening): Promise<void>;
 };
@@ -31,7 +31,7 @@ const CONNECTING = CLIENTS.flatMap(({ userAgent, alsoConnectsTo }) =>
   userAgent && alsoConnectsTo ? { userAgent, alsoConnectsTo } : [],
 );
 
-/** Call it before the process opens any connection. Undefined outside a pod. */
+/** Call it before the process opens any connection. Returns undefined outside a pod. */
 export function openBypassWatch(
   settings: Pick<SidecarSettings, 'podState' | 'containers'>,
   { providers, log }: Pick<HostProgram, 'providers' | 'log'>,
@@ -47,7 +47,7 @@ export function openBypassWatch(
       if (userAgent.test(said)) excused.add(alsoConnectsTo);
   };
   const start = async ({ upstreams, control, ownPort, hasCalled }: Listening): Promise<void> => {
-    // These modules take memory, and only a pod needs them.
+    // Loaded lazily to save memory, because these modules are needed only in a pod.
     const { BypassWatch } = await import('./bypass-watch.ts');
     const { TrafficRecord } = await import('./traffic-record.ts');
     const watch = new BypassWatch({

@@ -12,7 +12,7 @@ const CHANNEL = 'net.client.socket';
 /** How long the kernel may list a closed connection: FIN_WAIT2 and TIME_WAIT take a minute each. */
 const LINGER_MS = 180_000;
 
-/** Keys that are held, or were a short while ago. */
+/** Tracks keys that are in use or were recently released. */
 class Claims<Key> {
   readonly #clock: Clock;
   readonly #held = new Map<Key, number>();
@@ -52,7 +52,7 @@ class Claims<Key> {
 
 /** Tracks this process's connections from its construction until `close`. */
 export class OwnConnections {
-  /** By local port only, because a network plugin may replace a Service's address with that of a pod. */
+  /** Keyed by local port only, because a network plugin may replace a Service's address with that of a pod. */
   readonly #ports: Claims<number>;
   /** The remote endpoints of attempts whose local port is unknown. The kernel may still have connected them. */
   readonly #attempts: Claims<string>;

@@ -13,11 +13,11 @@ export type TcpSocket = {
   readonly local: TcpEndpoint;
   readonly remote: TcpEndpoint;
   readonly uid: number;
-  /** As the links in /proc/PID/fd have it. */
+  /** The inode, as it appears in the links in /proc/PID/fd. */
   readonly inode: string;
 };
 
-/** Whether a socket is wanted. Its addresses are decoded only then. */
+/** Selects sockets. Addresses are decoded only for selected sockets. */
 export type SocketFilter = (state: TcpSocket['state'], localPort: number, remotePort: number) => boolean;
 
 /** Number, local and remote address, state, queues, timer, retransmissions, uid, probes, inode. */
@@ -25,10 +25,10 @@ const ROW = /^ *\d+: (\w+):(\w{4}) (\w+):(\w{4}) (\w\w) \S+ \S+ \S+ +(\d+) +\d+ 
 
 const LISTEN = '0A';
 
-/** SYN_SENT, SYN_RECV and CLOSE. An attempt that a firewall drops is no connection. */
+/** SYN_SENT, SYN_RECV and CLOSE. An attempt that a firewall drops does not count as a connection. */
 const UNCONNECTED: ReadonlySet<string> = new Set(['02', '03', '07']);
 
-/** The most that is parsed between two turns of the event loop. */
+/** Maximum bytes parsed per event loop turn. */
 const PIECE_BYTES = 16 * 1_024;
 
 /** The wanted sockets from the tables in `folder`. Rejects with the system's error if they cannot be read. */

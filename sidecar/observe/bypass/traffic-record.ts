@@ -11,7 +11,7 @@ import type { JudgedSighting } from './address-matcher.ts';
 
 const FILE = 'pod-traffic.json';
 
-/** In milliseconds since 1970. */
+/** Unix time in milliseconds. */
 const TIME = z.int().check(z.nonnegative());
 
 const SAVED_TRAFFIC = z.object({
@@ -78,7 +78,7 @@ export class TrafficRecord {
     this.#log = log;
   }
 
-  /** One for each upstream and certainty, the oldest first. */
+  /** One sighting per upstream and certainty level, oldest first. */
   get sightings(): readonly JudgedSighting[] {
     return this.#saved.sightings;
   }
@@ -113,7 +113,7 @@ export class TrafficRecord {
     if (!isSame || seen.length > 0) this.#file.keep(JSON.stringify(this.#saved));
   }
 
-  /** Resolves once all is written. Never rejects. */
+  /** Resolves once all pending writes have finished. Never rejects. */
   close(): Promise<void> {
     this.#file.keep(JSON.stringify(this.#saved));
     return this.#file.close();

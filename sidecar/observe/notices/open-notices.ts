@@ -29,7 +29,7 @@ type Context = {
   readonly control: ControlPlane | undefined;
 };
 
-/** Returns the function that takes runaway reports. Undefined if notices have no receiver. */
+/** Returns the handler for runaway reports, or undefined if no notice receiver is configured. */
 export async function openNotices(
   settings: SidecarSettings,
   { budgets, recordFolder, workload, log }: HostProgram & { readonly budgets?: BudgetFolder | undefined },
@@ -38,7 +38,7 @@ export async function openNotices(
   observeBudgetUse(metrics, governor.views, ({ shared }) => control === undefined || !shared);
   if (control !== undefined) return (report) => control.reportRunaway(report);
   if (!hasReceivers(settings)) return undefined;
-  // Most sidecars send no notices, and loaded code takes memory.
+  // Loaded lazily to save memory, because most sidecars send no notices.
   const { NoticeSender } = await import('../../../lib/notices/notice-sender.ts');
   const place = settings.state ?? budgets?.path;
   const folder = recordFolder ?? place;

@@ -48,7 +48,7 @@ export class SentFiles implements SentNotices {
     }
   }
 
-  /** Deletes the older half of the files at once, so that their timestamps are seldom read. */
+  /** Deletes the older half of the files in one batch, so that their timestamps are seldom read. */
   async #prune(): Promise<void> {
     const paths = (await readdir(this.#folder)).map((name) => join(this.#folder, name));
     if (paths.length <= MAX_SENT) return;

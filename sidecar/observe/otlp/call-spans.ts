@@ -74,8 +74,7 @@ export class CallSpans implements CallObserver {
     const context = { traceId, spanId, traceFlags, ...(state && { traceState: state }) };
     this.#context.queue.add({
       name,
-      // After a gRPC reservation or a model's tool call, the agent makes the call itself, so the span is not a
-      // client's.
+      // After a gRPC reservation or a model's tool call, the agent makes the call itself, so this is not a client span.
       kind: call.isFromModel || trace.transport.upstream === undefined ? SpanKind.INTERNAL : SpanKind.CLIENT,
       spanContext: () => context,
       ...(parentId && {

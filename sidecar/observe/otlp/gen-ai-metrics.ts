@@ -15,7 +15,7 @@ const OF_THE_CALL = {
   'gen_ai.response.model': 'open',
 } as const;
 
-/** Names, units and buckets are those of the conventions. */
+/** Names, units and buckets follow the semantic conventions. */
 const METRICS = {
   tokens: {
     name: 'gen_ai.client.token.usage',
@@ -48,7 +48,7 @@ export class GenAiMetrics implements CallObserver {
 
   abandoned(): void {}
 
-  /** Estimated tokens are left out: the conventions ask for reported ones. */
+  /** Estimated tokens are omitted, because the conventions require reported counts. */
   settled(settled: SettledCall): void {
     const { call, usage } = settled;
     if (call.kind !== 'LLM' || settled.isDeferred) return;

@@ -6,7 +6,7 @@ import type { Provider } from '../../protocol/providers.ts';
 
 export const OPERATIONS = ['chat', 'text_completion', 'generate_content', 'embeddings'] as const;
 
-/** The operation, by the end of the call's path. A gRPC reservation has no path and counts as a chat. */
+/** The operation, derived from the path suffix. A gRPC reservation has no path and counts as a chat. */
 export function operationOf({ path }: Call): (typeof OPERATIONS)[number] {
   if (path.endsWith('/chat/completions')) return 'chat';
   if (path.endsWith('/completions')) return 'text_completion';
@@ -18,7 +18,7 @@ export function providerOf({ upstream }: Call, providers: readonly Provider[]): 
   return providers.find(({ name }) => name === upstream)?.genAiName ?? upstream;
 }
 
-/** Undefined for a name that the call does not carry. */
+/** Returns the name, or undefined if it is unknown. */
 export function known(name: string): string | undefined {
   return name === UNKNOWN ? undefined : name;
 }

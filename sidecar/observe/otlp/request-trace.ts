@@ -24,9 +24,9 @@ const IDS = new RandomIdGenerator();
 
 /** The transport details of a request. */
 export type Transport = {
-  /** Undefined for a reservation. */
+  /** The upstream; undefined for a reservation. */
   readonly upstream: Pick<Upstream, 'origin' | 'isStdio'> | undefined;
-  /** Undefined unless it is one MCP message. */
+  /** The MCP method; undefined unless the request is a single MCP message. */
   readonly mcpMethod: string | undefined;
 };
 
@@ -50,13 +50,14 @@ export class RequestTrace implements CallTrace {
   /** The open spans, by decision id. */
   readonly open = new Map<string, OpenSpan>();
   /**
-   * The start of its next call: the start of the request, or the end of the previous call if the model is called again.
+   * The start time of the next call's span: the start of the request, or the end of the previous call if the model is
+   * called again.
    */
   nextStartMs: number;
   readonly #callerId: string | undefined;
-  /** The header `tracestate` belongs to this trace. */
+  /** Whether the `tracestate` header belongs to this trace. */
   readonly #keepsState: boolean;
-  /** The origin of one monotonic clock for all of its spans. */
+  /** The origin of the monotonic clock shared by all spans of this trace. */
   readonly #originMs: number;
   #sent: { readonly decisionId: string; readonly spanId: string } | undefined;
 

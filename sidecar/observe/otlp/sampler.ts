@@ -1,4 +1,4 @@
-// Which requests are traced.
+// Decides which requests are traced.
 
 import { ROOT_CONTEXT, type SpanContext, TraceFlags } from '@opentelemetry/api';
 import { SamplingDecision, TraceIdRatioBasedSampler } from '@opentelemetry/sdk-trace';
@@ -22,8 +22,8 @@ const NAME = {
 const RATIO = { env: 'OTEL_TRACES_SAMPLER_ARG', parser: ratio(), default: '1', doc: 'Its ratio.' };
 
 /**
- * A parent-based sampler with this ratio, or without one the sampler of the standard variables. Throws a Problem
- * (INVALID) if that sampler is not supported.
+ * Returns a parent-based sampler with this ratio, or else the sampler configured by the standard OTEL environment
+ * variables. Throws a Problem (INVALID) if that sampler is not supported.
  */
 export function chooseSampler(givenRatio: number | undefined, env: NodeJS.ProcessEnv): Sampler {
   if (givenRatio !== undefined) return createSampler(givenRatio, true);

@@ -43,7 +43,7 @@ export function describeCall(
   return { name, attributes };
 }
 
-/** `tightest`: the limit of an allowed call with the least room. */
+/** `tightest`: the limit of an allowed call with the least remaining capacity. */
 export function addDecision(
   attributes: Attributes,
   decided: DecidedCall,
@@ -68,7 +68,7 @@ export function addDecision(
   if (decided.modelChange?.isShadow === false) attributes['flyball.asked_model'] = decided.modelChange.from;
 }
 
-/** Adds the attributes of a call whose caller left before it was allowed or denied. */
+/** Adds the attributes of a call whose caller disconnected before it was allowed or denied. */
 export function addAbandonment(attributes: Attributes, { waited }: AbandonedCall): void {
   const binding = bindingOf(undefined, waited, undefined);
   attributes['flyball.outcome'] = 'aborted';

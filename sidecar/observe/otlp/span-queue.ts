@@ -10,7 +10,7 @@ const DELAY_MS = 1_000;
 
 export type DropCause = 'queue_full' | 'export_failed';
 
-/** Sends one batch at a time: at once if it is full, otherwise after a second. A batch that fails is dropped. */
+/** Sends one batch at a time: immediately if it is full, otherwise after a second. A batch that fails is dropped. */
 export class SpanQueue<Span> {
   readonly #send: SendToCollector<Span[]>;
   readonly #dropped: (cause: DropCause, spans: number) => void;

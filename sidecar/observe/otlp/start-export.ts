@@ -17,7 +17,7 @@ import { SpanQueue } from './span-queue.ts';
 /** The running export of one signal. `end` flushes it. */
 type Exported = CallObservation & { end(): Promise<void> };
 
-/** Starts the signals of the settings; the lifecycle ends them. */
+/** Starts exporting the configured signals. The lifecycle stops them. */
 export function startExport(
   { otlpEndpoint, otlpSignals, traceRatio }: OtlpSettings & { readonly otlpEndpoint: URL },
   parts: OtlpParts,

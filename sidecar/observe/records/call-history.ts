@@ -1,4 +1,4 @@
-// Collects data for the usage history and the page: hourly sums of calls, and each agent's latest denials and holds.
+// Collects data for the usage history and the web UI: hourly sums of calls, and each agent's latest denials and holds.
 
 import type { Call, CallKeys } from '../../../core/call/call.ts';
 import { wholeInputTokens } from '../../../core/call/counted-tokens.ts';
@@ -29,8 +29,8 @@ export class CallHistory {
   readonly #toColumns = rememberLast((keys: CallKeys) => toColumns(toRecordedValues(keys)));
 
   /**
-   * Of a call that is forwarded to one of `recordingUpstreams`, the sums have only what that sidecar cannot know, such as
-   * a hold. The rest would be counted twice.
+   * For calls forwarded to one of `recordingUpstreams`, the sums include only what that sidecar cannot see, such as
+   * holds, to avoid double counting.
    */
   constructor(namespace: string, recordingUpstreams: ReadonlySet<string> = new Set()) {
     this.#namespace = namespace;
@@ -72,7 +72,7 @@ export class CallHistory {
     this.#forwardedAmountsOf(call, wallMs).cacheLostMicros += micros;
   }
 
-  /** Undefined for an agent that has made no call. */
+  /** An agent's usage in the last minute; undefined if it has made no calls. */
   lastMinute(agent: string, wallMs: number): MinuteUse | undefined {
     return this.#agents.get(agent)?.minute.at(wallMs);
   }

@@ -42,7 +42,7 @@ export type RecorderContext = {
   readonly totals: UsageTotals;
   readonly history: Pick<CallHistory, 'decided' | 'settled'>;
   readonly clock: Clock;
-  /** The limits of a chain that have newly reached a band of their `warnAt`. */
+  /** The limits of a chain that have newly reached a `warnAt` threshold. */
   warnings(chain: Chain): readonly Warning[];
   /** Called for each such warning, with the call that caused it. Must not throw, and must not read the records. */
   warned(warning: Warning, call: Call): void;
@@ -54,7 +54,7 @@ export type RecorderContext = {
   allowed?: ((call: Call) => void) | undefined;
   /** The priorities of this process's agents. */
   priorities(): Priorities;
-  /** The limit of the chain with the least room. */
+  /** The limit of the chain with the least remaining capacity. */
   tightest(chain: Chain): { readonly at: number; readonly standing: Standing } | undefined;
 };
 
@@ -128,7 +128,7 @@ export class CallRecorder implements CallObserver {
   }
 }
 
-/** The time of a decision, and the limit with the least room at that time. */
+/** The time of a decision, and the limit with the least remaining capacity at that time. */
 type DecisionMoment = { readonly wallMs: number; readonly tightest: Violation | undefined };
 
 function recordDecision(
@@ -185,7 +185,7 @@ function recordDecision(
 
 function budgetKeyOf({ call, denial }: DecidedCall): LimitedCall['budgetKey'] {
   const [budget] = denial?.reason === 'BUDGET_EXHAUSTED' ? denial.violations : [];
-  // A limit of 0 accepts no top-up.
+  // A limit of 0 cannot be topped up.
   if (budget === undefined || budget.quota === 0) return undefined;
   return Object.fromEntries(budget.per.map((part) => [part, keyValueOf(budget, call, part)]));
 }
@@ -270,7 +270,7 @@ export function outcomeOf(decided: DecidedCall, hasDenial: boolean): DecisionOut
   return decided.waited.heldMs > 0 ? 'hold' : 'allow';
 }
 
-/** The limit of an allowed call that now has the least room. */
+/** The limit of an allowed call that now has the least remaining capacity. */
 export function toTightest(
   records: Pick<RecorderContext, 'tightest'>,
   charged: NonNullable<DecidedCall['charged']>,

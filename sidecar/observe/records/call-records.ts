@@ -34,7 +34,7 @@ export type CallRecords = {
   decision(id: string): LogEntry | undefined;
   /** See `Sidecar`. */
   reopenLog(): void;
-  /** Hourly sums that are not stored yet. Under a control plane, the usage reporter takes them. */
+  /** Hourly sums that are not stored yet. Under a control plane, the usage reporter consumes them. */
   readonly sums: HourSums;
   /** The usage history, including every call so far. Undefined if a control plane stores it. */
   readonly history: HistoryReader | undefined;
@@ -44,13 +44,13 @@ export type CallRecords = {
 
 /** The dependencies of `openCallRecords`. */
 export type CallRecordsContext = {
-  /** The path of the decision log. Undefined: decisions are kept only in memory. */
+  /** The path of the decision log. If undefined, decisions are kept only in memory. */
   readonly decisionLog: string | undefined;
-  /** Undefined if a control plane stores the history. */
+  /** Where to store the history; undefined if a control plane stores it. */
   readonly historyStorage: HistoryStorage | undefined;
   /** See SidecarParts. */
   readonly recordingUpstreams?: ReadonlySet<string> | undefined;
-  /** By default new ones. */
+  /** The totals to add to. Defaults to a new instance. */
   readonly totals?: UsageTotals | undefined;
   readonly namespace: string;
   readonly clock: Clock;
@@ -64,7 +64,7 @@ export type CallRecordsContext = {
   readonly onEvent: OnEvent;
 };
 
-/** Where the history is stored. Without a folder it is in memory and ends with the process. */
+/** Where the history is stored. Without a folder it is in memory and is lost on exit. */
 type HistoryStorage = { readonly folder: string | undefined };
 
 type Context = {
@@ -73,10 +73,10 @@ type Context = {
   failed(sentence: string): void;
 };
 
-/** The interval between saves, and so the most that a crash loses. */
+/** The interval between saves, which bounds how much a crash can lose. */
 const SAVE_MS = 2_000;
 
-/** An in-memory history needs a thread. That starts only at the first read, or when this many rows are waiting. */
+/** An in-memory history needs a thread, which starts only at the first read, or when this many rows are waiting. */
 const WAITING_ROWS = 1_000;
 
 /** Opens the records. The lifecycle flushes and closes them. */

@@ -1,5 +1,5 @@
 // The decision log: one line when a call is decided and one when it is settled. The latest decisions stay in memory for
-// `explain`. A decision's id determines its slot, so no index is needed. Lines are written in batches.
+// `explain`. A decision's id determines its row, so no index is needed. Lines are written in batches.
 
 import { toSequence } from '../../call/decision-id.ts';
 import { LogFormat } from './log-format.ts';
@@ -12,7 +12,9 @@ import {
 } from './log-line.ts';
 
 export type DecisionLoggerOptions = {
-  /** Writes one or more whole lines, and returns false if it dropped them. Undefined: lines stay only in memory. */
+  /**
+   * Writes one or more complete lines, and returns false if it dropped them. If undefined, lines stay only in memory.
+   */
   readonly write: ((lines: string) => boolean) | undefined;
   /** How many decisions `find` can look back, at 768 bytes each. With longer lines it finds fewer. */
   readonly capacity: number;
@@ -25,7 +27,7 @@ export type DecisionLoggerOptions = {
 /** A decision and, once the call is over, its settlement. */
 export type LogEntry = { readonly decision: DecisionLine; readonly settle: SettleLine | undefined };
 
-/** Stands for the id of the last denial in `DecisionLogger.find`. */
+/** An alias for the id of the last denial in `DecisionLogger.find`. */
 export const LAST_DENIAL = 'last-denial';
 
 export interface DecisionLogger {
@@ -33,11 +35,11 @@ export interface DecisionLogger {
   decide(decision: DecisionRecord): void;
   /** Appends the line of a settlement, after the decision of the same id. With `isLate`, another process may have logged that decision. */
   settle(settlement: SettlementRecord, isLate?: boolean): void;
-  /** One of the last decisions by its id; undefined for older and unknown ones. */
+  /** Looks up a recent decision by id. Returns undefined if it is unknown or was evicted. */
   find(id: string): LogEntry | undefined;
-  /** Hands everything to `write` now. */
+  /** Passes all buffered lines to `write` immediately. */
   flush(): void;
-  /** Flushes. Later lines are passed to `write` at once. */
+  /** Flushes. Later lines are passed to `write` immediately. */
   close(): void;
 }
 
@@ -68,7 +70,7 @@ export function createDecisionLogger(options: DecisionLoggerOptions): DecisionLo
       if (id === LAST_DENIAL) return lastDenialId === undefined ? undefined : this.find(lastDenialId);
       const sequence = toSequence(id);
       const decision = parseLogLine(ring.get(sequence, decisions));
-      // The slot may belong to a decision of another process with the same count.
+      // The id may come from another process and have the same sequence number.
       if (decision?.event !== 'decision' || decision.id !== id) return undefined;
       const settlement = settlements.get(sequence);
       const settle = settlement && parseLogLine(format.settlement({ ...settlement, id }));
@@ -125,10 +127,10 @@ const MAX_UNIT_BYTES = 3;
 // A ring buffer for the newest lines of text, in a fixed block outside the garbage-collected heap. It allocates nothing
 // per call, and never touches memory that it does not need.
 
-/** The position of each sequence number's line in the ring. The slot is the sequence modulo the capacity. */
+/** The position of each sequence number's line in the ring. The row is the sequence modulo the capacity. */
 export class LineIndex {
   readonly sequences: Float64Array;
-  /** Position in the ring, counted in bytes ever put. */
+  /** Start positions in the ring, measured in total bytes written. */
   readonly starts: Float64Array;
   readonly lengths: Uint32Array;
 
@@ -142,7 +144,7 @@ export class LineIndex {
 /** Stores lines by sequence number. Each kind of line has its own index. */
 export class LineRing {
   readonly #block: Buffer;
-  /** Bytes ever put, gaps included. A position modulo the block's size is its offset in the block. */
+  /** Total bytes written, including gaps. A position modulo the block's size is its offset in the block. */
   #head = 0;
 
   constructor(sizeBytes: number) {
@@ -151,7 +153,7 @@ export class LineRing {
 
   /**
    * Stores a line. It is evicted after `capacity` newer sequences or about one block of newer bytes, whichever comes
-   * first. The line is dropped if its slot has a newer one, or if it may not fit in the block.
+   * first. The line is dropped if its row has a newer one, or if it may not fit in the block.
    */
   put(line: string, sequence: number, index: LineIndex): void {
     const slot = sequence % index.sequences.length;
@@ -199,7 +201,7 @@ type SettlementKind = Pick<
 
 // Keeps the newest settlements as rows of numbers. Few are ever read, so they are formatted only on demand.
 
-/** A row for each sequence number modulo the capacity. Memory that was never needed is never touched. */
+/** A row for each sequence number modulo the capacity. Unused memory is never touched. */
 class SettlementTable {
   /** Sequences are stored plus 1, so that 0 marks an empty row. */
   readonly #rows: Float64Array;

@@ -2,12 +2,12 @@
 
 const SECONDS = 60;
 
-/** What an agent did in the last minute. Denied calls count; tokens count when their call ends. */
+/** An agent's activity in the last minute. Denied calls count; tokens count when their call ends. */
 export type MinuteUse = { readonly callsLastMinute: number; readonly tokensLastMinute: number };
 
 type Second = { readonly second: number; calls: number; tokens: number };
 
-/** The last 60 seconds in which anything happened. */
+/** Per-second counters for the last 60 seconds that had activity. */
 export class LastMinute {
   readonly #seconds: Second[] = [];
 

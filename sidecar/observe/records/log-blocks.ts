@@ -1,4 +1,5 @@
-// Turns a decision log, as rotation, shells and JSON tools leave it, into blocks of UTF-8 with one record on each line.
+// Normalizes a decision log into UTF-8 blocks with one record per line, even if log rotation, a shell or a JSON tool
+// has transformed it.
 
 import { createReadStream } from 'node:fs';
 import { pipeline, type Transform } from 'node:stream';
@@ -9,7 +10,7 @@ import { encodingOf } from '../../../lib/runtime/text-file.ts';
 type Blocks = AsyncIterable<Buffer>;
 
 const BLOCK_BYTES = 256 * 1_024;
-/** Enough to recognise each format. */
+/** Enough bytes to detect each format. */
 const HEAD_BYTES = 64;
 
 const CR = 0x0d;
@@ -19,7 +20,7 @@ const BACKSLASH = 0x5c;
 const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
 
-/** By their first bytes in hex, because rotated parts have any names. */
+/** Compression formats, detected by their magic bytes (in hex) because rotated files can have any name. */
 const COMPRESSIONS: readonly { name: string; magic: string; open?: () => Transform }[] = [
   { name: 'gzip', magic: '1f8b', open: () => createGunzip({ chunkSize: BLOCK_BYTES }) },
   { name: 'zstd', magic: '28b52ffd', open: () => createZstdDecompress({ chunkSize: BLOCK_BYTES }) },
@@ -29,11 +30,11 @@ const COMPRESSIONS: readonly { name: string; magic: string; open?: () => Transfo
   { name: 'zip', magic: '504b0304' },
 ];
 
-/** How the output of `jq .` and `jq --slurp` begins. */
+/** Matches the start of the output of `jq .` and `jq --slurp`. */
 const REFORMATTED = /^\s*(?:\[\s*\{|\{[ \t]*[\r\n])/;
 
 /**
- * Yields the log at `path`, or standard input for `-`. Blocks end anywhere. Throws a Problem: NOT_FOUND for an
+ * Yields the log at `path`, or standard input for `-`. Blocks may end mid-line. Throws a Problem: NOT_FOUND for an
  * unreadable file, INVALID for one that cannot be decompressed.
  */
 export async function* readLogBlocks(path: string): AsyncGenerator<Buffer> {
@@ -48,7 +49,7 @@ export async function* readLogBlocks(path: string): AsyncGenerator<Buffer> {
 
 async function* readBytes(path: string): AsyncGenerator<Buffer> {
   try {
-    // A stream without an encoding yields Buffers, which its type does not say.
+    // A stream without an encoding yields Buffers, which its type does not reflect.
     yield* (path === '-' ? process.stdin : createReadStream(path, { highWaterMark: BLOCK_BYTES })) as Blocks;
   } catch (error) {
     throw new Problem(
@@ -134,7 +135,8 @@ class ObjectLines {
   }
 
   #readText(byte: number): void {
-    // No JSON text has a line break: this record was cut off, and must not take the next ones with it.
+    // A JSON string cannot contain a line break, so this record was truncated. Reset, so that it does not swallow the
+    // following records.
     if (byte === LF) this.#depth = 0;
     this.#isInText = byte !== LF && (this.#isEscaped || byte !== QUOTE);
     this.#isEscaped = !this.#isEscaped && byte === BACKSLASH;

@@ -41,7 +41,7 @@ async function* linesOfAll(paths: readonly string[], text: string): AsyncGenerat
   for (const path of paths) yield* linesWith(path, text);
 }
 
-/** How a decision log line begins, also if its event was changed. */
+/** Matches the start of a decision log line, even if its `event` field was modified. */
 const LINE_START = /"event\\?"\s*:\s*\\?"(?:decision|settle)\\?"|"id"\s*:\s*"[0-9A-Z]{26}"\s*,\s*"ts"/;
 
 /**
@@ -56,7 +56,7 @@ export async function* readLogLines(path: string, broken?: () => void): AsyncGen
   }
 }
 
-/** A line as Flyball wrote it, or a field of the record that Docker or a log collector has put around it. */
+/** Parses a line as Flyball wrote it, or as wrapped in a record by Docker or a log collector. */
 function parseRecord(line: string): LogLine | undefined {
   const parsed = parseLogLine(line);
   if (parsed !== undefined) return parsed;

@@ -172,7 +172,7 @@ function priorities({ priorities: given }: DecisionRecord): string {
   return `,"priorities":{"namespace":"${given.namespace}","cluster":"${given.cluster}"}`;
 }
 
-/** The fields that only a limit of a denial has, and only if they apply. */
+/** Formats the optional fields that appear only on the limits of a denial. */
 function causes(violation: Violation): string {
   const fields = JSON.stringify({ burst: burstOf(violation), ...waitCausesOf(violation) }).slice(1, -1);
   return fields === '' ? '' : `,${fields}`;

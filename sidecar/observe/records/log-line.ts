@@ -16,7 +16,7 @@ import { isDecisionId } from '../../call/decision-id.ts';
 import type { DecisionOutcome, SETTLE_OUTCOMES } from '../../call/outcomes.ts';
 import type { Waited } from '../../call/waited.ts';
 
-/** What the proxy knows when a call is decided. */
+/** The data recorded when a call is decided. */
 export type DecisionRecord = {
   readonly id: string;
   readonly wallMs: number;
@@ -26,25 +26,25 @@ export type DecisionRecord = {
   readonly call: Call;
   /** The denial, enforced (deny) or not (shadow). Undefined for other outcomes. */
   readonly denial: Denial | undefined;
-  /** For an allowed call: the limit with the least room, if any limit matched. */
+  /** For an allowed call: the limit with the least remaining capacity, if any limit matched. */
   readonly tightest: Violation | undefined;
   readonly waited: Waited;
   /** The cap on output tokens that a strict limit imposed. Undefined if the call kept its own cap. */
   readonly outputCap?: number | undefined;
   readonly modelChange?: ModelChange | undefined;
   readonly budgetNote?: BudgetNote | undefined;
-  /** The priorities of its agent. Left out for a call that was allowed at once. */
+  /** The agent's priorities. Omitted if the call was allowed immediately. */
   readonly priorities?: Priorities | undefined;
 };
 
 export type SettleOutcome = (typeof SETTLE_OUTCOMES)[number];
 
-/** What the proxy knows when an allowed call has ended. */
+/** The data recorded when an allowed call ends. */
 export type SettlementRecord = {
   readonly id: string;
   readonly wallMs: number;
   readonly outcome: SettleOutcome;
-  /** Status that the caller got; 0 when none was sent. */
+  /** The HTTP status returned to the caller; 0 if none was sent. */
   readonly status: number;
   /** Why the upstream failed. Undefined if it did not. */
   readonly reason: Reason | undefined;
@@ -54,7 +54,7 @@ export type SettlementRecord = {
   /** True when the provider reported no usage and the estimate was charged. */
   readonly estimated: boolean;
   readonly isPriceGuessed?: boolean | undefined;
-  /** The response ended at the cap that a strict limit imposed. */
+  /** Whether the response was truncated at the output cap of a strict limit. */
   readonly cut?: boolean | undefined;
   /** From the parsed request to the end of the response. */
   readonly durationMs: number;
@@ -62,7 +62,7 @@ export type SettlementRecord = {
   readonly origin: 'upstream' | 'flyball';
 };
 
-/** A limit with its numbers, as a line holds it. Only the limits of a denial have causes. */
+/** A limit and its values, as written in a log line. Only the limits of a denial have causes. */
 export type LimitLine = WaitCauses & {
   readonly revision: number;
   /** '' for a ClusterRateLimitPolicy. */
@@ -70,7 +70,7 @@ export type LimitLine = WaitCauses & {
   readonly policy: string;
   readonly limit: string;
   readonly unit: string;
-  /** Names of the key parts, separated by commas; '' for one bucket for all. */
+  /** Names of the key parts, separated by commas; '' if all calls share one bucket. */
   readonly per: string;
   readonly quota: number;
   readonly windowSeconds: number;
@@ -116,7 +116,7 @@ export type DecisionLine = {
   readonly modelChange?: ModelChange;
   /** Present if the model was told about its budget, or should have been and was not. */
   readonly budgetNote?: BudgetNote;
-  /** Present if the call was not allowed at once and a priority is not Normal. */
+  /** Present if the call was not allowed immediately and a priority is not Normal. */
   readonly priorities?: Priorities;
   readonly waitMs: number;
   readonly heldMs: number;
@@ -152,7 +152,7 @@ export type SettleLine = {
 
 export type LogLine = DecisionLine | SettleLine;
 
-/** The longest text that the parser keeps. Flyball writes no longer one. */
+/** Maximum string length that the parser keeps. Flyball never writes longer strings. */
 const MAX_TEXT = 256;
 
 type FieldType = 'string' | 'number' | 'boolean';
@@ -248,7 +248,7 @@ const SETTLE_FIELDS: Readonly<Record<Exclude<keyof SettleLine, 'priceGuessed'>, 
 };
 
 /**
- * Parses a line. It checks every field and makes every text printable, because files get edited, truncated and mixed
+ * Parses a line. It checks every field and makes every string printable, because files get edited, truncated and mixed
  * with other output. Text before the first brace (a log collector's prefix) is skipped, and unknown fields are dropped.
  * Returns undefined for anything but a complete decision log line. Never throws.
  */

@@ -33,7 +33,7 @@ export async function* mergeLogFiles(paths: readonly string[], broken?: () => vo
 /** Copies of a line have the same time, so they follow each other closely. */
 const RECENT_LINES = 4_096;
 
-/** Returns a function that says whether the next line of a file has recently come from another file. */
+/** Returns a function that reports whether the next line of a file has recently come from another file. */
 function createCopyCheck(heads: readonly Head[]): (head: Head) => boolean {
   let recent = new Map<string, Head>();
   let older = recent;

@@ -9,13 +9,13 @@ import { type CacheAmounts, toCacheAmounts } from '../../../core/history/cache-u
 import { CACHE_AMOUNTS } from '../../../core/history/hour-sum.ts';
 
 /**
- * What one agent did with one model or upstream. The fields are JSON keys of `GET /v1/usage`, in which `admitted` means
+ * One agent's usage of one model or upstream. The fields are JSON keys of `GET /v1/usage`, in which `admitted` means
  * allowed and `refused` means denied.
  */
 export type UsageRow = CacheAmounts & {
   readonly agent: string;
   readonly upstream: string;
-  /** The model; for calls without one the tool. */
+  /** The model, or the tool for calls that have no model. */
   readonly subject: string;
   /** Present only if the row counts tool calls in a model's responses, not requests. */
   readonly fromModel?: true;
@@ -30,11 +30,14 @@ export type UsageRow = CacheAmounts & {
   readonly wouldRefuse: number;
   /** The last call that was denied, or would have been. */
   readonly lastRefusal?: LastDenial | undefined;
-  /** Cached input included. */
+  /** Includes cached input tokens. */
   readonly inputTokens: number;
   readonly outputTokens: number;
   readonly spendMicros: number;
-  /** How many calls are in these three amounts with an estimate, for lack of a full report. Absent if none is. */
+  /**
+   * The number of calls whose usage in these three amounts is estimated, because the provider did not fully report it.
+   * Omitted if 0.
+   */
   readonly estimatedCalls?: number | undefined;
   /** The part of `spendMicros` whose price is a guess. Absent if there is none. */
   readonly guessedMicros?: number | undefined;
@@ -43,7 +46,7 @@ export type UsageRow = CacheAmounts & {
 /** Why a call was denied, and the id of that decision. */
 export type LastDenial = { readonly reason: Reason; readonly id: string };
 
-/** The amounts of several rows together. */
+/** The sum of several rows. */
 export type UsageSum = Pick<
   UsageRow,
   | 'admitted'
@@ -92,7 +95,7 @@ export function sumUsage(rows: readonly UsageRow[]): UsageSum {
 
 type Writable<Fields> = { -readonly [Key in keyof Fields]: Fields[Key] };
 
-/** An amount that is 0 stays absent. */
+/** Adds cache amounts, omitting those that are 0. */
 function addCacheAmounts(sum: Writable<CacheAmounts>, more: CacheAmounts): void {
   for (const name of CACHE_AMOUNTS) if (more[name]) sum[name] = (sum[name] ?? 0) + more[name];
 }
@@ -104,8 +107,8 @@ type Mutable = Writable<UsageRow> & {
 type RowKey = Pick<UsageRow, 'agent' | 'upstream' | 'subject' | 'fromModel'>;
 
 /**
- * The most rows that are kept. Beyond that, each listed agent gets one row, and all unlisted agents share one. The
- * bound is needed because callers choose names: of models, tools, upstreams (over gRPC) and unlisted agents.
+ * Maximum number of rows. Beyond that, each listed agent gets one row, and all unlisted agents share one. The bound is
+ * needed because callers choose names: of models, tools, upstreams (over gRPC) and unlisted agents.
  */
 const MAX_ROWS = 1_000;
 const OTHER = 'other';
@@ -116,7 +119,7 @@ const FROM_MODEL = { fromModel: true } as const;
 export class UsageTotals {
   readonly #rows = new Map<string, Mutable>();
 
-  /** Counts a decision. `denyClass` is undefined for a call that was allowed after `heldMs` (0 = at once). */
+  /** Counts a decision. `denyClass` is undefined for a call that was allowed after `heldMs` (0 = immediately). */
   decided(call: Call, denyClass: DenyClass | undefined, heldMs: number): void {
     const row = this.#rowOf(call);
     if (denyClass === undefined) {
@@ -129,7 +132,7 @@ export class UsageTotals {
     }
   }
 
-  /** Records the denial of such a decision. `isShadow`: it was not enforced. */
+  /** Records the denial of a decision. `isShadow` means that it was not enforced. */
   denied(call: Call, denial: LastDenial, isShadow: boolean): void {
     const row = this.#rowOf(call);
     row.lastRefusal = denial;

@@ -1,4 +1,4 @@
-// What an agent may see of its own limits: `GET /v1/limits`.
+// An agent's view of its own limits: `GET /v1/limits`.
 
 import { type Call, type CallKeys, type KeyPart, UNKNOWN } from '../../../core/call/call.ts';
 import { isFixedPart } from '../../../core/call/custom-parts.ts';
@@ -25,7 +25,7 @@ export type LimitsView = {
 /** The status of a limit for one key. */
 export type OwnStanding = { readonly key: readonly string[]; readonly standing: Standing };
 
-/** Which agent asks, and for which of its keys. */
+/** The requesting agent and the keys to show. */
 export type ViewQuery = {
   readonly agent: string | undefined;
   /** The user in a verified token; undefined without one. */
@@ -33,19 +33,19 @@ export type ViewQuery = {
   /** Client-supplied, as is the session. Undefined if not given. */
   readonly user: string | undefined;
   readonly session: string | undefined;
-  /** As its calls would have them. */
+  /** The custom key values that the agent's calls would have. */
   readonly keys?: CallKeys | undefined;
 };
 
-/** The requester's identity in the form of a call, and the names that it has called. */
+/** The requester's identity in the form of a call, and the models, tools and upstreams that it has called. */
 type Requester = { readonly call: Call; readonly names: ReadonlySet<string> };
 
-/** Buckets shown for each limit. */
+/** Maximum buckets shown per limit. */
 const MAX_KEYS = 100;
 
 const IDENTITY_PARTS: ReadonlySet<KeyPart> = new Set(['tenant', 'agent', 'user', 'session', 'pod']);
 
-/** Whether the part identifies the requester. It sees only keys in which these match its own. */
+/** Whether the key part identifies the requester. A requester sees only keys whose identity parts match its own. */
 function isIdentity(part: KeyPart): boolean {
   return IDENTITY_PARTS.has(part) || !isFixedPart(part);
 }
@@ -111,7 +111,7 @@ function toRequesterCall(workload: Workload, query: ViewQuery): Call {
 
 /**
  * The requester's statuses under one rule. A key without its own bucket spends from the overflow bucket, if there is
- * one. A bucket that it gets later starts no fuller than that.
+ * one. If the key later gets its own bucket, it starts at no more than the overflow bucket's level.
  */
 function standingsOfRule(source: LimitsSource, rule: LimitRule, { call, names }: Requester): OwnStanding[] {
   const own: OwnStanding[] = [];
@@ -155,7 +155,7 @@ function isOwn(
   });
 }
 
-/** Does this overflow bucket serve such keys? */
+/** Whether this overflow bucket is shared by keys like the given one. */
 function isSharedBy({ trust, sharer }: Key, rule: LimitRule, entry: KeyStanding): boolean {
   const agent = entry.key[rule.per.indexOf('agent')];
   return (

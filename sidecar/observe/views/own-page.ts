@@ -1,4 +1,4 @@
-// Serves the page of a standalone sidecar. This file is loaded only if the page is served.
+// Serves the web UI of a standalone sidecar. This file is loaded only if the web UI is served.
 
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../../core/page/agent-activity.ts';
@@ -16,7 +16,7 @@ import { replay } from '../../steps/stops/stop-file.ts';
 import type { StopSources } from '../../steps/stops/stop-sources.ts';
 import type { PolicyEdits } from './policy-edits.ts';
 
-/** `port`: 0 for any. `person`: the name under which acts are recorded. */
+/** `port` is 0 for any free port. `person` is the name under which actions are recorded. */
 export type OwnPageOptions = { readonly port: number; readonly person: string };
 
 export type OwnPageParts = {
@@ -68,7 +68,7 @@ function toSource(page: OwnPageParts, limits: LimitSampler): PageSource {
     history,
     state: async () => {
       const active = governor.active.stops;
-      // The history includes the agents of all of this user's runs, so the page also shows their stops.
+      // The history includes the agents of all of this user's runs, so the web UI also shows their stops.
       const ofOthers = replay(stops.stopFileActions).filter(
         ({ target }) => !active.some((own) => isSameTarget(own.target, target)),
       );

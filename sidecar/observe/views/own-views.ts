@@ -34,15 +34,15 @@ export type AboutView = {
   readonly upstreams: Readonly<Record<string, string>>;
   /** The upstreams that speak the API of a model provider. Earlier builds omit it. */
   readonly providers?: readonly string[];
-  /** By name, the origin of each provider of the catalog. An entry of `upstreams` wins. Earlier builds omit it. */
+  /** The origin of each catalog provider, by name. Entries in `upstreams` take precedence. Older builds omit it. */
   readonly catalog?: Readonly<Record<string, string>>;
   /** Absent unless the forward proxy is turned on. */
   readonly forwardProxy?: true;
-  /** Whether a policy has the name of this agent. Absent if that is not known. */
+  /** Whether any policy names this agent. Omitted if unknown. */
   readonly isNamedByPolicy?: boolean;
 };
 
-/** What one agent used since the sidecar started: `GET /v1/usage`. */
+/** One agent's usage since the sidecar started: `GET /v1/usage`. */
 export type UsageView = {
   readonly agent: string;
   readonly pod: string;
@@ -51,7 +51,7 @@ export type UsageView = {
   readonly usage: readonly UsageRow[];
 };
 
-/** What the views are made from. */
+/** The data sources for the views. */
 export type ViewSources = {
   readonly version: string;
   readonly governor: Governor;
@@ -82,9 +82,9 @@ const TOP_REUSE_MS = 250;
 export interface OwnRoutes {
   /** The identity of this sidecar, and where it forwards calls. */
   about(agent: string | undefined): unknown;
-  /** The limits of one agent. `user` and `session` narrow to their keys, and so do `sources`. */
+  /** One agent's limits, filtered to the keys of `user`, `session` and `sources`. */
   limits(query: ViewQuery, sources?: KeySources): unknown;
-  /** What one agent used. */
+  /** One agent's usage. */
   usage(agent: string | undefined): unknown;
   /**
    * One of the last 10,000 decisions, or undefined. If the path names an agent, only that agent's decisions are found.

@@ -8,7 +8,7 @@ import type { Clock } from '../../../lib/runtime/clock.ts';
 const MAX_EDITS = 200;
 
 export class PolicyEdits {
-  /** The oldest first. */
+  /** All edits, oldest first. */
   all: readonly PolicyEdit[] = [];
   #documents: ReadonlyMap<string, string | undefined> | undefined;
   readonly #clock: Clock;

@@ -6,7 +6,7 @@ import type { OpenCount } from '../../call/open-calls.ts';
 import type { MinuteUse } from '../records/last-minute.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../records/usage-totals.ts';
 
-/** What one agent has done since the sidecar started, and what it does now. Earlier builds omit the last minute. */
+/** One agent's totals since the sidecar started, and its current activity. Older builds omit the last-minute fields. */
 export type AgentView = UsageSum &
   Partial<MinuteUse> & {
     readonly agent: string;

@@ -59,7 +59,7 @@ function* readRequests(scan: JsonScan, tally: InputTally): Steps<InputSummary> {
   scan.enterArray();
   for (let at = 0; scan.nextItem(); at++) {
     let params: Buffer | undefined;
-    // The bound on values is meant for one request.
+    // The limit on JSON values applies per request.
     scan.values = 0;
     readFields(scan, PARAMS, () => {
       params = takeValue(scan);

@@ -22,7 +22,7 @@ const ERROR_TYPES: Readonly<Record<DenyClass, string>> = {
   UNAVAILABLE: 'overloaded_error',
 };
 
-/** Dollars, tool calls and slots are in no family. */
+/** Dollar, tool call and concurrency limits have no corresponding rate limit headers. */
 const FAMILIES: readonly LimitFamily[] = [
   { name: 'requests', units: ['Requests'] },
   { name: 'tokens', units: ['TotalTokens'] },
@@ -33,7 +33,7 @@ const FAMILIES: readonly LimitFamily[] = [
 /** Anthropic's status for an overloaded service, which clients retry. */
 const OVERLOADED = 529;
 
-/** Renders a denial for Anthropic SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
+/** Renders a denial for Anthropic SDKs. The body is JSON of at most 2 KiB, and never quotes the request. */
 export function toDenialResponse(denial: Denial, context: DenialContext): HttpResponse {
   return renderDenial(denial, context, {
     status: denial.class === 'UNAVAILABLE' ? OVERLOADED : httpStatusOf(denial),

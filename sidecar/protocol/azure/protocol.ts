@@ -34,7 +34,7 @@ export const azure: Protocol = { route, ...COMPATIBLE_ERRORS };
 
 // Maps the paths of Azure OpenAI to routes. They are OpenAI's, below `/openai`, `/openai/v1` or a deployment.
 
-/** A deployment in the path chooses the model, whatever the body says. */
+/** A deployment in the path overrides the model in the body. */
 function route(method: string, written: string): Route | undefined {
   const given = written.replace(PROJECT, '');
   if (given.startsWith(`${ANTHROPIC}/`)) return anthropicRoute(method, given.slice(ANTHROPIC.length));

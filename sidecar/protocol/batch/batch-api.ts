@@ -11,9 +11,9 @@ export type BatchStatus = {
   readonly id: string;
   /** The number of requests that are billed; undefined until the batch has ended. */
   readonly billedRequests: number | undefined;
-  /** The sum of their usage, if the provider reports it. */
+  /** The total usage of the billed requests, if the provider reports it. */
   readonly total?: TotalUsage | undefined;
-  /** The id of the file with their results, if those are not fetched by the id of the batch. */
+  /** The id of the result file, if results are not fetched by batch id. */
   readonly resultFile?: string | undefined;
 };
 

@@ -1,4 +1,4 @@
-// Adds up what each model of a finished batch has cost, at the batch prices of the moment at which it started.
+// Totals the cost per model of a finished batch, at the batch prices in effect when it started.
 
 import * as z from 'zod/mini';
 import { countedTokens, wholeInputTokens } from '../../../core/call/counted-tokens.ts';
@@ -16,16 +16,16 @@ import type { TotalUsage } from './batch-api.ts';
 import { BATCH_TIER, toFlatPrice } from './batch-cost.ts';
 import type { BatchInput } from './batch-input.ts';
 
-/** OpenAI caches no shorter prompt. */
+/** The minimum prompt length that OpenAI caches. */
 const MIN_CACHED_TOKENS = 1_024;
 
-/** Validates what is stored with an open batch, for the process that settles it. */
+/** The schema of the data stored with an open batch for the process that settles it. */
 export const BATCH_DETAILS = z.object({
   endpoint: z.string(),
   requests: z.number(),
-  /** In tokens; absent if the requests do not show all of their input. */
+  /** The longest prompt in tokens; absent if the requests do not contain all of their input. */
   longestPrompt: z.optional(z.number()),
-  /** Fees for the provider's tools, or other models, may add to the tokens of the requested model. */
+  /** Whether provider tool fees or other models may add to the requested model's token cost. */
   hasExtras: z.boolean(),
 });
 
@@ -44,7 +44,7 @@ export function toDetails({ endpoint, requests, models }: BatchInput): BatchDeta
 
 /** A batch that has started. */
 export type StartedBatch = {
-  /** As its requests name them. */
+  /** The model names used in the batch's requests. */
   readonly models: readonly string[];
   readonly details: BatchDetails;
   readonly startedMs: number;
@@ -75,7 +75,7 @@ export class BatchBill {
   /** Adds the usage of one request. */
   addRequest(usage: Usage): void {
     const model = this.#requestedAs(usage.model);
-    // OpenAI's results name the default tier.
+    // OpenAI's batch results report the default tier, so override it.
     const whole = this.#pricingOf(model).toUse({ ...usage, tier: BATCH_TIER });
     if (whole.byModel === undefined) this.#add(model, whole);
     for (const part of whole.byModel ?? [])
@@ -128,7 +128,7 @@ export class BatchBill {
     });
   }
 
-  /** A result may name the target of an alias. That counts for the requested name that is most like it. */
+  /** Maps a served model to the most similar requested name, since a result may report the target of an alias. */
   #requestedAs(served = ''): string {
     const { models } = this.#batch;
     return (

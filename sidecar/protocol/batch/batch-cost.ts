@@ -1,5 +1,5 @@
-// The most that the requests of a batch can cost. Every limit reserves that amount, because a batch can be neither
-// capped nor stopped once it has started.
+// Computes the maximum cost of a batch. Every limit reserves that amount, because a batch can be neither capped nor
+// stopped once it has started.
 
 import { createModelCost, type SpendEstimate } from '../../../core/call/cost.ts';
 import type { CountedTokens } from '../../../core/call/counted-tokens.ts';
@@ -17,14 +17,16 @@ import type { BatchInput, ModelInput, SizeClass } from './batch-input.ts';
 
 export const BATCH_TIER = 'batch';
 
-/** The batch rates for prompts of this length, as a price that does not depend on the length. It can price a sum. */
+/** Returns the batch rates for prompts of this length as a flat price, which can be applied to summed tokens. */
 export function toFlatPrice(price: Price, promptTokens: number): Price {
   const tier = price.tiers.get(BATCH_TIER) ?? price;
   const rates = tier.longContext.findLast(({ aboveInputTokens }) => promptTokens > aboveInputTokens) ?? tier;
   return { ...price, ...rates, longContext: [], tiers: new Map() };
 }
 
-/** The requests for one model as the facts of one call. Its output cap is the sum of theirs, if they all have one. */
+/**
+ * Combines the requests for one model into a single call. Its output cap is the sum of theirs, if they all have one.
+ */
 export function toBatchCall({ user, session }: BatchInput, { model, sizes }: ModelInput): CallFacts {
   const isCapped = sizes.every(({ uncapped }) => uncapped === 0);
   const maxOutputTokens = isCapped
@@ -33,7 +35,9 @@ export function toBatchCall({ user, session }: BatchInput, { model, sizes }: Mod
   return toModelCall({ model, user, session, maxOutputTokens, tier: BATCH_TIER, features: undefined });
 }
 
-/** Meters the requests for one model as one call. `isRegional`: the upstream bills a surcharge for every call. */
+/**
+ * Meters the requests for one model as one call. `isRegional` means that the upstream bills a surcharge for every call.
+ */
 export function meterBatch(input: ModelInput, prices: PriceSource, isRegional: boolean): MeteredModelCall {
   const listed = prices.of(input.model, { tier: BATCH_TIER });
   const price = listed?.isWithoutTokens ? undefined : listed;
@@ -75,7 +79,7 @@ function toTokens(input: number, output: number): CountedTokens {
   return { input, cacheReads: 0, output };
 }
 
-/** An amount that is known is never clamped to what a limit has left. */
+/** Marks the tokens as exact, so that they are never clamped to a limit's remaining capacity. */
 function exactly(tokens: CountedTokens): TokenEstimate {
   return { learned: tokens, typical: tokens, strict: tokens, known: tokens, outputBounded: true };
 }

@@ -24,7 +24,7 @@ const count = z.number().check(z.nonnegative());
 
 const SIZE_CLASS = z.object({
   requests: count,
-  /** Input tokens are the estimates of a strict limit. */
+  /** Input token counts are the estimates used for strict limits. */
   longestPrompt: count,
   inputTokens: count,
   /** The sum of the output caps. */
@@ -36,30 +36,30 @@ const SIZE_CLASS = z.object({
 const MODEL_INPUT = z.object({
   model: z.string(),
   sizes: z.array(SIZE_CLASS),
-  /** Some request has images, audio or files. */
+  /** Whether any request has images, audio or files. */
   hasMedia: z.boolean(),
-  /** Some request refers to input that it does not contain. */
+  /** Whether any request refers to input that it does not contain. */
   hasReferences: z.boolean(),
-  /** Some request chooses a region, which may cost a surcharge. */
+  /** Whether any request chooses a region, which may cost a surcharge. */
   isRegional: z.boolean(),
-  /** In some request the provider runs tools or other models, which no cap bounds. */
+  /** Whether any request has the provider run tools or other models, whose cost cannot be capped. */
   isUnbounded: z.boolean(),
 });
 
 const BATCH_INPUT = z.object({
   kind: z.literal('read'),
-  /** The path that its requests call. */
+  /** The API path of the batch's requests. */
   endpoint: z.string(),
   requests: count,
   /** Empty if the batch costs nothing. */
   models: z.array(MODEL_INPUT),
   offersTools: z.boolean(),
-  /** The user and the session that its requests name, if they all name the same. */
+  /** The user and session, if they are the same in all requests. */
   user: z.optional(z.string()),
   session: z.optional(z.string()),
 });
 
-/** Validates a stored summary. `why` is one sentence with the cause and the fix, and quotes nothing of the input. */
+/** Validates a stored summary. `why` is one sentence with the cause and the fix, and never quotes the input. */
 export const INPUT_SUMMARY = z.union([
   BATCH_INPUT,
   z.object({ kind: z.literal('unreadable'), why: z.string() }),
@@ -78,7 +78,7 @@ export function unreadable(why: string): UnreadableInput {
   return { kind: 'unreadable', why };
 }
 
-/** A request of the batch is invalid. `place` names it, such as `Line 3 of the input file`. */
+/** Returns the summary of a batch with an invalid request. `place` locates it, such as `Line 3 of the input file`. */
 export function invalidRequest(place: string, problem = 'it has no request body'): InputSummary {
   return unreadable(`${place} is invalid (${problem}): correct or remove it.`);
 }
@@ -111,7 +111,7 @@ export class InputTally {
     return undefined;
   }
 
-  /** The summary of the requests that were added. They call the path `endpoint`. */
+  /** Summarizes the added requests. `endpoint` is their API path. */
   toSummary(endpoint: string): InputSummary {
     return this.#input.models.length > MAX_MODELS
       ? unreadable(`The batch has more than ${MAX_MODELS} models: split it.`)

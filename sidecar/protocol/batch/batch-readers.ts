@@ -48,7 +48,7 @@ export type ResultsOptions = {
   onEnd(results: number | undefined): void;
 };
 
-/** Reads the results of a batch, one JSON object on each line. It does not buffer a line, so they may have any size. */
+/** Reads the results of a batch, one JSON object on each line. It does not buffer lines, so they may be of any size. */
 export class ResultsReader implements UsageReader {
   readonly outputBytes = 0;
   readonly #options: ResultsOptions;

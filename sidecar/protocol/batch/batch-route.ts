@@ -14,7 +14,7 @@ import { lenientPath } from '../route.ts';
 export type BatchRoute = {
   readonly api: BatchApiName;
   readonly kind: 'upload' | 'create' | 'status' | 'list' | 'results' | 'file';
-  /** '' if the path has none. */
+  /** The batch or file id; '' if the path has none. */
   readonly id: string;
 };
 
@@ -42,8 +42,8 @@ const MENTIONS_BATCH = /\/(?:batches|files)/i;
 type BatchServer = { readonly service: Service; readonly seller?: Seller | undefined };
 
 /**
- * The role of a request in a batch; undefined if it has none, or if the server's batches are not metered. Another seller
- * that serves the same API bills batches in its own way.
+ * The role of a request in a batch; undefined if it has none, or if the server's batches are not metered. Other
+ * providers of the same API bill batches differently.
  */
 export function batchRouteOf(
   { service: { batchApi: api, version }, seller }: BatchServer,
@@ -54,7 +54,7 @@ export function batchRouteOf(
   const toRequest = (given: string): string =>
     `${method} ${given.startsWith(`${version}/`) ? given.slice(version.length) : given}`;
   for (const [kind, pattern] of PATTERNS[api]) {
-    // Another spelling of the path must not start a batch past the tool rules.
+    // A non-canonical path must not let a batch bypass tool rules.
     const found = pattern.exec(toRequest(kind === 'create' ? lenientPath(path) : path));
     if (found !== null) return { api, kind, id: found[1] ?? '' };
   }

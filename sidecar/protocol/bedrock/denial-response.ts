@@ -1,4 +1,4 @@
-// Renders a denial as an exception of Bedrock, with the Backpressure object as an extra field.
+// Renders a denial as a Bedrock exception, with the Backpressure object as an extra field.
 
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { Denial, DenyClass } from '../../../core/denial/denial.ts';
@@ -10,7 +10,7 @@ import type { DenialContext, HttpResponse } from '../protocol.ts';
 import { renderDenial } from '../render-denial.ts';
 import { toFrame } from './event-stream/frame.ts';
 
-/** AWS SDKs retry every 429 and read no `x-should-retry`. So a wait that they should not sit out is a 400. */
+/** AWS SDKs retry every 429 and ignore `x-should-retry`, so denials that should not be retried use 400. */
 const EXCEPTIONS: Readonly<Record<DenyClass, readonly [name: string, status?: number]>> = {
   THROTTLED: ['ThrottlingException'],
   DEFERRED: ['ServiceQuotaExceededException', 400],
@@ -23,7 +23,7 @@ const EXCEPTIONS: Readonly<Record<DenyClass, readonly [name: string, status?: nu
   UNAVAILABLE: ['ServiceUnavailableException'],
 };
 
-/** Renders a denial for AWS SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
+/** Renders a denial for AWS SDKs. The body is JSON of at most 2 KiB, and never quotes the request. */
 export function toDenialResponse(denial: Denial, context: DenialContext): HttpResponse {
   const [type, status = httpStatusOf(denial)] = EXCEPTIONS[denial.class];
   const wait = status === 400 ? undefined : announcedWait(denial);
@@ -40,7 +40,7 @@ export function toDenialResponse(denial: Denial, context: DenialContext): HttpRe
   });
 }
 
-/** Renders the body of a denial as the last frame of a stream. Clients retry every other exception that a stream has. */
+/** Renders the body of a denial as the last frame of a stream. Clients retry every other type of stream exception. */
 export function toExceptionFrame(body: string): Buffer {
   return toFrame('exception', 'validationException', body);
 }

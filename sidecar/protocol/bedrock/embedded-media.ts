@@ -1,5 +1,5 @@
-// Finds the media in a request to an embedding model of Bedrock that bills them by the image or the second. Its response
-// reports neither, so the request must tell the cost.
+// Finds the media in a request to a Bedrock embedding model that bills per image or per second. The response reports
+// neither, so the cost is derived from the request.
 
 import type { Sold } from '../../../core/call/usage.ts';
 import { exactly, NO_TOKENS, type Quote } from '../../../core/prices/quote.ts';
@@ -24,10 +24,10 @@ const NOVA_UNITS = {
   video: { unit: 'videoSecond', count: MAX_SECONDS },
 } as const;
 
-/** Later models of Cohere count an image in tokens. */
+/** Cohere models that bill per image. Later models count images as tokens. */
 const BILLS_BY_IMAGE = /cohere\.embed-\w+-v3/;
 
-/** Consumes Nova's `singleEmbeddingParams`, which have one input. Returns its medium, or undefined for text. */
+/** Consumes Nova's `singleEmbeddingParams`, which have one input. Returns its media, or undefined for text. */
 export function* readNovaInput(scan: JsonScan, input: InputMeter): Steps<Sold | undefined> {
   let sold: Sold | undefined;
   yield* readObjectInSteps(scan, NOVA_INPUTS, (name) => {
@@ -45,7 +45,7 @@ export function toCohereImages(model: string, count: number): Sold | undefined {
   return count > 0 && BILLS_BY_IMAGE.test(model) ? { unit: 'image', count } : undefined;
 }
 
-/** The quote of embedded media. They use no tokens, but a limit on tokens has no reason to deny them. */
+/** The price quote for embedded media. They use no tokens, but a limit on tokens has no reason to deny them. */
 export function toQuote(sold: Sold): Quote {
   return { sold: exactly(sold), tokens: { expected: NO_TOKENS, most: NO_TOKENS } };
 }

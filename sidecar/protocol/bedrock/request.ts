@@ -1,5 +1,5 @@
 // Parses the cost from the body of converse, or of invoke for a model that is not Anthropic's. It takes one pass and
-// copies nothing. The families of models use different fields, and none uses the field of another in a different sense.
+// copies nothing. Model families use different fields, but their meanings never conflict.
 
 import type { Sold } from '../../../core/call/usage.ts';
 import type { Steps } from '../../../lib/runtime/slices.ts';
@@ -33,7 +33,7 @@ const FIELDS = new JsonKeyTable([
   'additionalModelRequestFields',
   'serviceTier',
   'performanceConfig',
-  // Embeddings: Cohere's two, and Nova's.
+  // Embedding inputs: two fields for Cohere, and one for Nova.
   'images',
   'inputs',
   'singleEmbeddingParams',
@@ -45,13 +45,13 @@ const TOOLS = new JsonKeyTable(['tools']);
 const MODEL_FIELDS = new JsonKeyTable(['thinking', 'reasoning_config', 'fallbacks', 'tools']);
 const BUDGET = new JsonKeyTable(['budget_tokens']);
 
-/** What the path says about a call. */
+/** The call attributes derived from the path. */
 export type CalledModel = {
   readonly model: string;
   readonly stream: boolean;
   /** `converse`: the body may have `inferenceConfig`. `native`: its form is unknown. `embedding`: there is no output. */
   readonly form: 'converse' | 'native' | 'embedding';
-  /** The tool calls in its answers cannot be read. */
+  /** Whether the model's tool calls use a format that cannot be parsed. */
   readonly hidesCalls?: boolean;
 };
 

@@ -17,15 +17,15 @@ const BOTH_WAYS: Route = {
 
 const MODEL_CALL = /^\/model\/(.+)\/([a-z-]+)$/;
 
-/** The paths in which an ARN stands for a model or a guardrail. SDKs encode its slashes. */
+/** The paths in which an ARN identifies a model or a guardrail. SDKs encode its slashes. */
 export const PATH_WITH_ARN = /^\/(?:model|guardrail)\/arn(?::|%3A)aws[^/]+(?:\/version\/\w+)?\/[a-z-]+$/i;
 
 const METERED = /^(?:converse|converse-stream|invoke|invoke-with-response-stream)$/;
 
-/** Undefined until the first model call. From then on routes are `metered`, as a switch to a cheaper model needs. */
+/** Loaded on the first model call. From then on routes are `metered`, which switching to a cheaper model requires. */
 let loaded: typeof import('./endpoints.ts') | undefined;
 
-/** Models that are paid by the image, the second or the query. */
+/** Models billed per image, second or query. */
 const NOT_BY_TOKENS = /(?:^|\.)(?:stability|luma|twelvelabs)\.|nova-(?:canvas|reel)|-image-|\.rerank/;
 
 /** The prefixes under which Bedrock serves the APIs of OpenAI and Anthropic. */
@@ -55,7 +55,7 @@ function modelRoute(model: string | undefined, action: string): Route | undefine
   return { kind: 'late', billing: 'tokens', load };
 }
 
-/** Whether clients of this path are those of OpenAI. */
+/** Whether this path belongs to the OpenAI-compatible API. */
 export function isOfOpenai(path: string): boolean {
   return OF_OPENAI.test(path);
 }

@@ -1,9 +1,9 @@
-// The tier of converse, which requests and answers have in the same two members: `serviceTier` and `performanceConfig`.
+// The Converse service tier, which both requests and responses specify in `serviceTier` and `performanceConfig`.
 
 import { JsonKeyTable } from '../json/json-keys.ts';
 import { toTier } from '../tier.ts';
 
-/** The key within each of the two. */
+/** The keys inside `serviceTier` and `performanceConfig`. */
 export const TIER_KEYS = new JsonKeyTable(['type', 'latency']);
 
 export type TierFields = { [Name in (typeof TIER_KEYS.names)[number]]?: string | undefined };

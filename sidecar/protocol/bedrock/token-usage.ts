@@ -30,7 +30,7 @@ export type ReportedCounts = {
   [Name in (typeof COUNTS)[CountName] | 'hourCacheWriteTokens']?: number | undefined;
 };
 
-/** Undefined unless the input or the output was reported. */
+/** Converts the counts to usage. Returns undefined if neither input nor output was reported. */
 export function toUsage(counts: ReportedCounts): Usage | undefined {
   if (counts.inputTokens === undefined && counts.outputTokens === undefined) return undefined;
   return {
@@ -42,7 +42,7 @@ export function toUsage(counts: ReportedCounts): Usage | undefined {
   };
 }
 
-/** The last report counts. */
+/** Collects Bedrock usage. The last report wins. */
 export class BedrockUsage implements UsageCollector {
   usage: Usage | undefined = undefined;
 

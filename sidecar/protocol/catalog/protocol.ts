@@ -12,7 +12,7 @@ const FREE: Route = { kind: 'free' };
 /** The longest path of a known endpoint has three segments, such as `/responses/ID/cancel`. */
 const ENDING_SEGMENTS = [3, 2, 1];
 
-/** Other APIs have messages too, such as those of a thread. */
+/** Other APIs also have `/messages` paths, for example for threads. */
 const OTHER_MESSAGES = /\/(?!(?:v\d+|anthropic)\/)[^/]+\/messages$/;
 
 /** With an empty or a dot segment, the end of a path does not show which endpoint a server selects. */
@@ -20,7 +20,7 @@ const AMBIGUOUS_SEGMENT = /\/\.{0,2}\//;
 
 const GEMINI_ENDING = /\/models\/[^/]+:[a-zA-Z]+$/;
 
-/** A POST is free only directly below the root or a version, where no server can read its path as another one. */
+/** A POST is free only directly below the root or a version, where no server can interpret its path differently. */
 const PLAIN_PREFIX = /^(?:(?:\/[\w-]+)*\/v\d+)?$/;
 
 const FREE_POSTS = routePatterns('/files', '/batches/ID/cancel', '/tokenize', '/tokenizer', '/moderations');

@@ -8,11 +8,11 @@ import type { Protocol, Route } from '../protocol.ts';
 
 /** How a server differs from OpenAI. */
 export type ServerRoutes = {
-  /** Its streams report usage without being asked. */
+  /** Whether streams report usage without the usage option. */
   readonly alwaysReportsUsage?: boolean;
-  /** Its version is not `/v1`, which calls at the address of OpenAI have nevertheless. */
+  /** Whether the server's API version differs from `/v1`, which calls to the OpenAI base URL still use. */
   readonly hasOtherVersion?: boolean;
-  /** Further paths, without the version, that have the format of chat completions. */
+  /** Additional paths, without the version, that have the format of chat completions. */
   readonly chatPaths?: readonly string[];
 };
 

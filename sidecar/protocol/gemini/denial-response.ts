@@ -15,7 +15,7 @@ const TYPE = 'type.googleapis.com/google.rpc.';
 /** Gemini CLI retries a 429 that announces no wait, unless the message contains this text. */
 const NO_RETRY_TEXT = 'Spending cap reached.';
 
-/** Renders a denial for Google's SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
+/** Renders a denial for Google's SDKs. The body is JSON of at most 2 KiB, and never quotes the request. */
 export function toDenialResponse(denial: Denial, context: DenialContext): HttpResponse {
   const status = httpStatusOf(denial);
   return renderDenial(denial, context, {
@@ -36,7 +36,7 @@ export function toDenialResponse(denial: Denial, context: DenialContext): HttpRe
 
 /**
  * Google writes errors in a stream without `data:`. With that prefix, its JavaScript client would treat the error as an
- * empty answer.
+ * empty response.
  */
 export function toErrorEvent(body: string): string {
   return `${body}\n`;

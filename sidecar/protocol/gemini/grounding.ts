@@ -1,19 +1,19 @@
-// What Google bills for grounding: each query to Search or Maps, but not the tokens that they retrieve. The input from all
-// other tools is billed. Answers have one count for both, so it is free only if no other tool has added to it.
+// What Google bills for grounding: each query to Search or Maps, but not the tokens that they retrieve. The input from
+// all other tools is billed. Responses have one count for both, so it is free only if no other tool has added to it.
 
 import { MEDIA, type Usage } from '../../../core/call/usage.ts';
 
-/** What the provider's tools did in one call. */
+/** The usage of provider tools in one call. */
 export type ToolUse = {
-  /** The input that they added. */
+  /** The input tokens that the tools added. */
   readonly input: Pick<Usage, 'inputTokens' | 'media'>;
   readonly webSearches: number;
   readonly mapsSearches: number;
-  /** A tool has run whose input is billed: it read a URL or a file, or ran code. */
+  /** Whether a tool ran whose input is billed: it read a URL or a file, or ran code. */
   readonly hasBilledInput: boolean;
 };
 
-/** Adds the use of tools to a usage that has none of their input. */
+/** Adds tool usage to a `Usage` that does not yet include the tools' input. */
 export function withToolUse(
   own: Usage,
   { input, webSearches, mapsSearches, hasBilledInput }: ToolUse,

@@ -1,4 +1,4 @@
-// Reads the lists in which Gemini says how many of its tokens are audio, images or video.
+// Parses Gemini's token breakdown by modality: audio, image and video.
 
 import { MEDIA, type MediaTokens, type Medium, type Usage } from '../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../json/json-fields.ts';
@@ -11,7 +11,7 @@ const OPEN_ARRAY = 0x5b;
 /** generateContent and interactions have different names for the count. */
 const KEYS = new JsonKeyTable(['modality', 'tokenCount', 'tokens']);
 
-/** The counts of one report by medium. The input includes cache reads. */
+/** The counts of one report by modality. The input includes cache reads. */
 export type ModalityCounts = { [Name in Medium]?: { -readonly [Count in keyof MediaTokens]: number } };
 
 /** Consumes a list of `{modality, tokenCount}`, and adds it to `counts`. */
@@ -36,7 +36,7 @@ export function readModalities(scan: JsonScan, counts: ModalityCounts, count: ke
   }
 }
 
-/** The usage with these counts; the same usage if it is all text. */
+/** Adds the modality counts to `usage`. Returns it unchanged if all tokens are text. */
 export function withModalities(usage: Usage, counts: ModalityCounts): Usage {
   const media = Object.entries(counts).map(([medium, tokens]) => [
     medium,

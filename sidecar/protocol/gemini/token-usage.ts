@@ -1,4 +1,4 @@
-// Reads the usage that the Gemini API reports in every answer and every chunk of a stream.
+// Reads the usage that the Gemini API reports in every response and every chunk of a stream.
 
 import type { Usage } from '../../../core/call/usage.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
@@ -23,10 +23,10 @@ const COUNTS = [
   'thoughtsTokenCount',
   'totalTokenCount',
 ] as const;
-/** The lists that split a count by medium. */
+/** The lists that break a count down by modality. */
 const LISTS = {
   promptTokensDetails: 'inputTokens',
-  // As the embeddings of the Gemini API spell it.
+  // The spelling used in Gemini embedding responses.
   promptTokenDetails: 'inputTokens',
   cacheTokensDetails: 'cacheReadTokens',
   candidatesTokensDetails: 'outputTokens',
@@ -40,7 +40,7 @@ const KEYS = new JsonKeyTable([
   'trafficType',
 ]);
 
-/** Far more than a call makes. It bounds what a faulty stream makes the sidecar keep. */
+/** Far more than a call makes. It bounds the memory used for a faulty stream. */
 const MAX_QUERIES = 10_000;
 
 /** The members that show the use of a tool whose input is billed. */
@@ -52,7 +52,7 @@ type Counts = { [Name in (typeof COUNTS)[number]]?: number | undefined };
 export class TokenUsage implements UsageCollector {
   private tokens: Usage | undefined = undefined;
   private toolInput: ToolUse['input'] = NO_TOKENS;
-  /** The details that the answer has, by key. A list of queries has the hash of each: repeats are billed once. */
+  /** The response's details, by key. Queries are stored as a set of hashes, because duplicates are billed once. */
   private details: Map<string, Set<number>> | undefined = undefined;
   private readonly mostSearches: number;
 
@@ -104,7 +104,10 @@ export class TokenUsage implements UsageCollector {
     };
   }
 
-  /** Queries to Maps are among the `webSearchQueries`, or missing. Only the sources that were found tell them apart. */
+  /**
+   * Maps queries are either mixed into `webSearchQueries` or omitted. Only the returned sources distinguish them from
+   * searches.
+   */
   private toolUse(): ToolUse {
     const has = (key: string): boolean => this.details?.has(key) === true;
     const count = (key: string): number => this.details?.get(key)?.size ?? 0;
@@ -135,8 +138,8 @@ function readQueries(scan: JsonScan): readonly number[] {
 }
 
 /**
- * The prompt count includes cache reads. The thoughts have a separate count, and so has the input from provider tools,
- * which is left out here. The API omits counts of 0. If the output counts are missing, they are derived from the total.
+ * The prompt count includes cache reads. The thoughts have a separate count, as does the input from provider tools,
+ * which is excluded here. The API omits counts of 0. If the output counts are missing, they are derived from the total.
  */
 function toUsage(counts: Counts): Usage {
   const prompt = counts.promptTokenCount ?? 0;

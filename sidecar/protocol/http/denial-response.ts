@@ -20,7 +20,7 @@ const TEMPORARY_REDUCED_CAPACITY: Problem = {
   title: 'Request cannot be satisfied due to temporary server capacity constraints',
 };
 
-/** RFC 9457, 4.2.1: with `about:blank` the title is the phrase of the status. */
+/** RFC 9457, 4.2.1: with `about:blank` the title is the HTTP status phrase. */
 function plain(title: string): Problem {
   return { type: 'about:blank', title };
 }
@@ -43,7 +43,7 @@ const PROBLEMS_BY_STATUS: ReadonlyMap<number, Problem> = new Map([
   [504, plain('Gateway Timeout')],
 ]);
 
-/** Renders a denial as problem+json. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
+/** Renders a denial as problem+json. The body is JSON of at most 2 KiB, and never quotes the request. */
 export function toDenialResponse(denial: Denial, context: DenialContext, toText = toMessage): HttpResponse {
   const status = httpStatusOf(denial);
   // A `DenialForm` applies only to the error formats of model APIs.

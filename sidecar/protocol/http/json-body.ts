@@ -13,14 +13,17 @@ export type JsonBody = {
    * none.
    */
   readonly repeatDepth: number;
-  /** For what `value` has lost, such as the digits of a long number. Read with `scan.again()`. */
+  /** Gives access to details that `value` loses, such as the digits of a large number. Read with `scan.again()`. */
   readonly scan: JsonScan;
 };
 
 /** Each key takes microseconds to compare and build, and blocks all other calls meanwhile. */
 export const MAX_KEYS = 50_000;
 
-/** Undefined unless the bytes are one JSON document in UTF-8, within MAX_KEYS and the bounds of `JsonScan`. Never throws. */
+/**
+ * Parses a body. Returns undefined unless the bytes are one JSON document in UTF-8, within MAX_KEYS and the bounds of
+ * `JsonScan`. Never throws.
+ */
 export function readJson(bytes: Buffer): JsonBody | undefined {
   return atOnce(readJsonInSteps(new JsonScan(bytes)));
 }

@@ -1,10 +1,11 @@
-// The ids of JSON-RPC 2.0, which a response must repeat exactly. A double cannot hold all of them: 9007199254740993, 1.0.
+// JSON-RPC 2.0 ids, which a response must echo exactly. Some do not round-trip through a double, such as
+// 9007199254740993 and 1.0.
 
 import { isMap } from '../../../core/common/plain-value.ts';
 import { type RawNumber, rawJSON } from '../json/json.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 
-/** `JSON.stringify` writes it as its sender did. */
+/** An id that `JSON.stringify` serializes exactly as it was received. */
 export type RpcId = string | number | RawNumber;
 
 const OPEN_OBJECT = 0x7b;
@@ -52,18 +53,21 @@ function numberTextAt(scan: JsonScan, [key, ...rest]: readonly string[]): string
   return text;
 }
 
-/** The same text for the same id: for 1 and 1.0, but not for "1", nor for two long numbers that round alike. */
+/**
+ * Returns a key for exact id comparison. 1 and 1.0 share a key; "1" does not, nor do two large numbers that round to
+ * the same double.
+ */
 export function exactKeyOf(id: RpcId): string {
   const isShort = typeof id === 'object' && Number.isSafeInteger(Number(id.rawJSON));
   return isShort ? roundedKeyOf(id) : JSON.stringify(id);
 }
 
-/** The same text for an id and what servers make of it. Some round a long number, and some answer 1 with "1". */
+/** Returns a key for lenient id comparison, since some servers round large numbers or echo 1 as "1". */
 export function roundedKeyOf(id: RpcId): string {
   return String(typeof id === 'object' ? Number(id.rawJSON) : id);
 }
 
-/** Whether a message has this id, or what a server may make of it. */
+/** Whether a message has this id, allowing for a server's rounding or string conversion. */
 export function answersTo(id: RpcId, message: unknown): boolean {
   return idAt(message, ['id'])?.toString() === roundedKeyOf(id);
 }

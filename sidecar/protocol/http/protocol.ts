@@ -4,7 +4,7 @@ import type { Protocol, Route } from '../protocol.ts';
 import { toDenialResponse } from './denial-response.ts';
 import { toolNamesOf } from './tool-names.ts';
 
-/** The endings of model API paths, on any server and however leniently it matches them. */
+/** Matches the suffixes of model API paths on any server, including variants that lenient servers accept. */
 const MODEL_CALL =
   /\/(?:chat\/completions|completions|messages|responses(?:\/compact)?|embeddings|images\/(?:generations|edits)|audio\/[a-z]+)\/*$/i;
 

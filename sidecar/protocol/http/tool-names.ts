@@ -2,13 +2,13 @@
 
 import { UNKNOWN } from '../../../core/call/call.ts';
 
-/** The longest name, in characters. A longer segment is truncated, and limits apply to the truncated name. */
+/** Maximum name length, in characters. A longer segment is truncated, and limits apply to the truncated name. */
 const MAX_LENGTH = 128;
 
 /** The fast path for most requests: nothing to decode or truncate. */
 const ONE_PLAIN_NAME = /^\/[a-z0-9_-]{1,128}$/;
 
-/** The most segments that a path may have. */
+/** Maximum number of path segments. */
 const MAX_SEGMENTS = 64;
 
 /**

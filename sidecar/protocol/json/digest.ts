@@ -1,7 +1,7 @@
 // Recognizes bytes that this process has seen before, without keeping them.
 //
 // The digest is AES-GMAC, which is 15 times as fast as SHA-256 on a CPU without SHA instructions. Its nonce may repeat,
-// because neither the key nor a digest is ever exposed: two inputs of at most MAX_DIGESTED_BYTES then agree with a
+// because neither the key nor a digest is ever exposed: two inputs of at most MAX_DIGESTED_BYTES then collide with a
 // probability below 2^-110.
 
 import { createCipheriv, createSecretKey, type KeyObject, randomBytes, timingSafeEqual } from 'node:crypto';

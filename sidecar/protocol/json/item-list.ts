@@ -1,26 +1,32 @@
-// Lists the items of one document while it is outlined, and chooses the runs by which later documents recognize them.
+// Indexes a document's items while it is outlined, and selects the runs to cache for matching later documents.
 
 import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { Item } from './json-scan.ts';
 import { MAX_RUN_BYTES, type Run, type RunFinder, type RunStart } from './known-runs.ts';
 
-/** It must not refer to its document: the outline's WeakMap would keep every body alive until a full collection. */
+/**
+ * A run and its offset. It must not reference the document, or the outline's WeakMap would keep every body alive until
+ * a full GC.
+ */
 export type RunAt = { readonly start: number; readonly run: Run };
 type PlacedRun = RunStart & RunAt;
 
-/** Later items are read again each time. So the list takes about as much memory as its document, at most. */
+/**
+ * Maximum number of indexed items, which keeps the index no larger than about the document. Items beyond it are always
+ * rescanned.
+ */
 const MAX_ITEMS = 10_000;
 const DOCUMENT_BYTES_PER_ITEM = 128;
-/** More white space between two items ends a run. */
+/** Maximum whitespace between two items of one run. */
 const MAX_GAP_BYTES = 256;
 
 export class ItemList {
-  /** By start offset. The outliner fills it. */
+  /** Items by start offset, filled in by the outliner. */
   readonly items = new Map<number, Item>();
   /** The runs that were recognized, in order. */
   readonly runs: RunAt[] = [];
   readonly #finder: RunFinder;
-  /** Neighbours in one list: either known runs, or new items as runs of one. */
+  /** Groups of adjacent items in one array: either known runs, or new items as single-item runs. */
   readonly #rows: { readonly runs: PlacedRun[]; readonly isKnown: boolean; readonly startsList: boolean }[] =
     [];
   #maxItems: number;
@@ -40,7 +46,7 @@ export class ItemList {
     const run = this.#finder.find(place);
     if (run === undefined) return undefined;
     if (this.items.size + run.items.length > this.#maxItems + 1) {
-      // The list ends here. Among equal items, the same run would be proved again at each one.
+      // Stop indexing here. With identical items, the same run would be verified again at each one.
       this.#maxItems = 0;
       return undefined;
     }
@@ -54,7 +60,9 @@ export class ItemList {
     this.#addToRow({ ...place, run: { bytes: item.bytes, items: [item] } }, false);
   }
 
-  /** Keeps runs for the new items, and joins known runs. Only what has come twice unchanged joins a long run. */
+  /**
+   * Caches runs for the new items, and merges known runs. Only content seen twice unchanged is merged into a long run.
+   */
   *keep(): Steps {
     for (const [at, { runs, isKnown, startsList }] of this.#rows.entries()) {
       const isWholeList = startsList && this.#rows[at + 1]?.startsList !== false;
@@ -79,8 +87,9 @@ export class ItemList {
 }
 
 /**
- * Joins a run with all that follow once they take it past a power of two. So n bytes have about log n runs, and the
- * shorter runs stay known under their own keys, for a history that is edited later. A list without news is one run.
+ * Merges a run with all following runs once their combined size crosses a power of two, so n bytes need about log n
+ * runs. The shorter runs stay cached under their own keys, in case the history is edited later. An array with no new
+ * items becomes one run.
  */
 function toJoin(runs: readonly PlacedRun[], isWholeList: boolean): PlacedRun[][] {
   const from = runs.findIndex((first) => {
@@ -92,8 +101,8 @@ function toJoin(runs: readonly PlacedRun[], isWholeList: boolean): PlacedRun[][]
 }
 
 /**
- * Splits new items into runs that double in length from the end, where agents move their cache marks. A short rest at
- * the start of a list is left out, because agents put there what changes with each call.
+ * Splits new items into runs that double in length from the end, where agents move their cache markers. A short
+ * remainder at the start of a list is skipped, because agents put per-call content there.
  */
 function toSplit(items: readonly PlacedRun[], minBytes: number, startsList: boolean): PlacedRun[][] {
   const groups: PlacedRun[][] = [];

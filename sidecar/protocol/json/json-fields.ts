@@ -12,7 +12,7 @@ const TYPES = new WeakMap<Item, { readonly type: string | undefined; readonly va
 
 /**
  * Consumes an object. Calls `read` for each member in `keys`, which must consume its value, and skips all others. A
- * duplicate name is a problem, because parsers disagree about which one counts.
+ * duplicate name is an error, because parsers disagree about which one wins.
  */
 export function readFields<Name extends string>(
   scan: JsonScan,
@@ -31,8 +31,8 @@ export function readFields<Name extends string>(
 }
 
 /**
- * The index of the member whose key was just consumed. Returns NO_KEY if the member was skipped, or is a problem.
- * `seen` has a bit for each index that was already read.
+ * The index of the member whose key was just consumed. Returns NO_KEY if the member was skipped, or is invalid. `seen`
+ * has a bit for each index that was already read.
  */
 function fieldToRead(scan: JsonScan, keys: JsonKeyTable, seen: number): number {
   const index = scan.keyIn(keys);

@@ -1,8 +1,8 @@
 // Matches a JSON key against a few known names, by comparing bytes.
 
-/** The key is none of the names. */
+/** The key matches none of the names. */
 export const NO_KEY = -1;
-/** The key is none of the names, but some parsers would treat it as one. */
+/** The key matches none of the names, but some parsers would treat it as one. */
 export const LOOK_ALIKE = -2;
 
 const UPPER_A = 0x41;
@@ -76,7 +76,7 @@ export class JsonKeyTable<Name extends string = string> {
   }
 }
 
-/** Over a hundred tables are built at the start, so this allocates only what is kept. */
+/** Over a hundred tables are built at startup, so this avoids temporary allocations. */
 function groupByLength(names: readonly string[]): (readonly Candidate[])[] {
   const groups: (readonly Candidate[])[] = [];
   names.forEach((name, index) => {
@@ -104,14 +104,14 @@ const LOWER_U = 0x75;
 const LONG_S_BYTES = Buffer.from('\u017f');
 const KELVIN_BYTES = Buffer.from('\u212a');
 
-/** The escapes of one letter, and what they stand for. */
+/** Single-letter escapes and the characters that they represent. */
 const SHORT_ESCAPES: ReadonlyMap<number, number> = new Map(
   Object.entries({ '"': '"', '\\': '\\', '/': '/', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' }).map(
     ([letter, unit]) => [letter.charCodeAt(0), unit.charCodeAt(0)],
   ),
 );
 
-/** A UTF-16 unit and the bytes that it takes; 0 bytes for a broken escape. */
+/** A UTF-16 code unit and its encoded length in bytes, which is 0 for an invalid escape. */
 type UnitAt = { readonly unit: number; readonly length: number };
 
 function unitAt(bytes: Buffer, pos: number): UnitAt {
@@ -131,7 +131,7 @@ function escapedAt(bytes: Buffer, pos: number): UnitAt {
   return { unit, length: letter === LOWER_U ? ESCAPE_BYTES : 2 };
 }
 
-/** The value of four hexadecimal digits; undefined when they are not. */
+/** Parses four hexadecimal digits, or returns undefined if they are invalid. */
 function hexAt(bytes: Buffer, pos: number): number | undefined {
   let value = 0;
   for (let at = pos; at < pos + 4; at += 1) {

@@ -7,17 +7,17 @@ import { digitsEnd, isEscaped, MALFORMED, scalarEnd, spaceEnd, stringEnd } from 
 import type { RunFinder, RunStart } from './known-runs.ts';
 
 export type JsonOutline = KnownParts & {
-  /** The runs of items that earlier documents had, in order. */
+  /** The runs of items already seen in earlier documents, in order. */
   readonly runs: readonly RunAt[];
 };
 
-/** The bytes of one step. The slowest kind of input takes a third of a millisecond for them. */
+/** Bytes processed per step. The slowest kind of input takes a third of a millisecond per step. */
 export const STEP_BYTES = 16 * 1_024;
 
 /** Smaller documents are read in one step, usually in 0.05 ms and at most in 2 ms. An outline would add a third. */
 const MIN_OUTLINED_BYTES = 256 * 1_024;
 
-/** Recognizing would save smaller documents less than their outline costs. */
+/** Below this size, building an outline costs more than skipping known runs saves. */
 const MIN_RECOGNIZED_BYTES = 64 * 1_024;
 
 /** A new string of this size is listed too, so that a scan need not look for its end again. */
@@ -44,7 +44,7 @@ const outlines = new WeakMap<Buffer, JsonOutline>();
 
 /**
  * Creates a scan of a whole document, with an outline if it is large. The bytes must not change afterwards. With
- * `toFinder`, what earlier documents had is not read again; `minBytes` is the least size that is worth it.
+ * `toFinder`, content seen in earlier documents is not rescanned; `minBytes` is the minimum document size for this.
  */
 export function* scanOf(
   bytes: Buffer,
@@ -287,7 +287,7 @@ class Outliner {
   }
 }
 
-/** The offset after the token or white space at `start`; MALFORMED or more if there is none. */
+/** The offset after the token or whitespace at `start`; at least MALFORMED if there is none. */
 function tokenEnd(bytes: Buffer, start: number): number {
   const byte = bytes[start] ?? 0;
   if (byte === QUOTE) return stringEnd(bytes, start + 1, bytes.length) + 1;

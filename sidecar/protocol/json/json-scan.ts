@@ -5,17 +5,15 @@ import type { Steps } from '../../../lib/runtime/slices.ts';
 import { type JsonKeyTable, LOOK_ALIKE } from './json-keys.ts';
 import { decodeString, MALFORMED, numberIn, scalarEnd, spaceEnd, stringEnd } from './json-tokens.ts';
 
-/** Containers nested deeper than this are a problem. */
+/** Maximum nesting depth. */
 export const MAX_DEPTH = 64;
 /** Longer numbers are not read. No real count is that long. */
 export const MAX_NUMBER_BYTES = 64;
-/**
- * A document with more values is a problem. No prompt has that many, and skipping them would block all other calls.
- */
+/** Maximum number of values in a document. No prompt has that many, and skipping them would block all other calls. */
 const MAX_VALUES = 250_000;
 /** This many consecutive numbers are skipped in about 20 ms. They are token ids; a request may have 300,000 or more. */
 const MAX_NUMBERS = 2_000_000;
-/** What `peek` returns when nothing is left. */
+/** Returned by `peek` at the end of the input. */
 export const END = -1;
 
 const SPACE = 0x20;
@@ -45,28 +43,31 @@ export interface JsonVisitor {
   /** The key of the value that comes next. */
   key(start: number, end: number): void;
   string(start: number, end: number): void;
-  /** A container opens; `start` is its bracket. */
+  /** Called when a container opens; `start` is the offset of its bracket. */
   open(start: number): void;
-  /** A container closed; `end` is the offset after its bracket. */
+  /** Called when a container closes; `end` is the offset after its bracket. */
   close(end: number): void;
-  /** An item starts. Returns true if the visitor needs none of its tokens. Otherwise they follow, and then `learn`. */
+  /**
+   * Called when an item starts. Return true to skip its tokens. Otherwise the tokens are visited, and then `learn` is
+   * called.
+   */
   recall?(item: Item, start: number): boolean;
   learn?(item: Item): void;
 }
 
-/** A string, a number, a container or a run of white space. */
+/** A string, a number, a container or a run of whitespace. */
 export type LongPart = {
   /** The offset after the part; MALFORMED if it contains a syntax error. */
   readonly end: number;
   /** The number of values in the part, including itself, up to any error. */
   readonly values: number;
-  /** The error is nesting deeper than MAX_DEPTH. */
+  /** Whether the error is nesting deeper than MAX_DEPTH. */
   readonly isTooDeep: boolean;
 };
 
 /**
- * A well-formed object or string that is a field of the document, or an element of a list that is one. Documents share
- * this object only if they have the same bytes there, so readers may keep what they have learned in a WeakMap of items.
+ * A well-formed object or string that is a top-level field, or an element of a top-level array. Documents share an
+ * `Item` only if its bytes are identical, so readers may cache results in a WeakMap keyed by item.
  */
 export type Item = {
   readonly bytes: number;
@@ -76,7 +77,7 @@ export type Item = {
   readonly parts: readonly (readonly [start: number, part: LongPart])[];
 };
 
-/** What a scan uses of a `JsonOutline`. */
+/** The subset of `JsonOutline` that a scan uses. */
 export type KnownParts = {
   /** Every part longer than this is listed, up to the first syntax error. */
   readonly stepBytes: number;
@@ -102,7 +103,7 @@ export class JsonScan {
   readonly outline: KnownParts | undefined;
   /** Offset of the next byte to read. */
   pos: number;
-  /** The first error, as one sentence that quotes nothing from the document. */
+  /** The first error, as one sentence that never quotes the document. */
   problem: string | undefined = undefined;
   /** The number of values skipped or walked so far. */
   values = 0;
@@ -136,7 +137,7 @@ export class JsonScan {
     return false;
   }
 
-  /** The next byte that is not white space, without consuming it; END if nothing is left. */
+  /** The next byte that is not whitespace, without consuming it; END if nothing is left. */
   peek(): number {
     const { bytes, pos, end } = this;
     const byte = pos < end ? (bytes[pos] ?? END) : END;
@@ -187,7 +188,7 @@ export class JsonScan {
     return this.nextElement(CLOSE_ARRAY);
   }
 
-  /** The index of the last consumed key in the table, or NO_KEY. A look-alike is a problem. */
+  /** The index of the last consumed key in the table, or NO_KEY. A look-alike key fails the scan. */
   keyIn(table: JsonKeyTable): number {
     const index = table.find(this.bytes, this.keyFrom, this.keyTo);
     if (index === LOOK_ALIKE) this.fail(`the names of fields must be written exactly, ${table.spelling}`);
@@ -236,7 +237,7 @@ export class JsonScan {
     return item !== undefined && this.values + item.values <= MAX_VALUES ? item : undefined;
   }
 
-  /** Consumes the item that `peekItem` has shown without reading it, and counts so many values. */
+  /** Skips the item returned by `peekItem`, and adds `values` to the value count. */
   pass(item: Item, values: number): true {
     this.pos += item.bytes;
     this.values += values;
@@ -278,8 +279,8 @@ export class JsonScan {
   }
 
   /**
-   * Consumes the next value if it is short or the visitor knows it, and otherwise returns the steps that consume it. A
-   * generator for each known message would cost more than the rest of the walk.
+   * Consumes the next value if it is short or the visitor has it cached, and otherwise returns the steps that consume
+   * it. A generator for each cached message would cost more than the rest of the walk.
    */
   private walkIfShort(visitor: JsonVisitor): Steps | undefined {
     const item = this.peekItem();
@@ -322,7 +323,7 @@ export class JsonScan {
     visitor.close(this.pos);
   }
 
-  /** True when only white space is left, and there was no problem; anything else is a problem. */
+  /** Whether the scan succeeded and only whitespace remains. Trailing content fails the scan. */
   atEnd(): boolean {
     if (this.peek() !== END) this.fail(NOT_JSON);
     return this.problem === undefined;

@@ -15,7 +15,7 @@ const LOWER_E = 0x65;
 const TILDE = 0x7e;
 const CASE_BIT = 0x20;
 
-/** The offset that stands for "malformed". It is past the end of every document. */
+/** The sentinel offset for malformed input. It is past the end of every document. */
 export const MALFORMED = 0x3fffffff;
 
 /** This many digits fit in a double without loss. */
@@ -23,10 +23,10 @@ const MAX_EXACT_DIGITS = 15;
 
 /** Up to this many bytes, a loop is faster than a call into native code (about 30 ns). */
 const NEAR_BYTES = 32;
-/** The same for a loop that reads four bytes at a time. */
+/** The same threshold, for a loop that reads four bytes at a time. */
 const CLUSTER_BYTES = 96;
 
-/** The offset of the first byte that is not white space; `end` when there is none. */
+/** The offset of the first byte that is not whitespace; `end` when there is none. */
 export function spaceEnd(bytes: Buffer, start: number, end: number): number {
   let pos = start;
   while (pos < end && isSpace(bytes[pos])) pos += 1;
@@ -150,7 +150,7 @@ function literalEnd(bytes: Buffer, start: number): number {
   return startsWith(bytes, start, literal) ? start + literal.length : MALFORMED;
 }
 
-/** True when the bytes at `start` are those of `expected`, which is not empty. */
+/** True when the bytes at `start` match `expected`, which must not be empty. */
 export function startsWith(bytes: Buffer, start: number, expected: Buffer): boolean {
   // Compare from both ends, which halves the iterations.
   for (let low = 0, high = expected.length - 1; low <= high; low += 1, high -= 1) {
@@ -195,7 +195,7 @@ function isWritten(bytes: Buffer, start: number, text: string): boolean {
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** Nothing but printable ASCII, and no escape. */
+/** Whether the bytes are all printable ASCII, without escapes. */
 function isPlain(bytes: Buffer, start: number, end: number): boolean {
   for (let pos = start; pos < end; pos += 1) {
     const byte = bytes[pos] ?? 0;

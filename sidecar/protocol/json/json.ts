@@ -7,13 +7,15 @@ export { isMap, listOf, mapOf, textOf } from '../../../core/common/plain-value.t
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
-/** A number that a double may not hold, such as the id of a message. Spelled-out digits let a search skip ahead. */
+/**
+ * Matches a number that may not fit in a double, such as a message id. Repeating `\d` lets the regex engine skip ahead.
+ */
 const LONG_NUMBER = /\d\d\d\d\d\d\d\d\d{8}(?<=[:,[]\s*-?\d{16})/;
 
 /** A number that `JSON.stringify` writes as this text. */
 export type RawNumber = { readonly rawJSON: string };
 
-// Node has it since version 21.
+// Available since Node 21.
 export const { rawJSON } = JSON as unknown as { rawJSON(source: string): RawNumber };
 
 /** Parses JSON, or returns undefined. Large integers stay opaque, so `JSON.stringify` writes them back unchanged. */
@@ -45,12 +47,12 @@ export function toArguments(given: unknown): JsonObject | undefined {
   }
 }
 
-/** 0 for anything but a number. */
+/** Returns the value if it is a number, and 0 otherwise. */
 export function numberOf(value: unknown): number {
   return typeof value === 'number' ? value : 0;
 }
 
-/** The objects of a list; none for anything else. */
+/** Returns the objects in an array, or an empty array for any other value. */
 export function mapsOf(value: unknown): JsonObject[] {
   return listOf(value).filter(isMap);
 }

@@ -24,7 +24,7 @@ export class KeySearch {
     for (let place = 0; place < last; place += 1) this.shifts[word[place] ?? 0] = last - place;
   }
 
-  /** The length of the key with its quotes. Up to one byte less may be cut off at the end of a chunk. */
+  /** The length of the key with its quotes. A partial match at the end of a chunk is at most one byte shorter. */
   get wordBytes(): number {
     return this.word.length;
   }

@@ -1,14 +1,14 @@
-// Recognizes runs of items that an earlier document had, wherever they now stand. It keeps digests, and no bytes.
+// Recognizes runs of items seen in an earlier document, at any position. It stores only digests.
 
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { hashString, mix } from '../../../core/common/hash-string.ts';
 import { Digest, MAX_DIGESTED_BYTES } from './digest.ts';
 import type { Item } from './json-scan.ts';
 
-/** Items with nothing but commas and white space between them. */
+/** Items with nothing but commas and whitespace between them. */
 export type Run = { readonly bytes: number; readonly items: readonly Item[] };
 
-/** Where a run stands. `depth` is the number of containers around it. */
+/** The position of a run. `depth` is the number of containers around it. */
 export type RunStart = { readonly bytes: Buffer; readonly start: number; readonly depth: number };
 
 type Kept = {
@@ -20,22 +20,25 @@ type Kept = {
 };
 
 export const MAX_RUN_BYTES = MAX_DIGESTED_BYTES;
-/** Shorter runs are read as fast as they are recognized. */
+/** Shorter runs are as fast to scan as to look up. */
 const MIN_RUN_BYTES = 4 * 1_024;
-/** An item weighs 1, and takes about 300 bytes with all that readers remember of it. */
+/** Cache capacity. An item has weight 1, and uses about 300 bytes including the data that readers cache for it. */
 const MAX_WEIGHT = 40_000;
 const BYTES_PER_WEIGHT = 300;
 const RUN_WEIGHT = 4;
 const SAMPLE_BYTES = 8;
-/** Runs with one key displace each other. So keys also take both ends of the first `minBytes`: an id, or a line. */
+/**
+ * Runs with the same key evict each other, so keys also sample both ends of the first `minBytes`: enough to cover an id
+ * or a line.
+ */
 const EDGE_BYTES = 128;
-/** After so many wrong candidates, the rest of a document is read in full. */
+/** After this many false matches, the rest of a document is read in full. */
 const MAX_MISTAKES = 16;
 
 /**
- * The runs that were used last, of all callers.
+ * An LRU cache of runs, shared by all callers.
  *
- * Sampled bytes only find a candidate. It counts if its scope, its depth and the digest of all its bytes are equal.
+ * Sampled bytes only select a candidate. It matches if its scope, depth and full digest are equal.
  */
 export class KnownRuns {
   readonly minBytes: number;
@@ -46,7 +49,7 @@ export class KnownRuns {
     this.#kept = new BoundedMap(maxWeight, ({ weight }) => weight);
   }
 
-  /** The view for one document. Its searches neither find nor drop what was kept under another scope. */
+  /** Returns the finder for one document. Its lookups neither match nor remove runs cached under another scope. */
   within(scope: string): RunFinder {
     const seed = hashString(scope) | 0;
     const runWeight = RUN_WEIGHT + Math.floor(scope.length / BYTES_PER_WEIGHT);
@@ -108,6 +111,6 @@ export interface RunFinder {
   readonly minBytes: number;
   /** The longest known run that starts here. */
   find(place: RunStart): Run | undefined;
-  /** Ignores a run that is too short or too long. */
+  /** Caches a run, unless it is too short or too long. */
   keep(place: RunStart, run: Run): void;
 }

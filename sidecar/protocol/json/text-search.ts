@@ -1,12 +1,12 @@
-// Searches a parsed document for a text, except in the runs that are known not to have it.
+// Searches a parsed document for a string, skipping runs that are known not to contain it.
 
 import { runsOf } from './json-outline.ts';
 import type { Run } from './known-runs.ts';
 
-/** For each text, whether a run has it. */
+/** Caches, for each search string, whether a run contains it. */
 const searched = new Map<string, WeakMap<Run, boolean>>();
 
-/** `text` is a constant of the program, in ASCII. */
+/** Whether the body contains `text`, which must be an ASCII constant. */
 export function hasText(body: Buffer, text: string): boolean {
   const isInRun = searched.getOrInsertComputed(text, () => new WeakMap<Run, boolean>());
   let from = 0;

@@ -1,6 +1,7 @@
-// Measures how long a recording is. Only formats in which the data itself shows that: a header may claim anything.
+// Measures audio duration. It supports only formats whose duration can be derived from the data, because headers cannot
+// be trusted.
 
-/** The milliseconds of an uncompressed WAV or an MP3 file. Undefined for any other file. */
+/** The duration in milliseconds of an uncompressed WAV or an MP3 file. Undefined for any other file. */
 export function audioMsOf(file: Buffer): number | undefined {
   return file.toString('latin1', 0, 4) === 'RIFF' ? wavMs(file) : mp3Ms(file);
 }
@@ -10,7 +11,7 @@ const UNCOMPRESSED: ReadonlySet<number> = new Set([1, 3, 6, 7]);
 const EXTENSIBLE = 0xfffe;
 const MAX_CHUNKS = 64;
 
-/** All bytes after the head of the data count, because writers of streams leave its size open. */
+/** Counts all bytes after the data chunk header, because streaming encoders leave its size unset. */
 function wavMs(file: Buffer): number | undefined {
   let bytesPerS: number | undefined;
   let at = 12;
@@ -24,7 +25,7 @@ function wavMs(file: Buffer): number | undefined {
   return undefined;
 }
 
-/** 0 if the samples are compressed. */
+/** Returns the byte rate, or 0 if the samples are compressed. */
 function bytesPerSecond(format: Buffer): number {
   if (format.length < 16) return 0;
   const tag = format.readUInt16LE(0);
@@ -37,16 +38,16 @@ function bytesPerSecond(format: Buffer): number {
   return UNCOMPRESSED.has(coding) ? (channels * samplesPerS * bits) / 8 : 0;
 }
 
-/** By the index in a frame's header (ISO/IEC 11172-3 and 13818-3, layer III). */
+/** Bit rates, by the index in a frame's header (ISO/IEC 11172-3 and 13818-3, layer III). */
 const MPEG_1_KBITS = [0, 32, 40, 48, 56, 64, 80, 96, 112, 128, 160, 192, 224, 256, 320];
 const MPEG_2_KBITS = [0, 8, 16, 24, 32, 40, 48, 56, 64, 80, 96, 112, 128, 144, 160];
 const MPEG_1_HZ = [44_100, 48_000, 32_000];
-/** What divides that rate, by the version bits: 2.5, none, 2, 1. */
+/** Sample rate divisors, indexed by the version bits: MPEG 2.5, reserved, 2, 1. */
 const HZ_DIVISORS = [4, 0, 2, 1];
 /** The bytes that may follow the last frame: an ID3v1 tag. */
 const TAG_BYTES = 128;
 
-/** Adds up the frames, which must follow each other up to the end of the file. */
+/** Sums the frame durations. Frames must be contiguous up to the end of the file. */
 function mp3Ms(file: Buffer): number | undefined {
   let ms = 0;
   let at = id3Bytes(file);

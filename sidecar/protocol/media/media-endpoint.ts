@@ -1,4 +1,4 @@
-// Makes an `Endpoint` of a function that reads the cost of a call from the fields of its request.
+// Builds an `Endpoint` from a function that reads the cost of a call from the fields of its request.
 
 import { UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import type { Quote } from '../../../core/prices/quote.ts';
@@ -11,7 +11,7 @@ import { createFieldReader, type FieldNames, type MediaFields } from './media-fi
 
 const MAX_MODEL_LENGTH = 256;
 
-/** What the fields of a request say. */
+/** The information parsed from a request's fields. */
 export type MediaRequest = {
   readonly model: string;
   readonly otherModels?: CallFacts['otherModels'];
@@ -22,7 +22,7 @@ export type MediaRequest = {
 
 export type MediaApi<Name extends string> = FieldNames<Name> &
   Pick<Endpoint, 'createUsageReader'> & {
-    /** Undefined if a field that sets the price has no valid value. */
+    /** Parses the fields. Returns undefined if one that affects the price is invalid. */
     read(fields: MediaFields<Name>): MediaRequest | undefined;
   };
 
@@ -33,7 +33,10 @@ const UNREADABLE: MediaRequest = {
   },
 };
 
-/** No body is invalid: one that cannot be read is a call of unknown cost, which the provider may still accept. */
+/**
+ * Creates the endpoint. It never rejects a body: an unparsable one becomes a call of unknown cost, since the provider
+ * may still accept it.
+ */
 export function mediaEndpoint<Name extends string>(api: MediaApi<Name>): Endpoint {
   const readFields = createFieldReader(api);
   function* parseContent(body: Buffer, contentType: string): Steps<ParsedRequest> {
@@ -62,7 +65,7 @@ export function mediaEndpoint<Name extends string>(api: MediaApi<Name>): Endpoin
 
 const EMPTY = Buffer.alloc(0);
 
-/** The reader of an answer that reports no usage, such as audio. */
+/** The reader of a response that reports no usage, such as audio. */
 export const NO_REPORT: UsageReader = {
   outputBytes: 0,
   push: (chunk) => chunk,

@@ -16,9 +16,9 @@ const MAX_TEXT_BYTES = 65_536;
 export type MediaField = {
   /** A string, number or boolean as text. Undefined for anything else, or if it is very long. */
   readonly text: string | undefined;
-  /** The value as it was sent; of a list in a form, the last. */
+  /** The raw value. For a repeated form field, the last value. */
   readonly bytes: Buffer;
-  /** The items of a list; otherwise 1. */
+  /** The number of items for a list; otherwise 1. */
   readonly items: number;
 };
 
@@ -28,7 +28,7 @@ export type MediaFields<Name extends string> = ReadonlyMap<Name, MediaField>;
 /** Which fields are read. */
 export type FieldNames<Name extends string> = {
   readonly names: readonly Name[];
-  /** Those that a form may repeat, with or without `[]`. */
+  /** Fields that a form may repeat, with or without `[]`. */
   readonly lists?: readonly Name[];
   /** A JSON object whose members count as fields of the body. */
   readonly inner?: string;
@@ -36,7 +36,7 @@ export type FieldNames<Name extends string> = {
 
 type FormPart = { readonly name: string; readonly value: Buffer };
 
-/** No API that takes a form has nearly as many fields, or headers nearly as long. */
+/** Limits on the number of form parts and their header size, far above what any API uses. */
 const MAX_PARTS = 1_024;
 const MAX_HEAD_BYTES = 4_096;
 
@@ -47,7 +47,10 @@ const DISPOSITION =
 /** The other headers that do not change what a part means. */
 const HARMLESS = /^content-(?:type:|length:|transfer-encoding: *(?:binary|8bit|7bit)$)/i;
 
-/** Returns a reader of such bodies. It returns undefined for a body that is malformed or names a field twice. */
+/**
+ * Returns a parser for JSON and form bodies. It returns undefined for a body that is malformed or has a duplicate
+ * field.
+ */
 export function createFieldReader<Name extends string>({
   names,
   lists = [],
@@ -112,17 +115,19 @@ function* countItems(scan: JsonScan): Steps<number> {
   return items;
 }
 
-/** More than any provider takes, and small enough that products of such counts stay exact. */
+/** More than any provider accepts, and small enough that products of such counts stay exact. */
 const MAX_COUNT = 10_000;
 
-/** A field as a whole number from 0 on, rounded up; `absent` without the field. NaN if it is anything else. */
+/**
+ * Parses a field as a non-negative integer, rounding up. Returns `absent` if it is missing, and NaN if it is invalid.
+ */
 export function countOf(field: MediaField | undefined, absent: number): number {
   if (field === undefined) return absent;
   const count = /^\d+(?:\.\d+)?$/.test(field.text ?? '') ? Math.ceil(Number(field.text)) : Number.NaN;
   return count <= MAX_COUNT ? count : Number.NaN;
 }
 
-/** A field as text; `absent` without the field, and '' if it is not text. */
+/** Returns a field's text, `absent` if it is missing, or '' if it is not text. */
 export function wordOf(field: MediaField | undefined, absent: string): string {
   return field === undefined ? absent : (field.text ?? '');
 }
@@ -130,7 +135,7 @@ export function wordOf(field: MediaField | undefined, absent: string): string {
 // Splits a multipart/form-data body (RFC 7578) into its parts, without copying. It accepts only forms that every server
 // reads in the same way, because their fields set the price.
 
-/** The parts in their order. Undefined if the body is not such a form. */
+/** Returns the parts in order, or undefined if the body is not an unambiguous form. */
 export function* readForm(body: Buffer, contentType: string): Steps<FormPart[] | undefined> {
   const [, quoted, boundary = quoted] = FORM_TYPE.exec(contentType) ?? [];
   if (boundary === undefined) return undefined;
@@ -150,7 +155,7 @@ export function* readForm(body: Buffer, contentType: string): Steps<FormPart[] |
   return /^--(?:\r\n)?$/.test(body.toString('latin1', start, start + 5)) ? parts : undefined;
 }
 
-/** `bytes` is all between two delimiters: a line break, headers, an empty line, the value and a line break. */
+/** `bytes` is everything between two delimiters: a line break, headers, an empty line, the value and a line break. */
 function toPart(bytes: Buffer): FormPart | undefined {
   const headEnd = bytes.subarray(0, MAX_HEAD_BYTES).indexOf('\r\n\r\n');
   const valueEnd = bytes.length - 2;

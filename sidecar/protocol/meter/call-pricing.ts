@@ -1,4 +1,4 @@
-// Prices what one model call used, at the prices of the moment at which it began.
+// Prices a model call's usage at the prices in effect when it started.
 
 import { countedTokens } from '../../../core/call/counted-tokens.ts';
 import type { ModelUsage } from '../../../core/call/other-models.ts';
@@ -11,7 +11,7 @@ import { modelsBeside, TOOL_IMAGE_MODEL } from '../read-request/other-models.ts'
 import type { MeteredUse, MeterRequestFacts } from './meter.ts';
 import type { PriceSource } from './prices.ts';
 
-/** A background call is priced long after its exchange has ended, so this keeps nothing of the request but names. */
+/** A background call is priced long after its exchange has ended, so this retains only names from the request. */
 export class CallPricing {
   readonly #prices: PriceSource;
   readonly #model: string;
@@ -31,7 +31,7 @@ export class CallPricing {
     this.#imageModel = call.imageModel ?? TOOL_IMAGE_MODEL;
     this.#seller = seller;
     this.#isRegional = isRegional;
-    // A family's price says little about an image or a second, and no answer will correct it.
+    // A model family's price is a poor guess for per-image or per-second billing, and no response will correct it.
     this.#unpriced = call.quote && 'deny';
     this.#wallMs = prices.wallMs();
   }
@@ -53,7 +53,9 @@ export class CallPricing {
     return this.#models === undefined ? whole : { ...whole, byModel: this.#byModel(whole) };
   }
 
-  /** The model that generated the response gets whatever no other model has used, such as the fees for searches. */
+  /**
+   * Splits usage by model. Anything unattributed, such as search fees, goes to the model that generated the response.
+   */
   #byModel({ usage, spendMicros }: MeteredUse): ModelUsage[] {
     const { model: served, parts = [], imageTool, tier, isRegional } = usage;
     const beside = parts
@@ -89,7 +91,7 @@ export class CallPricing {
     return this.#prices.of(this.#imageModel, { wallMs: this.#wallMs });
   }
 
-  /** A cost that the answer reports counts only at a seller that bills by it. */
+  /** A cost reported in the response is used only if the provider bills by it. */
   #priced(usage: Usage): MeteredUse {
     let isPriceGuessed = false;
     const noted = (price: Price | undefined, tier?: string): Price | undefined => {

@@ -17,10 +17,10 @@ type GuessedCall = {
   readonly estimate: TokenEstimate;
   readonly price: Price | undefined;
   readonly service: ServiceClass;
-  /** Its response shows the output while it is generated. */
+  /** Whether the response streams the output as it is generated. */
   readonly showsOutput: boolean;
   readonly choices: number;
-  /** How long it ran before its first output. */
+  /** The time until the first output. */
   readonly silentMs: number;
 };
 
@@ -32,7 +32,7 @@ type Observed = {
   readonly cutOff: CutOff | undefined;
 };
 
-/** A shorter silence before the first output is the provider's latency, not thinking. */
+/** A shorter delay before the first output is the provider's latency, not thinking. */
 const MIN_THINKING_MS = 5_000;
 
 /** The assumed upper bound of a model's speed: 1,000 tokens a second. */
@@ -72,20 +72,26 @@ function guessBilledOutput(
   return mayContinue ? estimator.heldOutput(input, written) : written;
 }
 
-/** Four times what a token of prose has. */
+/** Four times the typical size of a prose token. */
 const MAX_BYTES_PER_TOKEN = 16;
 
-/** The bound of an estimate. There is none if the answer is too long for its cap, because its server ignores that. */
+/**
+ * The upper bound for an output estimate. There is none if the response is too long for its cap, which means that the
+ * server ignores the cap.
+ */
 export function obeyedCap(cap: number | undefined, outputBytes: number): number {
   return cap !== undefined && outputBytes <= cap * MAX_BYTES_PER_TOKEN ? cap : Number.POSITIVE_INFINITY;
 }
 
-/** The output of a response that may not show all of it. One that lacks the reports of some choices does show it. */
+/**
+ * Estimates the output of a response that may hide part of it. A response that only lacks usage reports for some
+ * choices does contain all its output.
+ */
 function guessPlainOutput(outputBytes: number, expected: number, cut: Usage | undefined): number {
   return cut?.summedChoices === 'some' ? outputBytes : Math.max(seenOutputTokens(outputBytes), expected);
 }
 
-/** The input of a call with the partial report `cut`, or with none. */
+/** Estimates a call's input, using the partial report `cut` if there is one. */
 function guessInput(
   { typical }: TokenEstimate,
   cut: Usage | undefined,

@@ -6,21 +6,21 @@ import type { ModelUsage } from '../../../core/call/other-models.ts';
 import type { Usage } from '../../../core/call/usage.ts';
 import type { CallFacts, RequestFacts, Seller } from '../protocol.ts';
 
-/** What a model call used in the end. */
+/** The final usage of a model call. */
 export type MeteredUse = {
   readonly usage: Usage;
   /** Tokens as limits count them. */
   readonly tokens: CountedTokens;
-  /** Undefined if the model has no price. */
+  /** The cost in micro-dollars; undefined if the model has no price. */
   readonly spendMicros: number | undefined;
-  /** The model or its service tier has no price of its own, so `spendMicros` is a guess. */
+  /** Whether the model or its service tier has no price of its own, so `spendMicros` is a guess. */
   readonly isPriceGuessed?: boolean;
-  /** Set if the call can run other models than the requested one: what each model that ran has used. */
+  /** Usage per model that ran. Set if the call can run models other than the requested one. */
   readonly byModel?: readonly ModelUsage[] | undefined;
 };
 
 /**
- * The progress of a running model call. `used` is its certain usage; `held` is its reservation under learned limits.
+ * The progress of a running model call. `used` is its confirmed usage; `held` is its reservation under learned limits.
  */
 export type MeteredProgress = {
   readonly used: Pick<MeteredUse, 'tokens' | 'spendMicros'>;
@@ -32,33 +32,33 @@ export type EstimateError = {
   /** The main kind of input; `unseen` if the body refers to input that it does not contain. */
   readonly text: 'prose' | 'code' | 'non_ascii' | 'unseen';
   readonly input: number;
-  /** Undefined if the provider reported no output. */
+  /** The output error; undefined if the provider reported no output. */
   readonly output: number | undefined;
 };
 
 /** The circumstances of a call whose response ended early. */
 export type CutOff = {
-  /** Its provider is not known to stop generating when the connection closes. */
+  /** Whether the provider may keep generating after the connection closes. */
   readonly mayContinue: boolean;
-  /** A strict limit applies, so the charge must not be lower than the bill. */
+  /** Whether a strict limit applies, so the charge must not be lower than the bill. */
   readonly isStrict: boolean;
   readonly ranMs: number;
 };
 
-/** The cost of one model call, before and after. */
+/** The estimated and actual cost of one model call. */
 export interface MeteredModelCall {
   readonly cost: CallCost;
   readonly metering: Metering;
-  /** The dollars of `cost` are a guess. */
+  /** Whether the dollar amount in `cost` is based on a guessed price. */
   readonly isPriceGuessed?: boolean | undefined;
   /** Its output cap, which may be lowered. Undefined if its request cannot be changed. */
   readonly output?: OutputCap | undefined;
-  /** No cap bounds what it costs, so strict limits must deny it. */
+  /** Whether the cost cannot be capped, so that strict limits must deny the call. */
   readonly isUnbounded?: boolean | undefined;
   /** See `DecideRequest`. */
   readonly why?: string | undefined;
   readonly isWithoutTokens?: boolean;
-  /** The request fixes the cost, so `guessed` is no estimate once the provider has accepted the call. */
+  /** Whether the request determines the cost, so that `guessed` is exact once the provider has accepted the call. */
   readonly isExact?: boolean;
   /**
    * Meters the provider's report and trains the estimator. `error` is undefined if the estimator cannot learn from the
@@ -72,17 +72,17 @@ export interface MeteredModelCall {
   progress(outputBytes: number, ranMs: number, mostOutput?: number): MeteredProgress;
   /**
    * Estimates the usage of a call without a complete report; `cut` is the partial report, if any.
-   * - Input: as in `cut`, or else the whole estimate (p99), so that a caller gains nothing by leaving early.
-   * - Output: the larger of that in `cut` and that seen. For a non-streaming or background response it is at least the
-   *   expected output, because such a response may not show everything that was generated. If such a response
-   *   reports only some of its choices, each byte counts as a token. Only a report can exceed `mostOutput`.
+   * - Input: as in `cut`, or else the whole estimate (p99), so that a caller gains nothing by disconnecting early.
+   * - Output: the larger of the output in `cut` and the output seen. For a non-streaming or background response it is
+   *   at least the expected output, because such a response may not show everything that was generated. If such a
+   *   response reports only some of its choices, each byte counts as a token. Only a report can exceed `mostOutput`.
    *
    * With `cutOff`, the output also includes what the provider may bill without having sent it:
    *
    * | | the provider stops | it may continue |
    * |---|---|---|
    * | learned limits | the thinking before the first output | the reservation of a call that has got this far |
-   * | strict limits | the most that a model writes in `ranMs` | the whole output cap |
+   * | strict limits | the most that a model can generate in `ranMs` | the whole output cap |
    *
    * Under strict limits, unreported input counts as it was reserved.
    */
@@ -92,12 +92,19 @@ export interface MeteredModelCall {
 /** The facts of a request that determine how much output its response shows, and what it costs. */
 export type MeterRequestFacts = Pick<RequestFacts, 'stream' | 'background' | 'output'> & {
   readonly body: { readonly length: number } | undefined;
-  /** It goes to an endpoint that keeps calls in one region, for a surcharge. */
+  /** Whether the request goes to a regional endpoint, which has a surcharge. */
   readonly isRegional: boolean;
   readonly seller?: Seller | undefined;
 };
 
-/** Prices and estimates calls. */
+/**
+ * Prices and estimates calls.
+ *
+ * @example
+ * const metered = meter.open(call, request, 'review');
+ * // Reserve `metered.cost` and forward the call, then settle it with:
+ * const charge = usage === undefined ? metered.guessed(outputBytes) : metered.reported(usage).use;
+ */
 export interface Meter {
   /** Starts to meter a call. `request` is the HTTP request that carries it. */
   open(call: CallFacts, request: MeterRequestFacts, agent: string): MeteredModelCall;

@@ -27,7 +27,7 @@ const NO_USE: MeteredUse = { usage: NO_TOKENS, tokens: countedTokens(NO_TOKENS),
 
 type Terms = Omit<MeteredModelCall, 'reported' | 'progress' | 'guessed'>;
 
-/** A meter that learns in `estimator` and charges each call at the `prices` of the moment at which it began. */
+/** Creates a meter that trains `estimator`, and charges each call at the `prices` in effect when it started. */
 export function createModelMeter(
   estimator: Estimator,
   prices: PriceSource,
@@ -64,7 +64,7 @@ export function createModelMeter(
   };
 }
 
-/** The pricing of one call: the expected price, and that of its usage. */
+/** The pricing of one call: the expected price, and the price of its actual usage. */
 type CallPrice = {
   readonly price: Price | undefined;
   readonly service: ServiceClass;
@@ -72,7 +72,7 @@ type CallPrice = {
 };
 
 type CallShape = Pick<MeteredModelCall, 'isUnbounded' | 'why'> & {
-  /** All output is visible as it is generated. */
+  /** Whether all output is visible as it is generated. */
   readonly showsOutput: boolean;
   readonly choices: number;
   readonly output: OutputField | undefined;
@@ -101,7 +101,7 @@ function openCall(
     metering: price === undefined ? 'without-price' : 'complete',
     isPriceGuessed: price && isGuess(price, service.tier),
     reported: (usage, isCut) => {
-      // A sum has the prompt once for each choice, which would teach a wrong size.
+      // Summed usage counts the prompt once per choice, which would skew the estimator.
       const ratio = usage.summedChoices ? undefined : estimator.learn(input, usage, isCut);
       if (ratio !== undefined) estimator.learnSpeed(input, usage.outputTokens, ranForMs);
       return {
@@ -195,15 +195,15 @@ function mostOf({ proseBytes, codeBytes, nonAsciiBytes, references }: InputFeatu
 }
 
 /**
- * Every limit reserves the most that the call can cost, because such calls are few and dear. A call that ends without a
- * report is charged that too: the provider finishes an image even if its client has left.
+ * Every limit reserves the call's maximum cost, because such calls are rare and expensive. A call that ends without a
+ * report is charged that too: the provider finishes an image even if its client has disconnected.
  */
 function openQuotedCall(quote: Quote, price: Price | undefined, pricing: CallPricing): MeteredModelCall {
   const purchase = purchaseOf(quote, price);
   const most = purchase === undefined ? { ...NO_USE, spendMicros: undefined } : pricing.toUse(purchase.most);
   const toReported = (usage: Usage): MeteredUse => {
     const sold = purchase?.most.sold && (usage.sold ?? purchase.most.sold);
-    // A report in units that the model is not sold by says nothing about its cost.
+    // A report in units other than the model's billing unit does not determine the cost.
     const isInOtherUnits = sold === undefined && usage.sold !== undefined && wholeInputTokens(usage) === 0;
     return isInOtherUnits ? most : pricing.toUse({ ...usage, sold });
   };

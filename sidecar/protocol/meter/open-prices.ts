@@ -14,7 +14,7 @@ import { readPriceTable } from './price-file.ts';
 import { Prices, UNPRICED_MODELS, type UnpricedModels } from './prices.ts';
 import { readSavedPrices, savePrices, watchSavedPrices } from './saved-prices.ts';
 
-/** What a control plane has sent. */
+/** Prices received from the control plane. */
 type ClusterPrices = {
   readonly table?: PriceTable | undefined;
   readonly unpricedModels?: UnpricedModels;
@@ -31,18 +31,21 @@ export type PriceContext = { readonly clock: Clock; readonly lifecycle: Lifecycl
 
 export type PriceParts = {
   readonly log: Log;
-  /** The user's state folder, and the same again if this process may add to it. */
+  /** The user's state folder for reading and, if this process may write to it, for writing. */
   readonly stopFolder?: string | undefined;
   readonly recordFolder?: string | undefined;
 };
 
 type OpenPrices = {
   readonly prices: Prices;
-  /** Adds to what was sent before. This process's own table wins over the sent one, and a sent list over its own. */
+  /**
+   * Merges prices from the control plane with earlier ones. The local price table overrides the received table, and a
+   * received price list overrides the local list.
+   */
   takeSent(sent: ClusterPrices): void;
 };
 
-/** Throws a Problem (INVALID) if the file of `--prices` is not a price table. */
+/** Throws a Problem (INVALID) if the `--prices` file is not a valid price table. */
 export async function openPrices(
   settings: OwnSettings,
   { log, stopFolder, recordFolder }: PriceParts,
@@ -92,11 +95,11 @@ export async function openPrices(
 class LocalPrices implements PriceKeeper {
   update: PriceUpdate | undefined;
   readonly #folders: readonly string[];
-  /** Undefined if nothing may be saved. */
+  /** The folder to save prices in; undefined if saving is not allowed. */
   readonly #writable: string | undefined;
   readonly #log: Log;
   readonly #fetched: () => void;
-  /** What this process fetched and could not save. */
+  /** Prices that this process fetched but could not save. */
   #unsaved: PriceUpdate | undefined;
 
   constructor(folders: readonly string[], writable: string | undefined, log: Log, fetched: () => void) {
@@ -113,7 +116,7 @@ class LocalPrices implements PriceKeeper {
         file,
         error,
       });
-      // A damaged file changes nothing. Only one that is removed brings the built-in prices back.
+      // A corrupt file is ignored. Only deleting the file restores the built-in prices.
       last = this.update;
     });
     [this.update] = [saved, last, this.#unsaved]

@@ -10,37 +10,37 @@ import type { Log } from '../../../lib/runtime/log.ts';
 import type { Seller } from '../protocol.ts';
 
 /**
- * How a model that is in no table is priced, the most cautious way last. `newest`: as the newest of its family.
- * `family`: as the most expensive of it. `deny`: it has no price, and limits in dollars deny it.
+ * How to price an unlisted model, from least to most conservative. `newest`: like the newest model in its family.
+ * `family`: like the most expensive one. `deny`: it has no price, and dollar limits deny it.
  */
 export const UNPRICED_MODELS = ['newest', 'family', 'deny'] as const;
 export type UnpricedModels = (typeof UNPRICED_MODELS)[number];
 
-/** The versions of a family that a guess is made from. */
+/** Which versions in a model family are used to guess a price. */
 export function versionsFor(unpriced: UnpricedModels): Versions {
   return unpriced === 'newest' ? 'newest' : 'all';
 }
 
 export type PriceRules = { readonly book: PriceBook; readonly unpriced: UnpricedModels };
 
-/** What is known of a call besides the model that it asks for. */
+/** The pricing inputs of a call, other than the requested model. */
 export type PricedCall = {
-  /** The model that the answer names. */
+  /** The model reported in the response. */
   readonly served?: string | undefined;
   readonly seller?: Seller | undefined;
-  /** The service tier. It is only logged, if it has no price. */
+  /** The service tier, used only to log a warning if it has no price. */
   readonly tier?: string | undefined;
   /** Set if no price may be guessed. */
   readonly unpriced?: 'deny' | undefined;
-  /** When the call began, by the wall clock. By default now. */
+  /** The call's wall-clock start time. Defaults to now. */
   readonly wallMs?: number;
 };
 
-/** The most names for which something is remembered or logged. Callers choose the names. */
+/** Maximum number of model names cached or logged. Callers choose the names, so this must be bounded. */
 const MAX_REMEMBERED = 1_000;
 const MAX_LOGGED = 100;
 
-/** Until an answer has named its model or its cost, an unknown model costs as much as this expensive one. */
+/** An unknown model is priced like this expensive one until a response reports its model or cost. */
 const FOR_UNKNOWN = 'gpt-4';
 
 /** Azure's name for text-embedding-ada-002. */
@@ -52,23 +52,23 @@ const ON_OWN_MACHINES: Price = {
   unitMicros: { character: ANY_FREE, audioMs: ANY_FREE, image: ANY_FREE },
 };
 
-/** What the book has for one name at one seller. */
+/** The price book entry for one model name at one seller. */
 type Entry = {
   readonly own: DatedPrice | undefined;
   readonly listed: DatedPrice | undefined;
   readonly isOnBedrock: boolean;
-  /** Searched only when it is needed; null if there is none. */
+  /** The guessed price, computed lazily; null if there is none. */
   guess?: DatedPrice | null;
 };
 
-/** What a meter needs of `Prices`. */
+/** The subset of `Prices` that a meter needs. */
 export type PriceSource = Pick<Prices, 'of' | 'wallMs'>;
 
 export class Prices {
   #rules: PriceRules;
   readonly #clock: Clock;
   readonly #log: Log;
-  /** By the name of the seller, or '', and then by model. */
+  /** Keyed by seller name (or ''), then by model. */
   readonly #entries = new Map<string, Map<string, Entry>>();
   /** By upstream, the model that last served each deployment. */
   readonly #deployments = new WeakMap<Seller, Map<string, string>>();
@@ -80,7 +80,7 @@ export class Prices {
     this.#log = log;
   }
 
-  /** Replaces the prices, also for the calls that are open. */
+  /** Replaces the prices, including for open calls. */
   use(rules: PriceRules): void {
     this.#rules = rules;
     this.#entries.clear();
@@ -100,7 +100,7 @@ export class Prices {
     const served = this.#servedModel(model, call);
     const asked = this.#entryOf(model, seller);
     const answered = served === model ? asked : this.#entryOf(served, seller);
-    // Bedrock's answers may name a model as its maker does.
+    // Bedrock responses may use the vendor's own model name.
     const [first, second] =
       asked.isOnBedrock && !answered.isOnBedrock ? [asked, answered] : [answered, asked];
     const isFree = seller?.billing === 'time' && seller.paidModels?.test(model) !== true;
@@ -115,7 +115,7 @@ export class Prices {
     return price;
   }
 
-  /** Learns the model of a deployment from an answer, and returns the last one that is known. */
+  /** Learns the model of a deployment from a response, and returns the last one that is known. */
   #servedModel(model: string, { served = model, seller }: PricedCall): string {
     if (seller?.billing !== 'deployment') return served;
     const known = this.#deployments.getOrInsertComputed(seller, () => new Map<string, string>());

@@ -8,7 +8,7 @@ import { isMissing, replaceFile } from '../../../lib/state-file/replace-file.ts'
 
 const POLL_MS = 1_000;
 
-/** The file of this folder. */
+/** The path of the saved prices file in this folder. */
 export function savedPricesFile(folder: string): string {
   return join(folder, 'price-list.txt');
 }
@@ -33,12 +33,15 @@ export async function readSavedPrices(
   return unlessOutdated(newest);
 }
 
-/** Rejects with the system's error. If two processes save at once, one of them may fail. */
+/** Saves the prices, or rejects with a system error. If two processes save concurrently, one may fail. */
 export function savePrices(folder: string, { text }: PriceUpdate): Promise<void> {
   return replaceFile(savedPricesFile(folder), text);
 }
 
-/** Calls `changed` within a second after a file of these folders has. Returns a function that ends it. */
+/**
+ * Calls `changed` within a second of a change to the price file in any of these folders. Returns a function that stops
+ * watching.
+ */
 export function watchSavedPrices(folders: readonly string[], changed: () => void): () => void {
   const files = folders.map(savedPricesFile);
   for (const file of files) watchFile(file, { interval: POLL_MS, persistent: false }, changed);

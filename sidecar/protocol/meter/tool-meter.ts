@@ -6,14 +6,14 @@ import { ToolTimes } from '../../../core/estimate/tool-times.ts';
 /** The cost of one call of a tool. */
 export type MeteredTool = {
   readonly cost: CallCost;
-  /** Reports a successful run of this length. Later calls of the tool reserve time accordingly. */
+  /** Reports a successful run of this duration. Later calls of the tool reserve time accordingly. */
   ran(ranMs: number): void;
 };
 
 /** Learns how long each tool of each upstream runs. */
 export class ToolMeter {
   readonly #times = new ToolTimes();
-  /** Tools without history share one expectation, and so one cost. */
+  /** Tools without history share one time estimate, and therefore one cost object. */
   readonly #costs = new WeakMap<ToolTime, CallCost>();
 
   open(upstream: string, tool: string): MeteredTool {

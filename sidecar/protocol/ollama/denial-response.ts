@@ -1,4 +1,4 @@
-// Renders a denial in the error format of Ollama's own API, where the error is a text.
+// Renders a denial in the error format of Ollama's own API, where the error is a string.
 
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
@@ -7,7 +7,7 @@ import { toMessage } from '../../../core/denial/message.ts';
 import type { DenialContext, HttpResponse } from '../protocol.ts';
 import { renderDenial } from '../render-denial.ts';
 
-/** The body is one line of JSON of at most 2 KiB, and quotes nothing from the request. */
+/** The body is one line of JSON of at most 2 KiB, and never quotes the request. */
 export function toDenialResponse(denial: Denial, context: DenialContext): HttpResponse {
   return renderDenial(denial, context, {
     status: httpStatusOf(denial),

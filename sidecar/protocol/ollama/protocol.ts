@@ -10,7 +10,7 @@ import { chat, embed, generate } from './native/endpoint.ts';
 
 const NATIVE = '/api/';
 
-/** Ollama echoes no prompt, and always reads 0 as no cap. */
+/** Ollama never echoes the prompt, and always treats 0 as no cap. */
 const completions = changeFacts(openaiChat, (facts) => ({
   ...facts,
   calls: facts.calls.map((call) => ({ ...call, maxOutputTokens: call.maxOutputTokens || undefined })),

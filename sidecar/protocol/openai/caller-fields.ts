@@ -7,7 +7,7 @@ import { readId } from '../read-request/request-fields.ts';
 export const CALLER_FIELDS = ['user', 'safety_identifier', 'prompt_cache_key'] as const;
 export type CallerField = (typeof CALLER_FIELDS)[number];
 
-/** The values of those fields. */
+/** The parsed caller fields. */
 export class CallerFields {
   /** `prompt_cache_key`. */
   session: string | undefined = undefined;

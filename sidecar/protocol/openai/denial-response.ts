@@ -27,13 +27,13 @@ const ERROR_NAMES: Readonly<Record<DenyClass, { readonly type: string; readonly 
   UNAVAILABLE: { type: 'server_error', code: 'unavailable' },
 };
 
-/** Dollars, tool calls and slots are in neither family. */
+/** Dollar, tool call and concurrency limits have no corresponding rate limit headers. */
 const FAMILIES: readonly LimitFamily[] = [
   { name: 'requests', units: ['Requests'] },
   { name: 'tokens', units: ['TotalTokens', 'InputTokens', 'OutputTokens'] },
 ];
 
-/** Renders a denial for OpenAI SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
+/** Renders a denial for OpenAI SDKs. The body is JSON of at most 2 KiB, and never quotes the request. */
 export function toDenialResponse(denial: Denial, context: DenialContext): HttpResponse {
   return renderDenial(denial, context, {
     status: httpStatusOf(denial),
@@ -55,7 +55,7 @@ export function toDenialResponse(denial: Denial, context: DenialContext): HttpRe
 }
 
 /**
- * Events of the responses API need a type and an increasing sequence number, and have the error's fields at the top
+ * Events of the Responses API need a type and an increasing sequence number, and have the error's fields at the top
  * level.
  */
 export function toErrorEvent(body: string, path: string): string {

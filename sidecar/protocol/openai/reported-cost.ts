@@ -6,7 +6,7 @@ import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { readFlag } from '../read-request/request-fields.ts';
 
-/** Include them in the key table of a usage object. */
+/** The cost fields, to include in the key table of a usage object. */
 export const COST_FIELDS = ['cost', 'cost_details', 'is_byok', 'cost_in_usd_ticks'] as const;
 type CostField = (typeof COST_FIELDS)[number];
 
@@ -21,15 +21,15 @@ const OPEN_OBJECT = 0x7b;
 const TOTAL_COST = new JsonKeyTable(['total_cost']);
 const UPSTREAM_COST = new JsonKeyTable(['upstream_inference_cost']);
 
-/** xAI counts in ticks. Dollars are rounded to ticks first, so that the error of a float adds no micro-dollar. */
+/** xAI counts in ticks. Dollars are rounded to ticks first, so that floating-point error cannot add a micro-dollar. */
 const TICKS_PER_USD = 1e10;
 const TICKS_PER_MICRO = 1e4;
 
-/** The values of those fields. */
+/** The parsed cost fields. */
 export class ReportedCost {
   private ticks: number | undefined = undefined;
   private upstreamTicks = 0;
-  /** OpenRouter used the user's own key at the model's provider, who bills separately. */
+  /** Whether OpenRouter used the user's own key at the model's provider, which bills separately. */
   private hasOwnKey = false;
 
   read(scan: JsonScan, field: CostField): void {

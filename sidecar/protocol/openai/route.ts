@@ -12,7 +12,7 @@ const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map([
   ['/chat/completions', chat],
   ['/completions', chat],
   ['/responses', responses],
-  // Summarises a conversation, with the same request and answer format.
+  // Summarises a conversation, with the same request and response format.
   ['/responses/compact', responses],
   ['/embeddings', embeddings],
 ]);
@@ -62,7 +62,7 @@ const MEDIA: ReadonlyMap<string, Route> = new Map<string, Route>([
   ],
 ]);
 
-/** A chat completion at Azure. The deployment chooses the model, whatever the body says. */
+/** A chat completion at Azure. The deployment overrides the model in the body. */
 const DEPLOYMENT = /^(?:\/openai)?\/deployments\/([\w.-]{1,256})\/chat\/completions$/;
 
 /** The id of a response. LiteLLM's are in base64, whose `+` and `=` some clients escape. */
@@ -71,10 +71,10 @@ const ID = String.raw`((?:[\w+=-]|%2[Bb]|%3[Dd])+)`;
 /** Fetches or cancels a response. */
 const RESPONSE = new RegExp(`^(?:GET /responses/${ID}|POST /responses/${ID}/cancel)$`);
 
-/** A GET that opens a session in which models work. */
+/** Paths at which a GET opens a model session. */
 const SESSIONS = /\/(?:realtime|responses)\/?$/;
 
-/** Fetching or cancelling a response is a `report` route, because the answer may report its usage. */
+/** Fetching or cancelling a response is a `report` route, because the response may report its usage. */
 export function route(method: string, path: string): Route | undefined {
   const [, read, cancelled] = RESPONSE.exec(`${method} ${path}`) ?? [];
   const id = read ?? cancelled;

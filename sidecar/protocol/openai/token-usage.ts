@@ -36,11 +36,11 @@ const USAGE_KEYS = new JsonKeyTable([
   'cache_read_input_tokens',
   'prompt_tokens_details',
   'input_tokens_details',
-  // As transcriptions spell it.
+  // The spelling used in transcription responses.
   'input_token_details',
   'completion_tokens_details',
   'output_tokens_details',
-  // The image tool of a response.
+  // Reported by the Responses image tool.
   'cached_tokens_details',
   // Vertex AI names its tier here.
   'extra_properties',
@@ -65,18 +65,18 @@ type Counts = {
   total: number;
   cached: number;
   written: number;
-  /** Those of `written` that are kept for 12 hours. */
+  /** The subset of `written` tokens that is cached for 12 hours. */
   writtenForLong?: number | undefined;
-  /** Those of `cached` that encode images. */
+  /** The subset of `cached` tokens that encodes images. */
   cachedImage?: number | undefined;
   reasoning: number;
   tier?: string | undefined;
   cost?: ReportedCost;
-  /** Undefined while all tokens are text. */
+  /** Token counts by modality; undefined if all tokens are text. */
   media: { [Name in Medium]?: MediaTokens } | undefined;
 };
 
-/** Collects the reports of one answer. The last one wins, except for counts of 0. */
+/** Collects the reports of one response. The last one wins, except for counts of 0. */
 export class LastUsage implements UsageCollector {
   usage: Usage | undefined = undefined;
   private readonly readUsage: ReadUsage;
@@ -105,7 +105,7 @@ export function readTokenUsage(scan: JsonScan): Usage | undefined {
   return counts.cost?.addTo(toUsage(counts)) ?? toUsage(counts);
 }
 
-/** Consumes the details of the input. Returns the tokens of each medium, or undefined if all are text. */
+/** Consumes the details of the input. Returns the tokens per modality, or undefined if all are text. */
 export function readInputMedia(scan: JsonScan): Usage['media'] {
   const counts = createCounts();
   readDetails(scan, counts, false);
@@ -191,7 +191,7 @@ function readAbove(scan: JsonScan, known: number): number {
   return Math.max(known, readTokens(scan) ?? known);
 }
 
-/** The parts never add up to more than the whole input, whatever the details say. */
+/** Clamps the breakdown, so that it never exceeds the total input. */
 function toUsage(counts: Counts): Usage {
   const input = Math.max(0, counts.input);
   const cacheReadTokens = Math.min(counts.cached, input);

@@ -1,4 +1,4 @@
-// Reads a plain JSON answer while it arrives: its usage, the size of its text, and how it ended.
+// Reads a non-streaming JSON response as it arrives: its usage, the size of its text, and how it ended.
 
 import type { Usage } from '../../../core/call/usage.ts';
 import { NO_KEY } from '../json/json-keys.ts';
@@ -38,7 +38,7 @@ const WORDS: ReadonlySet<string> = new Set<Word>(['id', 'status', 'type', 'model
 /** The statuses of a job that has ended. */
 const OVER = new Set(['completed', 'incomplete', 'failed', 'cancelled']);
 
-/** The state of a job from an answer's id and status; undefined without an id. */
+/** The state of a job from a response's id and status; undefined without an id. */
 export function toJobState(id: string | undefined, status: string | undefined): JobState | undefined {
   return id === undefined ? undefined : { id, isOver: status !== undefined && OVER.has(status) };
 }
@@ -71,10 +71,10 @@ export class AnswerReader implements UsageReader {
   /** The name of the member that has this role. */
   private key = '';
   private isText = false;
-  /** The position is before a key, in an object that matters. */
+  /** Whether a key is expected next, in a tracked object. */
   private expectsKey = false;
   private isInString = false;
-  /** The last chunk ended between a backslash and what it escapes. */
+  /** Whether the last chunk ended in the middle of an escape sequence. */
   private isInEscape = false;
   private stringBytes = 0;
   /** The key, usage object or word that is being buffered. */
@@ -132,8 +132,8 @@ export class AnswerReader implements UsageReader {
   }
 
   /**
-   * The fast path: most answers arrive in one chunk, and one scan costs half as much. False if the chunk is not a whole
-   * document.
+   * The fast path: most responses arrive in one chunk, and one scan costs half as much. False if the chunk is not a
+   * whole document.
    */
   private readWhole(chunk: Buffer): boolean {
     const { shape, report } = this;

@@ -1,4 +1,4 @@
-// Describes where an answer or event has the few fields that the sidecar needs, and reads them.
+// Describes where a response or event has the few fields that the sidecar needs, and reads them.
 
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan, JsonVisitor } from '../json/json-scan.ts';
@@ -11,12 +11,12 @@ const OPEN_OBJECT = 0x7b;
 
 /** A longer usage object or detail is not read. */
 export const MAX_USAGE_BYTES = 65_536;
-/** Longer words are not kept. */
+/** Maximum length of a retained `Word`. */
 export const MAX_WORD_BYTES = 256;
 /** Gateways encode their routing in the id of a response. A background response is settled by its id. */
 const MAX_ID_BYTES = 2_048;
 
-/** The longest value of this part that is kept. */
+/** The maximum retained length for a value of this part. */
 export function maxBytesOf(part: Part): number {
   return part === 'id' ? MAX_ID_BYTES : MAX_WORD_BYTES;
 }
@@ -55,13 +55,13 @@ export type Word = 'id' | 'status' | 'type' | 'model' | 'tier' | 'finish';
 /** The members of an object that matter. All others are skipped. */
 export type AnswerShape = {
   readonly keys: JsonKeyTable;
-  /** In the order of the keys. */
+  /** The role of each key, in the same order. */
   readonly parts: readonly Part[];
-  /** The members that are not listed count as the model's text. */
+  /** Whether unlisted members count as generated text. */
   readonly isText: boolean;
-  /** A simpler shape that finds the usage in nearly all answers. It is tried first, because it is cheaper. */
+  /** A simpler shape that finds the usage in nearly all responses. It is tried first, because it is cheaper. */
   readonly usual?: AnswerShape;
-  /** The answer may be a JSON list of such objects, which is a stream without server-sent events. */
+  /** Whether the response may be a JSON list of such objects, which is a stream without server-sent events. */
   readonly mayBeList?: boolean;
 };
 
@@ -77,10 +77,10 @@ export function shapeOf(
   };
 }
 
-/** The words that a document has. */
+/** The short string fields found in a document. */
 export type Words = { readonly [Each in Word]: string | undefined };
 
-/** Creates empty words, which are then set in place. A copy for each word would take microseconds on every answer. */
+/** Creates an empty `Words` to be filled in place. Copying it for each field would cost microseconds per response. */
 export function createWords(): { -readonly [Each in Word]: Words[Each] } {
   return {
     id: undefined,
@@ -96,7 +96,7 @@ export function createWords(): { -readonly [Each in Word]: Words[Each] } {
 export type AnswerFields = Readonly<Searches> & {
   readonly words: Words;
   readonly hasError: boolean;
-  /** The document has a text or result member, whatever its content. */
+  /** Whether the document has a text or result member, whatever its content. */
   readonly hasResult: boolean;
   /** The size of all the model's text, with escapes as written. */
   readonly textBytes: number;
@@ -125,7 +125,7 @@ class Reading implements AnswerFields, JsonVisitor {
   private readonly echoes: Echoes | undefined;
   /** The last commit function for each part. They run once the document is complete. */
   private readonly accepts: { [Each in ReportPart]?: () => void } = {};
-  /** The same for every detail. Most documents have none. */
+  /** The commit functions for details. Most documents have none. */
   private details: (() => void)[] | undefined = undefined;
 
   constructor(scan: JsonScan, report: UsageCollector, echoes: Echoes | undefined) {
@@ -226,7 +226,7 @@ class Reading implements AnswerFields, JsonVisitor {
   }
 }
 
-/** Whether an answer or event reports that the call failed. */
+/** Whether a response or event reports that the call failed. */
 export function hasFailed({ words, hasError }: Pick<AnswerFields, 'words' | 'hasError'>): boolean {
   return hasError || words.status === 'failed' || words.type === 'error';
 }

@@ -7,7 +7,10 @@ import { MAX_EVENT_BYTES } from './sse-events.ts';
 
 const MIN_BYTES = 1_024;
 
-/** For one stream. A string, list or object that begins with all bytes of another is that value: its end is in them. */
+/**
+ * Tracks repeated values in one stream. Strings, arrays and objects are self-delimiting, so a prefix match with a known
+ * value is an exact match.
+ */
 export class Echoes {
   private readonly values: Buffer<ArrayBuffer>[] = [];
   private roomBytes = MAX_EVENT_BYTES;
@@ -27,7 +30,7 @@ export class Echoes {
     }
   }
 
-  /** Frees the copies immediately. By the end of a stream they are too old for a young collection. */
+  /** Frees the copies immediately. By the end of a stream they are in V8's old generation. */
   clear(): void {
     for (const { buffer } of this.values.splice(0)) freeBuffer(buffer);
   }

@@ -1,5 +1,5 @@
-// Detects whether an answer is plain or an event stream. The content type may be wrong, because SDKs ignore it and
-// expect what they requested.
+// Detects whether a response is a JSON document or an event stream. The content type may be wrong, because SDKs ignore
+// it and expect what they requested.
 
 import type { Usage } from '../../../core/call/usage.ts';
 import type { AnswerEnd, AnswerHead, Asked, JobState, UsageReader } from '../protocol.ts';
@@ -8,14 +8,14 @@ import { readerFor } from './encoded-reader.ts';
 /** White space, and the bytes of a byte order mark. */
 const BLANK: ReadonlySet<number> = new Set(Buffer.from(' \t\r\n\ufeff'));
 const BEGINS_JSON = Buffer.from('{[');
-/** A comment, `data`, `event`, `id`, `retry`. */
+/** The first bytes of an SSE line: a comment, `data`, `event`, `id` or `retry`. */
 const BEGINS_EVENT = Buffer.from(':deir');
 
-/** Makes a reader of the decoded answer. */
+/** Makes a reader of the decoded response. */
 type CreateReader = (isStream: boolean) => UsageReader;
 
 /**
- * Creates a reader for one answer. If the request and the content type disagree about streaming, the first byte
+ * Creates a reader for one response. If the request and the content type disagree about streaming, the first byte
  * decides.
  */
 export function createEitherReader({ stream }: Asked, head: AnswerHead, create: CreateReader): UsageReader {
@@ -30,7 +30,7 @@ class EitherReader implements UsageReader {
   private inner: UsageReader;
   private hasBegun = false;
 
-  /** `isStream` is the default for a body that starts like neither. */
+  /** `isStream` is the default for a body whose first byte matches neither format. */
   constructor(create: CreateReader, isStream: boolean) {
     this.create = create;
     this.inner = create(isStream);

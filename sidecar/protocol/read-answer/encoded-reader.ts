@@ -1,4 +1,4 @@
-// Reads the usage from a copy of a compressed answer. The client gets the original bytes.
+// Reads the usage from a copy of a compressed response. The client gets the original bytes.
 
 import { finished, type Transform } from 'node:stream';
 import type { Usage } from '../../../core/call/usage.ts';
@@ -12,19 +12,21 @@ import {
 import type { AnswerEnd, AnswerHead, JobState, UsageReader } from '../protocol.ts';
 import { ChunkSpan } from './chunk-span.ts';
 
-/** An encoded answer up to this size is buffered, and decoded in one step at its end. Most answers are far smaller. */
+/**
+ * An encoded response up to this size is buffered, and decoded in one step at its end. Most responses are far smaller.
+ */
 const MAX_ENCODED_BYTES = 524_288;
-/** 2 MiB take about 5 ms. */
+/** Decoding 2 MiB takes about 5 ms. */
 const MAX_DECODED_BYTES = 2_097_152;
 
 const EMPTY = Buffer.alloc(0);
 
 /**
- * Decodes an answer for an inner reader. The usage of a large answer is known only a moment after `end`. Before
+ * Decodes a response for an inner reader. The usage of a large response is known only a moment after `end`. Before
  * decoding, or if it fails, `outputBytes` is the encoded size: compression saves about as much as the format adds.
  *
  * No event can be removed from an encoded stream. So if the sidecar asked for usage, it must send `accept-encoding:
- * identity`. If the answer is encoded anyway, the client sees the extra event.
+ * identity`. If the response is encoded anyway, the client sees the extra event.
  */
 export class EncodedReader implements UsageReader {
   private readonly coding: Coding;
@@ -33,10 +35,10 @@ export class EncodedReader implements UsageReader {
   private readonly copy = new ChunkSpan(MAX_ENCODED_BYTES);
   private encodedBytes = 0;
   private isDecoded = false;
-  /** Used only for a large answer. */
+  /** Used only for a large response. */
   private decoder: AnswerDecoder | undefined = undefined;
 
-  /** If `hasText` is false, the answer has no output, whatever its size. */
+  /** If `hasText` is false, the response has no output, whatever its size. */
   constructor(coding: Coding, inner: UsageReader, hasText: boolean) {
     this.coding = coding;
     this.inner = inner;
@@ -109,7 +111,9 @@ export class EncodedReader implements UsageReader {
   }
 }
 
-/** Wraps a reader so that it also reads compressed answers. `hasText` is false for answers that never have output. */
+/**
+ * Wraps a reader so that it also reads compressed responses. `hasText` is false for responses that never have output.
+ */
 export function readerFor(
   { contentEncoding }: AnswerHead,
   decoded: UsageReader,
@@ -122,9 +126,9 @@ export function readerFor(
 /** With more encoded bytes queued than this, the decoder applies backpressure. */
 const MAX_WAITING_BYTES = 1_048_576;
 
-/** Decodes one answer. Invalid data, or growth beyond `maxAnswerBytes`, ends decoding early. */
+/** Decodes one response. Invalid data, or growth beyond `maxAnswerBytes`, ends decoding early. */
 class AnswerDecoder {
-  /** Decoding ended early. */
+  /** Whether decoding ended early. */
   isBroken = false;
   private readonly stream: Transform;
   private encodedBytes = 0;

@@ -1,4 +1,4 @@
-// Measures the text in a streamed answer, in case its usage is never reported.
+// Measures the text in a streamed response, in case its usage is never reported.
 
 import { JsonKeyTable, NO_KEY } from '../json/json-keys.ts';
 import { JsonScan, type JsonVisitor } from '../json/json-scan.ts';

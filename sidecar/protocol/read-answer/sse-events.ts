@@ -8,7 +8,7 @@ const BYTE_ORDER_MARK = Buffer.from('\ufeff');
 const LINE_END = Buffer.from('\n');
 const EMPTY = Buffer.alloc(0);
 
-/** Longer data is not buffered, but passed on in pieces. */
+/** Larger event data is streamed through instead of buffered. */
 export const MAX_EVENT_BYTES = 65_536;
 
 /** The kind of the current line. */
@@ -40,7 +40,7 @@ export class SseEvents {
   /** The offsets of the next LF and CR in the chunk, or its length if there is none. Stale if before `pos`. */
   private lineFeed = 0;
   private carriageReturn = 0;
-  /** The chunk ended in a CR. An LF at the start of the next chunk belongs to it. */
+  /** Whether the chunk ended in a CR. An LF at the start of the next chunk belongs to it. */
   private endsInReturn = false;
   /** How many bytes of a leading byte order mark were seen. */
   private markBytes = 0;
@@ -74,7 +74,7 @@ export class SseEvents {
     return isBetween ? this.pos : -1;
   }
 
-  /** Leaves out the complete events from `boundary` to this offset in the chunk. */
+  /** Skips the complete events from `boundary` to this offset in the chunk. */
   skipTo(end: number): void {
     this.pos = end;
   }
@@ -194,7 +194,7 @@ export class SseEvents {
     this.end = end;
   }
 
-  /** Leaves the data in a buffer of its own, which doubles as it grows and is dropped with the event. */
+  /** Copies the data to a separate buffer, which doubles as it grows and is dropped with the event. */
   private append(from: Buffer, start: number, end: number): void {
     const length = this.end - this.start + end - start;
     if (this.bytes === this.chunk || length > this.bytes.length) {

@@ -1,4 +1,4 @@
-// Reads an event stream while it arrives: its usage, the size of its text, and how it ends.
+// Reads an event stream as it arrives: its usage, the size of its text, and how it ends.
 
 import type { Usage } from '../../../core/call/usage.ts';
 import { latin1Of } from '../../transport/http1/latin1.ts';
@@ -27,7 +27,7 @@ export type StreamShape = {
   readonly longEvent: AnswerShape;
   /** The key of an object that is in every event with a usage report. */
   readonly report: KeySearch;
-  /** Events with a usage report repeat earlier text. */
+  /** Whether events with a usage report repeat earlier text. */
   readonly repeatsText: boolean;
   /** The events that are only counted. Their text must be all that `OutputMeter` finds in them. */
   readonly texts?: TextEvents;
@@ -83,7 +83,7 @@ export class StreamReader implements UsageReader {
   private long: AnswerReader | undefined = undefined;
   private hasEvents = false;
   private hadText = false;
-  /** The last report was only the initial usage. */
+  /** Whether the last report was only the initial usage. */
   private hasBegun = false;
 
   constructor(shape: StreamShape, report: UsageCollector, filter?: EventFilter) {
@@ -108,7 +108,7 @@ export class StreamReader implements UsageReader {
     const { events, filter } = this;
     if (events.from < 0 && isBareError(chunk)) this.close('failed');
     events.push(chunk);
-    // A pattern has no bound of its own on the length of an event.
+    // Check the length here, because the pattern does not limit event size.
     const piece = this.shape.texts && chunk.length <= MAX_EVENT_BYTES ? latin1Of(chunk) : '';
     for (this.countTexts(piece); events.next(); this.countTexts(piece)) this.readEvent();
     return filter === undefined ? chunk : filter.take(events, chunk);
@@ -121,7 +121,7 @@ export class StreamReader implements UsageReader {
     return this.filter?.end(this.events) ?? EMPTY;
   }
 
-  /** Counts and skips the text events that come next in the chunk, which `piece` has as latin1. */
+  /** Counts and skips the text events that come next in the chunk. `piece` is the chunk decoded as latin1. */
   private countTexts(piece: string): void {
     const { texts } = this.shape;
     const start = this.events.boundary;

@@ -6,25 +6,28 @@
 
 const UNESCAPED = String.raw`[^"\\\0-\x1f]*`;
 
-/** In a pattern, the place of the text: a JSON string that is not empty. */
+/** The pattern for the text of an event: a non-empty JSON string. */
 export const TEXT = String.raw`"(?!")(${UNESCAPED}(?:\\(?:["\\/bfnrt]|u[\da-fA-F]{4})${UNESCAPED})*)"`;
 
-/** The pattern of a member whose key matches `keys`, and a value that holds nothing: a word, a count, null or `[]`. */
+/** The pattern for a metadata field whose key matches `keys`, with a trivial value: a word, a number, null or `[]`. */
 export function label(keys: string): string {
   return String.raw`"(?:${keys})":(?:"${UNESCAPED}"|null|0|[1-9]\d*|\[\])`;
 }
 
-/** The pattern of an object with this member once, and any number of labels around it. */
+/** The pattern of an object with this member once, and any number of metadata fields around it. */
 export function objectWith(member: string, labels: string): string {
   return String.raw`\{(?:${labels},)*${member}(?:,${labels})*\}`;
 }
 
-/** What a stream's last text event had before its text. Comparing that with the next is cheaper than matching it. */
+/**
+ * The prefix of a stream's last text event, up to its text. Comparing it with the next event is cheaper than a regex
+ * match.
+ */
 export type LastHead = { text?: string | undefined };
 
 /** The text events of one API. */
 export class TextEvents {
-  /** After `count`, the offset behind the last event that it counted. */
+  /** After `count`, the offset after the last event that it counted. */
   end = 0;
   private readonly headPattern: RegExp | undefined;
   private readonly pattern: RegExp;
@@ -57,7 +60,7 @@ export class TextEvents {
     return textBytes;
   }
 
-  /** The offset from which `pattern` must match in the event at `end`; -1 if that is no text event. */
+  /** The offset from which `pattern` must match in the event at `end`; -1 if it is not a text event. */
   private headEnd(piece: string, last: LastHead): number {
     const headPattern = this.headPattern;
     const end = this.end;

@@ -45,13 +45,13 @@ const TREATMENTS: readonly (readonly [key: string, treatment: Treatment | 'data'
   ['reasoningEncryptedContent', 'media'],
   // The source of an Anthropic image or document.
   ['source', 'source'],
-  // A file of the AI SDK, or any text.
+  // An AI SDK file, or arbitrary text.
   ['data', 'data'],
 ];
 const KEYS = new JsonKeyTable(TREATMENTS.map(([key]) => key));
 const TREATMENT_OF = TREATMENTS.map(([, treatment]) => treatment);
 
-/** An item of the first type stands for another one that the provider has stored. */
+/** An `item_reference` refers to an item stored at the provider. */
 const NOTED_TYPES = new JsonKeyTable(['item_reference', ...MODEL_TOOL_TYPES]);
 const REFERENCE = 0;
 
@@ -73,18 +73,18 @@ type Source = {
   dataEnd: number;
 };
 
-/** What items add, in the order of `ContentVisitor.counts`. It depends on nothing but their bytes. */
+/** Cached counts per item, in the order of `ContentVisitor.counts`. They depend only on the item's bytes. */
 const COUNTS = new WeakMap<Item, readonly number[]>();
 
 /** Counts the model's input in the visited values. Create one for each request. */
 export class ContentVisitor implements JsonVisitor {
   readonly tally = new TextTally();
-  /** Objects directly in a visited array. */
+  /** The number of objects directly inside a visited array. */
   items = 0;
   media = 0;
-  /** Items that only point to their content. */
+  /** The number of items that only reference their content. */
   references = 0;
-  /** Objects that may define a tool that runs a model. */
+  /** The number of objects that may define a tool that runs a model. */
   modelTools = 0;
   private readonly bytes: Buffer;
   private readonly fileDepths: readonly number[];

@@ -38,7 +38,7 @@ export class InputMeter {
     this.visitor = new ContentVisitor(scan.bytes, fileDepths);
   }
 
-  /** Consumes the value of `messages`, or the `input` of a response: a list of items, or one text. */
+  /** Consumes the value of `messages`, or the `input` of a response: a list of items, or a single string. */
   *readMessages(): Steps {
     const { scan, visitor } = this;
     const first = scan.peek();
@@ -56,8 +56,8 @@ export class InputMeter {
   }
 
   /**
-   * Consumes one text, or an array of texts, to embed or complete. A text is a string or an array of tokens. Each
-   * counts as a message. Returns how many there are.
+   * Consumes one input, or an array of inputs, to embed or complete. An input is a string or a token array, and counts
+   * as one message. Returns the number of inputs.
    */
   *readTexts(): Steps<number> {
     const { scan } = this;
@@ -71,7 +71,7 @@ export class InputMeter {
     let isOneText = false;
     while (scan.nextItem()) {
       const isTokens: boolean = yield* this.readTokensOrText();
-      // A yield may split the tokens of one text.
+      // A yield may split the tokens of one input.
       if (!(isTokens && isOneText)) texts += 1;
       isOneText = isTokens;
     }

@@ -7,7 +7,7 @@ import { scanAgain } from '../json/json-outline.ts';
 
 const MODEL = new JsonKeyTable(['model']);
 
-/** Replaces the top-level `model` of an already parsed body. All other bytes stay. */
+/** Replaces the top-level `model` of an already parsed body. All other bytes are preserved. */
 export function bodyWithModel(body: Buffer, model: string): Buffer {
   const scan = scanAgain(body);
   const splices: Splice[] = [];
@@ -21,11 +21,11 @@ export function bodyWithModel(body: Buffer, model: string): Buffer {
 }
 
 /**
- * Replaces the model in a path of Gemini or Bedrock, with or without a query. Returns undefined if the path does not
- * name `from`.
+ * Replaces the model in a Gemini or Bedrock path, with or without a query. Returns undefined if the path does not name
+ * `from`.
  */
 export function pathWithModel(path: string, from: string, to: string): string | undefined {
-  // Bedrock has no other place for a model, but several ways to write one.
+  // Bedrock always has the model at this position, but it can be written in several forms.
   if (path.startsWith('/model/'))
     return path.replace(/^\/model\/[^?]+(?=\/)/, `/model/${encodeURIComponent(to)}`);
   const named = `/models/${from}:`;

@@ -1,7 +1,7 @@
 // Finds the models that a request can run besides its `model`: fallbacks, and the models of the provider's own tools.
 //
-// The fields are those of Anthropic, OpenAI, OpenRouter, Vertex AI, Vercel's AI Gateway and LiteLLM's proxy. They are
-// read in every API that can have them, whatever the upstream is, because gateways pass them on.
+// The fields come from Anthropic, OpenAI, OpenRouter, Vertex AI, Vercel's AI Gateway and LiteLLM's proxy. They are read
+// in every API that can have them, regardless of the upstream, because gateways pass them on.
 
 import { UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import type { ModelRole, OtherModel } from '../../../core/call/other-models.ts';
@@ -20,10 +20,10 @@ const OPEN_OBJECT = 0x7b;
 /** More than any provider accepts. Further models count as one unknown model, which bounds the work for a request. */
 const MAX_MODELS = 16;
 
-/** The keys that lead to the names of models, one table for each level of objects. Lists on the way are entered. */
+/** The key path to model names, with one table per nesting level. Arrays along the path are traversed. */
 export type ModelPath = readonly JsonKeyTable[];
 
-/** Each argument has the spellings of one key. */
+/** Builds a `ModelPath`. Each argument lists the alternative spellings of one key. */
 export function modelPath(...levels: readonly (readonly string[])[]): ModelPath {
   return levels.map((names) => new JsonKeyTable(names));
 }
@@ -36,7 +36,10 @@ const GATEWAY_MODELS = modelPath(['gateway'], ['models']);
 /** The model of the `image_generation` tool, if the request names none. */
 export const TOOL_IMAGE_MODEL = 'chatgpt-image-latest';
 
-/** A kind of tool that runs a model. `otherwise` runs if the tool names none; by default that is the requested one. */
+/**
+ * A tool type that runs a model. `otherwise` is the model used if the tool names none; it defaults to the requested
+ * model.
+ */
 type ModelTool = { readonly path: ModelPath; readonly role: ModelRole; readonly otherwise?: string };
 
 const ADVISOR: ModelTool = { path: MODEL, role: 'helper', otherwise: UNREADABLE_MODEL };
@@ -62,7 +65,7 @@ function toModelTool(type: string): ModelTool | undefined {
   return type.startsWith('advisor_') ? ADVISOR : MODEL_TOOLS.get(type);
 }
 
-/** The keys that lead from a message to a tool that it defines, and the most objects on that way. */
+/** The keys that lead from a message to a tool that it defines, and the maximum depth of that path. */
 const TO_DEFINITIONS = new JsonKeyTable(['content', 'tool_changes', 'tool', 'definition', 'tools']);
 const MAX_DEFINITION_DEPTH = 5;
 
@@ -73,7 +76,7 @@ export const OTHER_MODEL_FIELDS = ['models', 'fallbacks', 'preset', 'providerOpt
 export class OtherModelReader {
   /** The model of the `image_generation` tool; undefined without that tool. */
   imageModel: string | undefined;
-  /** A tool runs a model, so no output cap bounds the call's cost. */
+  /** Whether a tool runs a model, so no output cap bounds the call's cost. */
   hasHelper = false;
   #models: OtherModel[] | undefined;
 
@@ -87,7 +90,7 @@ export class OtherModelReader {
     if (field === 'providerOptions') yield* this.readPath(scan, GATEWAY_MODELS, 'fallback');
     else if (field !== 'preset' && scan.peek() === OPEN_ARRAY)
       yield* readItems(scan, () => this.#readFallback(scan));
-    // The provider has the list: that of a preset, or its own for `fallbacks: "default"`.
+    // The model list is known only to the provider: a preset's list, or the default list for `fallbacks: "default"`.
     else if (readIsGiven(scan)) this.add(UNREADABLE_MODEL, 'fallback');
   }
 
@@ -100,7 +103,7 @@ export class OtherModelReader {
     return last;
   }
 
-  /** Reads a tool for whose `type` `runsModel` is true. `outer` has just consumed it, from `start` on. */
+  /** Reads a tool whose `type` satisfies `runsModel`. `outer` has just consumed it, beginning at `start`. */
   *readTool(outer: JsonScan, start: number, type: string): Steps {
     const tool = toModelTool(type);
     if (tool === undefined) return;
@@ -112,7 +115,7 @@ export class OtherModelReader {
       this.imageModel ??= model;
       yield* this.readPath(svgScan, SVG_MODEL, 'unreported-helper');
     }
-    // A preset or a plugin may fill the panel of a fusion, whatever the tool names.
+    // A preset or plugin may add models to an OpenRouter fusion, beyond those that the tool lists.
     if (type === 'openrouter:fusion' || (scan.problem ?? svgScan.problem) !== undefined)
       this.add(UNREADABLE_MODEL, 'unreported-helper');
   }
@@ -190,7 +193,7 @@ export function modelsBeside({
   if (listed === undefined && !ROUTER.test(requested)) return undefined;
   const routed = [{ model: requested, role: 'fallback' } as const, ...(listed ?? [])]
     .filter(({ model }) => ROUTER.test(model))
-    // The response of a fusion names only the last of its models.
+    // A fusion response reports only its last model.
     .map(
       ({ model, role }): OtherModel => ({
         model: UNREADABLE_MODEL,

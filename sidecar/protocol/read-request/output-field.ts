@@ -11,7 +11,9 @@ type ByteRange = Omit<Splice, 'inserted'>;
 type Field = ByteRange & {
   readonly name: string;
   readonly isNull: boolean;
-  /** The most tokens that any server writes for this value. Some read a string, or a number below 1, as no limit. */
+  /**
+   * The maximum tokens that any server generates for this value. Some read a string, or a number below 1, as no limit.
+   */
   readonly most: number;
 };
 
@@ -20,8 +22,8 @@ const NONE: readonly Field[] = [];
 const LOWER_N = 0x6e;
 
 /**
- * Reads all fields that set the output cap, and combines them. If there are several, the provider may obey any. The
- * request's parser sets the public properties.
+ * Reads all fields that set the output cap, and combines them. If there are several, the provider may honor any of
+ * them. The request's parser sets the public properties.
  */
 export class OutputFields implements OutputField {
   answers = 1;
@@ -32,7 +34,7 @@ export class OutputFields implements OutputField {
   closingBrace = 0;
   /** Where to add the cap instead of at `closingBrace`, and the text around it. */
   added: { readonly at: number; readonly before: string; readonly after: string } | undefined = undefined;
-  /** The field that some servers obey alone; undefined if the API has only one. */
+  /** An alternative cap field, the only one that some servers honor; undefined if the API has a single cap field. */
   secondName: string | undefined = undefined;
   private readonly scan: JsonScan;
   private fields = NONE;
@@ -64,7 +66,7 @@ export class OutputFields implements OutputField {
     if (tokens !== undefined) this.largest = Math.max(this.largest ?? 0, tokens);
   }
 
-  /** Consumes a field that one server prefers to those of the API, and others ignore. It can only raise the cap. */
+  /** Consumes a field that one server prefers to the standard fields, and others ignore. It can only raise the cap. */
   readOverride(name: string): void {
     const [field, tokens = 0] = this.readField(name);
     if (!field.isNull) this.overrides = [...this.overrides, field];

@@ -29,7 +29,7 @@ export function* parseBody<Field extends string>(
   return { kind: 'parsed', facts: reader.facts(closingBrace) };
 }
 
-/** Both parsers of an endpoint whose requests are JSON: the given one, and its synchronous form. */
+/** Returns both parsers for a JSON endpoint: the given incremental parser and a synchronous wrapper. */
 export function jsonParsers(
   parseInSteps: (scan: JsonScan) => Steps<ParsedRequest>,
 ): Pick<Endpoint, 'parseRequest' | 'parseInSteps'> {

@@ -13,12 +13,12 @@ const LOWER_U = 0x75;
  */
 const WINDOW_BYTES = 60;
 const MAX_WINDOWS = 16;
-/** Strings up to this size are read whole. */
+/** Strings up to this size are read in full. */
 const WHOLE_BYTES = 256;
 /** Longer strings get `BASE_WINDOWS` windows, plus one per `BYTES_PER_WINDOW`, up to `MAX_WINDOWS`. */
 const BASE_WINDOWS = 2;
 const BYTES_PER_WINDOW = 512;
-/** A piece is code when at least 2 in 25 of its bytes, spaces aside, are marks of code. */
+/** A sample is classified as code if at least 2 in 25 of its non-space bytes are code punctuation. */
 const CODE_SHARE = 2 / 25;
 /** `\u4e2d` has six bytes in the document and three in UTF-8. */
 const ESCAPE_BYTES = 6;
@@ -34,7 +34,10 @@ const ONE_DIGIT = 1 << (2 * COUNT_BITS);
 const ONE_NON_ASCII = 1 << (3 * COUNT_BITS);
 const ONE_ESCAPE = 1 << (4 * COUNT_BITS);
 
-/** What each byte adds. Marks and digits are frequent in code and rare in prose. A backslash triggers the slow path. */
+/**
+ * The weight of each byte. Punctuation and digits are frequent in code and rare in prose. A backslash triggers the slow
+ * path.
+ */
 const WEIGHTS = new Int32Array(256).fill(ONE_NON_ASCII, 0x80);
 WEIGHTS[SPACE] = ONE_SPACE;
 WEIGHTS[BACKSLASH] = ONE_ESCAPE;
@@ -155,7 +158,10 @@ function weightAt(bytes: Buffer, pos: number): number {
   return WEIGHTS[bytes[pos] ?? 0] ?? 0;
 }
 
-/** A line break is prose, `\u` with a code of 0x0100 or more is a non-ASCII character, all else is a mark of code. */
+/**
+ * A line break is prose, `\u` with a code of 0x0100 or more is a non-ASCII character, and any other escape counts as
+ * code.
+ */
 function escapeWeight(bytes: Buffer, pos: number): number {
   const letter = bytes[pos + 1];
   if (letter === LOWER_N) return 0;

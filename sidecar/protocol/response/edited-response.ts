@@ -24,7 +24,7 @@ export class EditedResponse implements ResponseWriter {
   readonly #editing: Editing;
   #onDrain = (): void => undefined;
   #stream: MessageStream | undefined;
-  /** The head of a JSON body waits until its length is known. */
+  /** The headers of a JSON response, delayed until the body length is known. */
   #head: (Omit<ResponseHead, 'reason'> & { readonly reason: string | undefined }) | undefined;
 
   constructor(response: ResponseWriter, editing: Editing) {
@@ -160,7 +160,7 @@ export class MessageStream {
     return this.#bytes > this.#maxBytes ? 0 : this.#bytes;
   }
 
-  /** Returns what can be sent on; it may be empty. */
+  /** Returns the bytes that can be forwarded, possibly none. */
   push(chunk: Buffer): Buffer {
     const out: Buffer[] = [];
     let from = 0;
@@ -198,7 +198,7 @@ function editEvent(event: Buffer, edit: MessageEdit): Buffer {
   const data = Buffer.from(lines.join('\n'), 'latin1');
   const edited = edit(data);
   if (edited === data) return event;
-  // A line break in JSON is white space, so the first line of data can take all of it.
+  // Line breaks in JSON are whitespace, so the entire message can go on the first `data` line.
   const values = [edited.toString('latin1').replaceAll('\n', ' ')];
   return Buffer.from(
     text.replace(DATA_LINE, (_, field: string, __, end: string) => field + (values.pop() ?? '') + end),

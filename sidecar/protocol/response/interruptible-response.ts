@@ -25,11 +25,11 @@ type Closing = { readonly event: Buffer; readonly timer: NodeJS.Timeout; ended()
 /** Passes everything through unchanged until `interrupt` is called. Field names are in lower case. */
 export class InterruptibleResponse implements ResponseWriter {
   readonly #out: ResponseWriter;
-  /** Undefined before the head. */
+  /** The response headers; undefined until the response starts. */
   #fields: Fields | undefined;
   /** The last bytes that were written. */
   #tail = BETWEEN_EVENTS;
-  /** Undefined unless the response is a binary event stream of Amazon. */
+  /** Tracks frame boundaries; set only for an Amazon binary event stream. */
   #frames: FrameCursor | undefined;
   #closing: Closing | undefined;
   #isOver = false;

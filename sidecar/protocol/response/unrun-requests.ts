@@ -1,4 +1,5 @@
-// Reads from a tool server's response which requests it says that it did not run. No byte is delayed or changed.
+// Inspects a tool server's response to find the requests that it reports as not executed. The response is never delayed
+// or modified.
 
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import { mayBeJson } from '../http/json-body.ts';
@@ -6,29 +7,34 @@ import { answersTo, type RpcId, roundedKeyOf } from '../http/json-rpc.ts';
 import { isMap, type JsonObject, mapsOf, parseJson } from '../json/json.ts';
 import { MessageStream } from './edited-response.ts';
 
-/** The request was not taken: its form, its credentials, its session or its rate is wrong. */
+/** Status codes for a request rejected before execution, because of its format, credentials, session or rate. */
 const STATUSES = [400, 401, 403, 404, 405, 406, 413, 415, 429];
 
-/** The errors of JSON-RPC that come before a method runs: invalid request, unknown method, invalid parameters. */
+/** JSON-RPC errors that occur before a method runs: invalid request, unknown method, invalid parameters. */
 export const RPC_UNRUN_CODES = [-32_600, -32_601, -32_602];
 
-/** Such an error is short and comes first, so the rest of a response is not kept. */
+/** These errors are short and come first, so only the start of a response is buffered. */
 const MAX_BYTES = 16_384;
 
-/** When in doubt, a request has run: a call that ran and is not counted escapes its limits. */
+/**
+ * Detects unexecuted requests. When in doubt, a request counts as executed, because an uncounted call would bypass its
+ * limits.
+ */
 export class UnrunRequests {
   readonly #ids: readonly (RpcId | undefined)[];
   readonly #codes: readonly number[];
   #start: Buffer = NO_BYTES;
   #messages: readonly JsonObject[] | undefined;
 
-  /** `ids` are those of all messages in the request. `codes` are the errors that mean that nothing ran. */
+  /**
+   * `ids` are the ids of all messages in the request. `codes` are the error codes that mean that nothing was executed.
+   */
   constructor(ids: readonly (RpcId | undefined)[], codes: readonly number[]) {
     this.#ids = ids;
     this.#codes = codes;
   }
 
-  /** Takes the next piece of the response's body. */
+  /** Consumes the next chunk of the response body. */
   push(data: Buffer): void {
     const room = MAX_BYTES - this.#start.length;
     if (room > 0) this.#start = Buffer.concat([this.#start, data.subarray(0, room)]);
@@ -39,7 +45,7 @@ export class UnrunRequests {
     // A server may give a batch the status of one error, although it ran the other requests.
     if (STATUSES.includes(status) && !this.#start.includes('"result"')) return true;
     if (id === undefined || !this.#start.includes('"error"')) return false;
-    // The error of one request must not pass for that of another with the same id.
+    // One request's error must not be attributed to another request with the same id.
     const key = roundedKeyOf(id);
     if (this.#ids.filter((each) => each !== undefined && roundedKeyOf(each) === key).length > 1) return false;
     this.#messages ??= readMessages(this.#start);
@@ -54,7 +60,7 @@ export function saysUnrun(response: JsonObject | undefined, codes: readonly numb
   return isMap(error) && codes.some((code) => code === error.code);
 }
 
-/** The whole messages in the start of a JSON body or of an event stream. */
+/** Parses the complete messages at the start of a JSON body or of an event stream. */
 function readMessages(start: Buffer): JsonObject[] {
   const values: unknown[] = [];
   const take = (message: Buffer): Buffer => {

@@ -1,4 +1,4 @@
-// Reads the numbered blocks of an answer, which events start, extend and stop, as Anthropic and Bedrock stream them.
+// Reads the indexed content blocks that Anthropic and Bedrock stream as start, delta and stop events.
 
 import { type JsonObject, mapOf, numberOf, parseExactly, toArguments } from '../json/json.ts';
 import { assign, CallReader, toToolCall, type UnfinishedCall } from './call-reader.ts';
@@ -6,9 +6,9 @@ import { type ToolCall, toStray } from './tool-dialect.ts';
 
 type Part = Record<string, unknown>;
 
-/** An index is whatever the event carries. Each method returns the calls that its event completes. */
+/** Block indexes are used as received, without validation. Each method returns the calls that its event completes. */
 export abstract class BlockReader extends CallReader {
-  /** The latest block at each index. That of an event without an index is at `undefined`. */
+  /** The latest block at each index. Events without an index use the key `undefined`. */
   readonly #latest = new Map<unknown, Part>();
   /** The JSON text so far of each call that the provider runs. */
   readonly #providerInputs = new Map<Part | undefined, string>();
@@ -23,16 +23,16 @@ export abstract class BlockReader extends CallReader {
     return this.#latest.get(index ?? undefined);
   }
 
-  /** Reads blocks that come whole, and the reason for which the model stopped, if it is given. */
+  /** Reads complete blocks, and the stop reason if there is one. */
   protected readWhole(blocks: readonly JsonObject[], stopReason: unknown): ToolCall[] {
     if (typeof stopReason === 'string')
       this.canContinue = stopReason === 'tool_use' || stopReason === 'end_turn';
     return blocks.flatMap((block, index) => [...this.start(index, block, block), ...this.stop(index)]);
   }
 
-  /** `piece` is the event, or the block itself if it came whole. */
+  /** Starts a block. `piece` is the event, or the block itself if it arrived complete. */
   protected start(index: unknown, block: JsonObject, piece: JsonObject): ToolCall[] {
-    // While a call at the same index lacks arguments, the next pieces may be its own.
+    // While a call at the same index still lacks arguments, the next fragments may belong to it.
     const over = this.unfinished(index)
       .filter(({ input }) => input !== '' && toArguments(input) !== undefined)
       .map((call) => this.close(call));
@@ -54,7 +54,7 @@ export abstract class BlockReader extends CallReader {
     return [];
   }
 
-  /** Takes any other event of a block. True if that block is an open call. */
+  /** Handles any other event for a block. Returns true if the block is an open call. */
   protected claim(index: unknown, event: JsonObject): boolean {
     const calls = this.unfinished(index).filter(({ part }) => part === this.at(index));
     return assign(event, calls) !== undefined;

@@ -1,4 +1,5 @@
-// What the readers of all APIs share: the answer so far, and the calls that have started and not yet ended.
+// The base class for tool call readers. It tracks the response so far, and the calls that have started and not yet
+// ended.
 
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { type JsonObject, numberOf, textOf, toArguments } from '../json/json.ts';
@@ -6,23 +7,23 @@ import type { ProviderCalls } from './provider-calls.ts';
 import { type ModelAnswer, type ToolCall, type ToolCallReader, UnreadableAnswer } from './tool-dialect.ts';
 
 export type UnfinishedCall = {
-  /** Whatever its first event carries. */
+  /** The index from the call's first event, unvalidated. */
   readonly index: unknown;
-  /** The value by which pieces refer to the call, in an API whose index is that of a choice. */
+  /** The key by which fragments refer to the call, in APIs where `index` identifies a choice. */
   readonly key: unknown;
   /** The assembled call. */
   part: Record<string, unknown>;
   readonly pieces: JsonObject[];
   /** The JSON text of its arguments so far, in an API that streams text. */
   input: string;
-  /** Clients may assemble other arguments than the sidecar does. */
+  /** Whether clients might assemble different arguments than the sidecar does. */
   isAmbiguous: boolean;
 };
 
 export abstract class CallReader implements ToolCallReader {
   protected readonly providerCalls: ProviderCalls | undefined;
   protected readonly parts: JsonObject[] = [];
-  /** Each piece is compared with every unfinished call, and kept for each that it fits. */
+  /** Maximum number of unfinished calls. Each fragment is compared with all of them, and retained for every match. */
   protected readonly maxUnfinished: number = 128;
   protected id = '';
   protected canContinue = false;
@@ -46,10 +47,10 @@ export abstract class CallReader implements ToolCallReader {
     return this.unfinished().map((call) => this.close(call));
   }
 
-  /** The call that its pieces have made so far. */
+  /** Builds the call from the fragments received so far. */
   protected abstract toCall(call: UnfinishedCall): ToolCall;
 
-  /** The calls that an event with this index fits: all, if it has none. */
+  /** Returns the unfinished calls that match an event's index, or all of them if it has none. */
   protected unfinished(index?: unknown): UnfinishedCall[] {
     return [...this.#unfinished].filter(
       (call) => typeof index !== 'number' || numberOf(call.index) === index,
@@ -70,8 +71,8 @@ export abstract class CallReader implements ToolCallReader {
 }
 
 /**
- * Gives the piece to the calls that it fits, and returns the latest of them. A piece of several calls reaches the agent
- * only if all of them are allowed.
+ * Assigns a fragment to the matching calls, and returns the latest of them. A fragment shared by several calls reaches
+ * the agent only if all are allowed.
  */
 export function assign(piece: JsonObject, calls: readonly UnfinishedCall[]): UnfinishedCall | undefined {
   for (const call of calls) {

@@ -1,16 +1,19 @@
-// What the rewriters of all APIs share: the events that wait for the end, and the numbers of the parts.
+// The base classes for response rewriters. They buffer the closing events and renumber the parts.
 
 import type { JsonObject } from '../json/json.ts';
 import type { AnswerRewriter, Notices, ToolCall } from './tool-dialect.ts';
 
-/** The text in place of each piece of the withheld calls: the notice for a call's first piece, and otherwise ''. */
+/**
+ * The replacement text for each fragment of the withheld calls: the notice for a call's first fragment, and otherwise
+ * ''.
+ */
 export type Texts = ReadonlyMap<JsonObject, string>;
 
 export abstract class CallRewriter implements AnswerRewriter {
-  /** The id that the agent knows. */
+  /** The response id that the agent has seen. */
   protected readonly id: string;
   protected readonly numbers = new PartNumbers();
-  /** The events that end the current answer. A plain answer is such an event. */
+  /** The events that end the current response. A non-streaming response is such an event. */
   protected closing: JsonObject[] = [];
   protected isFirst = true;
 
@@ -29,7 +32,7 @@ export abstract class CallRewriter implements AnswerRewriter {
   abstract end(hasCalls: boolean): JsonObject[];
 }
 
-/** For an API in which a text can stand wherever a piece of a call does. */
+/** A rewriter for APIs in which text can replace any fragment of a call. */
 export abstract class PieceRewriter extends CallRewriter {
   rewrite(events: readonly JsonObject[], _calls: readonly ToolCall[], notices: Notices): JsonObject[] {
     const texts = new Map<JsonObject, string>();
@@ -40,21 +43,21 @@ export abstract class PieceRewriter extends CallRewriter {
 
   protected abstract rewriteEvent(event: JsonObject, texts: Texts): JsonObject[];
 
-  /** Keeps an event for the end. Returns what the agent gets now. */
+  /** Buffers an event until the end. Returns the events to send to the agent now. */
   protected defer(event: JsonObject): JsonObject[] {
     this.closing.push(event);
     return [];
   }
 }
 
-/** Replaces the withheld ones among parts whose text is `{text}`. */
+/** Replaces withheld parts with `{text}` parts. */
 export function withTexts(parts: readonly JsonObject[], texts: Texts): JsonObject[] {
   return parts
     .filter((part) => texts.get(part) !== '')
     .map((part) => (texts.has(part) ? { text: texts.get(part) } : part));
 }
 
-/** Renumbers the parts of a stream for the agent, so that there are no gaps, across several answers. */
+/** Renumbers the parts of a stream for the agent, so that there are no gaps, across several responses. */
 class PartNumbers {
   #first = 0;
   #next = 0;
@@ -80,7 +83,7 @@ class PartNumbers {
     if (this.#leftOut.at(-1) === index) this.#leftOut.pop();
   }
 
-  /** Starts the next answer, in which the provider counts from 0 again. */
+  /** Starts the next response, in which the provider counts from 0 again. */
   next(): void {
     this.#first = this.#next;
     this.#leftOut = [];

@@ -1,4 +1,4 @@
-// Splits the body of an answer into events, and writes events back. Text is latin1, one character per byte, so it is
+// Splits the body of a response into events, and writes events back. Text is latin1, one character per byte, so it is
 // forwarded unchanged.
 
 import { BETWEEN_EVENTS, eventEnds, insertionPoints, tailAfter } from '../event-ends.ts';
@@ -13,7 +13,7 @@ export interface EventFraming {
   cut(piece: string): number;
   /** Splits a text that starts with a frame. The last frame may be incomplete. */
   split(text: string): string[];
-  /** The text of these frames in which to search for a marker. Absent if the frames show their data as it is. */
+  /** Decodes frames for a marker search. Absent if the frames contain their data as plain text. */
   reveal?(text: string): string;
   /** The frame's data, usually JSON text. */
   dataOf(frame: string): string;
@@ -64,7 +64,7 @@ const ONE_OBJECT: EventFraming = {
   write: (event, given) => given ?? toData(event),
 };
 
-/** A plain answer is one line, which may lack its line feed. */
+/** A non-streaming response is one line, which may lack its line feed. */
 const JSON_LINES: EventFraming = {
   keepAlive: ' ',
   cut: (piece) => piece.lastIndexOf('\n') + 1,
@@ -101,7 +101,7 @@ class EventStream implements EventFraming {
 
   dataOf(frame: string): string {
     let data = '';
-    // A search for one character is far faster than a pattern, and an event may have 60 KB.
+    // A search for one character is far faster than a pattern, and an event may be 60 KB.
     for (const line of frame.split(frame.includes('\r') ? /[\r\n]/ : '\n')) {
       const field = DATA_FIELD.exec(line)?.[0];
       if (field !== undefined) data += (data === '' ? '' : '\n') + line.slice(field.length);

@@ -1,16 +1,16 @@
-// Puts off the parsing of a message or a tool that an earlier request had. Rules ask most of them only what they are.
+// Defers parsing a message or tool that appeared in an earlier request. For most of them, rules need only the type.
 
 import { isMap, type JsonObject } from '../json/json.ts';
 import type { Item } from '../json/json-scan.ts';
 
-/** The fields of an object, with the values of its labels. Every other field is undefined here. */
+/** An object's keys, with values only for its identifying fields. All other values are undefined. */
 type Head = JsonObject;
 
 const LABELS = new Set(['role', 'type', 'name', 'id']);
 const MAX_FIELDS = 8;
 const MAX_LABEL_LENGTH = 64;
 const MAX_KEY_LENGTH = 24;
-/** Shorter items are parsed as fast as they are put off. */
+/** Shorter items are as cheap to parse as to defer. */
 const MIN_LAZY_BYTES = 256;
 
 const heads = new WeakMap<Item, Head>();

@@ -8,24 +8,26 @@ import { toToolResultText } from '../../../core/denial/tool-result.ts';
 /** `id` is random, because anyone who knows it can have the call restored in a request. */
 export type ToolNotice = { readonly id: string; readonly text: string };
 
-/** A text that is in every request that contains or refers to a notice. */
+/** A string that appears in every request that contains or refers to a notice. */
 export const NOTICE_MARKER = 'flyball';
 
 const NOTICE = /\n{0,2}\[The tool [^[\]]{1,2000}\(flyball ([0-9a-f]{24})(?:, decision \w{26})?\)\]\n{0,2}/g;
 
-/** `decisionId` is for `flyball explain`. It can be guessed, so it restores nothing. */
+/**
+ * Creates a notice. `decisionId` is for `flyball explain`; it is guessable, so it cannot be used to restore the call.
+ */
 export function createNotice(tool: string, denial: Denial, decisionId: string): ToolNotice {
   const id = randomBytes(12).toString('hex');
   const cause = toCause(denial).replaceAll(/[[\]]/g, '');
   return { id, text: `\n\n[${notRun(tool)} ${cause} (${NOTICE_MARKER} ${id}, decision ${decisionId})]\n\n` };
 }
 
-/** What the model reads as the result of the call. */
+/** The error text that the model receives as the tool result. */
 export function toErrorText(tool: string, denial: Denial): string {
   return `${notRun(tool)} ${toToolResultText(denial)}`;
 }
 
-/** Sanitizes a tool name from the model or the agent, for use in a text or a header. */
+/** Sanitizes a tool name from the model or the agent, for use in a message or a header. */
 export function toPlainName(tool: string): string {
   return tool.slice(0, 128).replaceAll(/[^\w.:/-]/g, '?');
 }
@@ -34,7 +36,7 @@ function notRun(tool: string): string {
   return `The tool ${toPlainName(tool)} was not run:`;
 }
 
-/** Makes the notices of one denial equal, however often it is repeated. */
+/** Strips ids, so that repeated notices for the same denial compare equal. */
 export function withoutNoticeIds(text: string): string {
   return text.replace(NOTICE, (notice) => notice.slice(0, notice.lastIndexOf('(')));
 }
@@ -45,7 +47,7 @@ export function hasNotice(text: string): boolean {
 
 /**
  * Splits the text at notices, and replaces each with the result of `find`. Omits blank pieces. Returns undefined if
- * `find` knows none.
+ * `find` matches none.
  */
 export function splitAtNotices<Found extends object>(
   text: string,

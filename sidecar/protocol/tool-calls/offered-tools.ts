@@ -3,7 +3,7 @@
 import { isMap, type JsonObject, listOf, mapOf } from '../json/json.ts';
 import { isSame, type RequestDocument } from './request-document.ts';
 
-/** The text in place of content that only referred to removed tools. */
+/** The replacement for content that only referred to removed tools. */
 export const NO_TOOL = 'No such tool is available.';
 
 /** The schema of a tool that takes plain text, which rules see as the argument `input`. */
@@ -39,7 +39,7 @@ export function narrowGroup(group: JsonObject, field: string, narrow: Narrow): J
   return kept.length === 0 ? undefined : { ...group, [field]: kept };
 }
 
-/** The fields on the way from a message or a tool to a reference. None of them holds the arguments of a call. */
+/** The fields on the path from a message or a tool to a reference. None of them holds the arguments of a call. */
 const HOLDERS = [
   'content',
   'tool_references',
@@ -74,7 +74,7 @@ export function removeReferences(
   if (items.length > 0) request.set(name, items);
 }
 
-/** The cache mark of a removed item moves to the last item before it that can have one: a deferred tool cannot. */
+/** The cache marker of a removed item moves to the last item before it that can have one: a deferred tool cannot. */
 function narrowAll(tools: readonly unknown[], narrow: Narrow): unknown[] {
   const kept: unknown[] = [];
   let markable = -1;

@@ -1,4 +1,5 @@
-// Finds the tools that OpenClaw runs for a call: by the name that it repairs, through `tool_call`, or from a program.
+// Finds the tools that OpenClaw runs for a call: by a name that it auto-corrects, through `tool_call`, or from a
+// program.
 
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { isMap } from '../../../core/common/plain-value.ts';
@@ -15,7 +16,7 @@ const ALIASES: ReadonlyMap<string, string> = new Map([
   ['cron', 'automations'],
 ]);
 
-/** What models put before a name. The names of OpenClaw's own wrappers begin like that too. */
+/** Prefixes that models add to tool names. OpenClaw's own wrapper names start the same way, and are excluded. */
 const PREFIX = /^(?:functions?|tools?(?!_(?:call|search|describe)))[_-]?/;
 
 const KEYWORDS: ReadonlySet<string> = new Set(
@@ -24,13 +25,13 @@ const KEYWORDS: ReadonlySet<string> = new Set(
   yield`.split(/\s+/),
 );
 const DECLARES = /^(?:const|let|var|function|class)$/;
-/** The parentheses after these hold no parameters, although a block follows them. */
+/** Keywords whose parentheses are followed by a block but do not declare parameters. */
 const STATEMENTS = /^(?:if|for|await|while|switch)$/;
 
 type Names = {
-  /** The position of each use of a name that is declared nowhere, in order. */
+  /** The positions of references to undeclared names, in order. */
   readonly free: readonly number[];
-  /** The names that are declared as anything but a function that the program spells out. */
+  /** The names declared as anything other than a function literal. */
   readonly values: ReadonlySet<string>;
 };
 
@@ -60,8 +61,9 @@ const SELECTORS = ['id', 'toolId', 'name'];
 const DOTTED = 'args.';
 
 /**
- * The call that `tool_call` makes. The arguments are below `args` or `input`, or beside the name, or each is written as
- * `args.NAME`. If they are beside it, OpenClaw takes whichever selector names a tool that it has. So each then counts.
+ * Extracts the call that `tool_call` makes. Its arguments are under `args` or `input`, next to the name, or in
+ * `args.NAME` keys. If they are next to the name, OpenClaw uses whichever selector matches one of its tools, so every
+ * selector counts.
  */
 export function callsOfSelector(outer: JsonObject): readonly InnerCall[] {
   const given = withSelector(outer);
@@ -84,7 +86,7 @@ export function callsOfSelector(outer: JsonObject): readonly InnerCall[] {
   });
 }
 
-/** OpenClaw also takes a call that is wrapped once more. */
+/** OpenClaw also accepts a doubly wrapped call. */
 function withSelector(given: JsonObject): JsonObject {
   const { args, input, ...others } = given;
   const nested = args ?? input;
@@ -112,7 +114,7 @@ export function callsOfBridge(source: string): readonly InnerCall[] | undefined 
   return hidesNames(program) ? undefined : allOf(calls);
 }
 
-/** The globals of code mode that are no tools, apart from those with a capital letter. */
+/** Code mode globals that are not tools, other than capitalized names. */
 const HELPERS: ReadonlySet<string> = new Set(
   `catalog clearTimeout console decodeURI decodeURIComponent encodeURI encodeURIComponent escape isFinite isNaN json log
   parseFloat parseInt phase results setTimeout skills text unescape yield_control`.split(/\s+/),
@@ -145,7 +147,7 @@ function callsOfGlobal({ path, values }: Reference): readonly InnerCall[] | unde
   return [{ names, args: path.length === 1 ? args : undefined }];
 }
 
-/** Code mode has the names of MCP in camel case, so each way in which the server may spell them counts. */
+/** Code mode converts MCP names to camel case, so this returns every spelling that the server might use. */
 function mcpNames(server: string, tool: string): readonly string[] {
   const spellings = (name: string): string[] => [
     ...['_', '-'].map((mark) => name.replaceAll(/(?<=[a-z\d])(?=[A-Z])/g, mark).toLowerCase()),
@@ -155,7 +157,7 @@ function mcpNames(server: string, tool: string): readonly string[] {
   return [...new Set(ids.flatMap(namesOfSelected))];
 }
 
-/** Whether it calls a variable, or the result of an expression. */
+/** Whether the program calls a variable, or the result of an expression. */
 function callsValue({ tokens }: ModelProgram, values: ReadonlySet<string>): boolean {
   return tokens.some(({ kind, text }, at) => {
     if (kind === 'string' || tokens[at + 1]?.text !== '(') return false;
@@ -164,7 +166,7 @@ function callsValue({ tokens }: ModelProgram, values: ReadonlySet<string>): bool
   });
 }
 
-/** Whether it can reach a global without spelling its name. */
+/** Whether the program can access a global without naming it. */
 function hidesNames({ tokens }: ModelProgram): boolean {
   return tokens.some(
     ({ kind, text }) => kind !== 'string' && /^(?:globalThis|this|eval|Function|\\)$/.test(text),

@@ -1,11 +1,11 @@
-// Recognizes a model call of OpenClaw. Its headers are those of a library, so only its instructions tell.
+// Recognizes model calls from OpenClaw. It sends generic library headers, so only its system prompt identifies it.
 
 import { instructionsOf, type OutlinedBody } from '../instructions.ts';
 
 export type OpenClawCall = {
   /** The id of its conversation; undefined if the request does not repeat the system prompt. */
   readonly session: string | undefined;
-  /** Its tool `exec` runs JavaScript that calls the other tools, instead of a shell command. */
+  /** Whether its `exec` tool runs JavaScript that calls the other tools, instead of a shell command. */
   readonly isInCodeMode: boolean;
 };
 
@@ -22,8 +22,8 @@ const MAX_LINE_BYTES = 1_024;
 const CODE_MODE = Buffer.from('"name":"exec","description":"Run JavaScript in OpenClaw code mode');
 
 /**
- * Undefined for a call of another client. Results of tools and later messages are not searched, so text that the agent
- * reads on its way cannot change the result.
+ * Returns undefined for other clients. Tool results and later messages are not searched, so content that the agent
+ * reads cannot affect the result.
  */
 export function readOpenClawCall(
   userAgent: string | undefined,

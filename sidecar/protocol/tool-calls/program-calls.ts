@@ -12,7 +12,7 @@ export type ProgramCall = {
 
 /** Arguments that are nested deeper count as computed. */
 const MAX_DEPTH = 32;
-/** Later members are not read. */
+/** Maximum length of a member access chain that is parsed. */
 const MAX_PATH = 4;
 
 const KEYWORDS: ReadonlyMap<string, boolean | null> = new Map([
@@ -39,13 +39,15 @@ export function callsOfProgram(source: string): ProgramCall[] {
 
 /** A use of a name in a program, such as `tools["read"]({ path: "a" })`. */
 export type Reference = {
-  /** The name, and its members as far as they are spelled out. */
+  /** The name, followed by its statically known members. */
   readonly path: readonly string[];
-  /** The arguments up to the first that is no literal, which is undefined. `[undefined]` if it is not called. */
+  /**
+   * The arguments up to the first non-literal one, which is undefined. `[undefined]` if the reference is not called.
+   */
   readonly values: readonly unknown[];
 };
 
-/** A program that is read, and never run. */
+/** A model-written program, which is analyzed but never executed. */
 export class ModelProgram {
   readonly tokens: readonly Token[];
   readonly #constants: ReadonlyMap<string, string>;

@@ -25,7 +25,7 @@ const ESCAPED: Readonly<Record<string, string>> = {
   '\u2029': '',
 };
 
-/** After these a slash begins a regular expression; after others it divides. */
+/** After these tokens a slash starts a regular expression; otherwise it is division. */
 const BEFORE_PATTERN = /^(?:[(,=:[!&|?{;>]|\$\{|return)$/;
 
 /** Takes linear time, and never throws. An unclosed token extends to the end. */

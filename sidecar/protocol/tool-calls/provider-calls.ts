@@ -3,7 +3,7 @@
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { textOf } from '../json/json.ts';
 
-/** The most calls of one tool that are counted in one answer. Providers stop far earlier. */
+/** Maximum number of calls to one tool that are counted in one response. Providers stop far earlier. */
 const MAX_CALLS = 1_000;
 
 const MAX_UNKNOWN_TYPES = 16;
@@ -31,14 +31,16 @@ export function namesOfRemoteTool(name: unknown, server: unknown): string[] {
   return [...namesOfTool(textOf(name), textOf(server)), 'remote_mcp'];
 }
 
-/** Counts from the provider's usage report. For tools that the report does not name, counts the parts of the answer. */
+/**
+ * Counts from the provider's usage report. For tools that the report does not name, counts the parts of the response.
+ */
 export class ProviderCalls {
   /** The types of call in the response that the API's `Classifier` does not know, whoever runs them. */
   readonly unknownTypes = new Set<string>();
   readonly #seen: (readonly string[])[] = [];
   readonly #reported = new Map<string, number>();
 
-  /** Records a call that appears as a part of the answer. */
+  /** Records a call that appears as a part of the response. */
   see(names: readonly string[]): void {
     if (this.#seen.length < MAX_CALLS) this.#seen.push(names);
   }

@@ -1,5 +1,5 @@
-// A request body that can be edited field by field. What is unchanged keeps its bytes, and with them the
-// order of its keys and the digits of its numbers.
+// A request body that can be edited field by field. Unchanged values keep their original bytes, which preserves key
+// order and number precision.
 
 import { Digest, MAX_DIGESTED_BYTES } from '../json/digest.ts';
 import { isMap, listOf, parseExactly } from '../json/json.ts';
@@ -12,13 +12,16 @@ import { parseLazily } from './lazy-item.ts';
 const OPEN_ARRAY = 0x5b;
 const OPEN_OBJECT = 0x7b;
 
-/** How far below a field an edit may lie. Whatever is deeper is kept or written as a whole. */
+/** Maximum depth of an edit within a field. Deeper values are preserved or rewritten as a unit. */
 const EDIT_DEPTH = 6;
 
-/** Shorter fields, such as a `tool_choice`, are compared faster than they are digested. */
+/** Shorter fields, such as a `tool_choice`, are cheaper to compare than to hash. */
 const MIN_DIGESTED_BYTES = 64;
 
-/** All that was read of a document. Code that reads only this has the same result for any document that `matches`. */
+/**
+ * A record of everything read from a document. Code that reads only this has the same result for any document that
+ * `matches`.
+ */
 export type DocumentReads = {
   /** The JSON of each field as latin1, or its digest; undefined if the field is absent. */
   readonly fields: readonly (readonly [name: string, content: Digest | string | undefined])[];
@@ -40,7 +43,7 @@ export class RequestDocument {
     this.#fields = new Map(fieldsOf(scanAgain(body)));
   }
 
-  /** Whether the body, as it arrived, has this text. */
+  /** Whether the original body contains this string. */
   includes(text: string): boolean {
     const isFound = hasText(this.#body, text);
     // The caller will now read the history, which differs in every request.
@@ -57,7 +60,10 @@ export class RequestDocument {
     return this.#values.get(name);
   }
 
-  /** Undefined removes the field. The same value, or a list of the same items, changes nothing. */
+  /**
+   * Sets a field, or removes it if `value` is undefined. Setting the same value, or an array of the same items, is a
+   * no-op.
+   */
   set(name: string, value: unknown): void {
     const given = this.get(name);
     if (isSame(given, value)) return;
@@ -174,7 +180,7 @@ function toObject(fields: readonly [string, Buffer][]): Buffer {
   return enclose('{', members, '}');
 }
 
-/** The same value, or lists of the same items. */
+/** Whether two values are identical, or are arrays of identical items. */
 export function isSame(a: unknown, b: unknown): boolean {
   if (!Array.isArray(a) || !Array.isArray(b)) return a === b;
   return a.length === b.length && a.every((item, at) => item === b[at]);

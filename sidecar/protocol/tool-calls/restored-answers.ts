@@ -1,4 +1,4 @@
-// Splits one message in an agent's history back into the answers that the provider really gave.
+// Splits one message in an agent's history back into the provider's original responses.
 
 import { type JsonObject, textOf } from '../json/json.ts';
 import { splitAtNotices } from './notice.ts';
@@ -10,12 +10,12 @@ export type PartForms = {
   signatureOf(part: JsonObject): string;
 };
 
-/** `owed` lists the answer's calls for which the agent has no result. */
+/** `owed` lists the response's calls for which the agent has no result. */
 export type RestoredAnswer = { readonly parts: JsonObject[]; readonly owed: WithheldCall[] };
 
 export type Piece = { readonly part: JsonObject; readonly call?: WithheldCall };
 
-/** Restores the answers in a message. Returns undefined if the parts refer to no known withheld call. */
+/** Restores the responses in a message. Returns undefined if the parts refer to no known withheld call. */
 export function restoreAnswers(
   parts: readonly JsonObject[],
   withheld: WithheldCalls,
@@ -26,14 +26,14 @@ export function restoreAnswers(
   return toAnswers(pieces, forms);
 }
 
-/** Groups what the model wrote between two messages of the agent. */
+/** Groups the model's output between two agent messages into responses. */
 export function toAnswers(pieces: readonly Piece[], forms: PartForms): RestoredAnswer[] {
   const answers: RestoredAnswer[] = [];
   let partsLeft = 0;
   for (const { part, call } of pieces) {
-    // Bedrock's cache mark is a part of its own, which the agent has added to what precedes it.
+    // Bedrock's cache marker is a separate part, which belongs with the preceding content.
     if (part.cachePoint && answers.at(-1)?.parts.push(part)) continue;
-    // If the model was asked again, the earlier answer had no call for the agent. So a call starts the next answer,
+    // If the model was asked again, the earlier response had no call for the agent. So a call starts the next response,
     // even if the client dropped parts.
     if (partsLeft === 0 || (Number.isFinite(partsLeft) && forms.isCall(part))) {
       answers.push({ parts: [], owed: [] });
@@ -46,7 +46,10 @@ export function toAnswers(pieces: readonly Piece[], forms: PartForms): RestoredA
   return answers.map((answer) => withCallsInOrder(answer, forms));
 }
 
-/** No field of a split part is doubled: its cache mark stays at its end, and its last text keeps the other fields. */
+/**
+ * Splitting a part duplicates no fields: the cache marker stays at the end, and the last text part keeps the other
+ * fields.
+ */
 function toPieces(part: JsonObject, withheld: WithheldCalls, { signatureOf }: PartForms): Piece[] {
   const pieces = splitAtNotices(textOf(part.text), (id) => withheld.ofNotice(id));
   if (pieces === undefined)

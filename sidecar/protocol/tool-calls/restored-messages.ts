@@ -43,7 +43,7 @@ export type MessageForms = PartForms & {
   /** Default: `messages`, with results in user messages. */
   readonly layout?: MessageLayout;
   isResult(block: JsonObject): boolean;
-  /** A part as a request must have it. */
+  /** Converts a part to its request format. */
   toBlock(part: JsonObject): JsonObject;
 };
 
@@ -69,7 +69,7 @@ export function restoreMessages(
   restoreTurns(request, field, (turn) => turn.flatMap(restore), addResults);
 }
 
-/** Adds an answer and its results. Models generate blank text blocks, but the APIs reject them as input. */
+/** Adds a response and its results. Models generate blank text blocks, but the APIs reject them as input. */
 export function addExchange(
   request: RequestDocument,
   blocks: readonly JsonObject[],
@@ -82,7 +82,7 @@ export function addExchange(
 }
 
 /**
- * One message must not contain the thinking of two answers. After a notice whose call is no longer stored, keeps only
+ * One message must not contain the thinking of two responses. After a notice whose call is no longer stored, keeps only
  * the later thinking.
  */
 function withOneThinking(message: JsonObject, { signatureOf }: PartForms): JsonObject {

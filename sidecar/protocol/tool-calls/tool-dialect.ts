@@ -1,23 +1,23 @@
 // The interface through which tool rules read and edit one model API. Each API has a folder `tools/` with the same file
 // names:
 // - dialect.ts: the `ToolDialect` object
-// - reader.ts: finds the tool calls in an answer
+// - reader.ts: finds the tool calls in a response
 // - rewriter.ts: replaces withheld calls with notices
 // - history.ts: turns notices back into calls and error results
 // - offers.ts: filters the tools in a request
 //
-// A "part" is whatever the API calls a block, an item or a part of an answer. A plain answer counts as a stream of one
-// event.
+// A "part" is whatever the API calls a block, an item or a part of a response. A non-streaming response counts as a
+// stream of one event.
 
 import type { JsonObject } from '../json/json.ts';
 import type { ToolNotice } from './notice.ts';
 import type { ProviderCalls } from './provider-calls.ts';
 import type { RequestDocument } from './request-document.ts';
 
-/** The most tool calls in one answer. Each costs a decision, and a file if it is withheld. */
+/** Maximum number of tool calls in one response. Each costs a decision, and a file if it is withheld. */
 export const MAX_CALLS = 1_024;
 
-/** An answer cannot be parsed, so tool calls could pass unchecked. The message is shown to the client. */
+/** Thrown when a response cannot be parsed, so tool calls could pass unchecked. The message is shown to the client. */
 export class UnreadableAnswer extends Error {}
 
 /**
@@ -37,16 +37,19 @@ export type ToolCall = {
   readonly args: JsonObject | undefined;
   /** The index of its part in the stream. In a chat completion, the index of its choice. */
   readonly index: number;
-  /** The events or parts in which it arrived, where its rewriter goes by them. */
+  /** The events or parts in which the call arrived, if its rewriter needs them. */
   readonly pieces?: readonly JsonObject[];
   /** Calls of one response with the same value depend on each other: after a denial, the later ones are withheld too. */
   readonly sequence?: string;
-  /** No valid error result is known for it. If it is withheld, its notice stays text, and the model is not asked again. */
+  /**
+   * Whether the call type has no known error result. If it is withheld, its notice stays text, and the model is not
+   * asked again.
+   */
   readonly lacksErrorResult?: boolean;
 };
 
 /**
- * A piece that belongs to no open call, as a call without names. It is not decided: while a rule is enforced, it is
+ * Wraps a fragment that belongs to no open call as a nameless call. It is not decided: while a rule is enforced, it is
  * removed without a notice.
  */
 export function toStray(piece: JsonObject, index: number): ToolCall {
@@ -56,34 +59,40 @@ export function toStray(piece: JsonObject, index: number): ToolCall {
 /** The notice that replaces each withheld call; undefined if the call is removed without one. */
 export type Notices = ReadonlyMap<ToolCall, ToolNotice | undefined>;
 
-/** One assembled answer of the provider. */
+/** One fully assembled provider response. */
 export type ModelAnswer = {
   readonly id: string;
   readonly parts: readonly JsonObject[];
   /** The container in which the model's code waits for the results. */
   readonly container?: string;
-  /** The length of each text or list with its thinking, in APIs whose agents join those of several answers. */
+  /** The length of each thinking field, for APIs whose clients concatenate the thinking of several responses. */
   readonly thinkingLengths?: Readonly<Record<string, number>>;
-  /** The model stopped normally with a single answer, so it can be asked to continue. */
+  /** Whether the model stopped normally with a single choice, so it can be asked to continue. */
   readonly canContinue: boolean;
 };
 
-/** Reads one answer. To find calls, it needs only the events that match the marker, and all events while `isInCall`. */
+/**
+ * Reads one response. To find calls, it needs only the events that match the marker, and all events while `isInCall`.
+ */
 export interface ToolCallReader {
-  /** Returns the calls that this event completes. */
+  /**
+   * Returns the calls that this event completes.
+   *
+   * @throws {UnreadableAnswer} If the response exceeds a parsing limit, such as the number of unfinished calls.
+   */
   read(event: JsonObject): ToolCall[];
-  /** The calls that the answer has left unfinished. */
+  /** The calls that the response has left unfinished. */
   end(): ToolCall[];
   readonly isInCall: boolean;
-  /** The assembled answer. It is complete only if the reader has read every event. */
+  /** The assembled response. It is complete only if the reader has read every event. */
   readonly answer: ModelAnswer;
 }
 
 /** Rewrites a response from its first withheld call on. An unchanged event is returned as the same object. */
 export interface AnswerRewriter {
-  /** `calls` are all calls in these events. Events that end the answer are buffered until `end`. */
+  /** `calls` are all calls in these events. Events that end the response are buffered until `end`. */
   rewrite(events: readonly JsonObject[], calls: readonly ToolCall[], notices: Notices): JsonObject[];
-  /** Starts the next answer, which continues the same response. */
+  /** Starts the next response, which continues the same response. */
   next(): void;
   /** Returns the events that end the response. `hasCalls` is true if the agent received a call. */
   end(hasCalls: boolean): JsonObject[];
@@ -94,9 +103,9 @@ export type WithheldCall = {
   readonly part: JsonObject;
   /** The error result for the model. */
   readonly result: JsonObject;
-  /** The number of calls before it in its answer. */
+  /** The number of calls before it in its response. */
   readonly callsBefore: number;
-  /** The number of parts after it in its answer. Set only if the model was asked again after this call. */
+  /** The number of parts after it in its response. Set only if the model was asked again after this call. */
   readonly partsAfter?: number | undefined;
   /** See `ModelAnswer.thinkingLengths`. */
   readonly thinkingLengths?: Readonly<Record<string, number>> | undefined;
@@ -104,7 +113,7 @@ export type WithheldCall = {
 
 /** How a conversation that the provider stores differs from the agent's view of it. */
 export type Continuation = {
-  /** The id of the last answer. The agent knows only the id of the first. */
+  /** The id of the last response. The agent knows only the id of the first. */
   readonly answerId: string;
   /** The tool results that the provider is still waiting for. */
   readonly results: readonly JsonObject[];
@@ -115,7 +124,7 @@ export interface WithheldCalls {
   ofNotice(id: string): WithheldCall | undefined;
   /** The calls that were removed without a notice, after the thinking with this signature. */
   behind(signature: string): WithheldCall[];
-  /** Some call of this agent was removed without a notice. */
+  /** Whether any call of this agent was removed without a notice. */
   readonly hasUnmarked: boolean;
 }
 
@@ -123,25 +132,25 @@ export interface WithheldCalls {
 export type Offer = {
   readonly names: readonly string[];
   readonly isRunByProvider: boolean;
-  /** The tool runs for every answer, but answers do not report it. */
+  /** Whether the tool runs for every response, but responses do not report it. */
   readonly isAlwaysRun?: boolean;
-  /** The request cannot be edited to remove the tool. */
+  /** Whether the tool cannot be removed from the request. */
   readonly isFixed?: boolean;
   /** The JSON Schema of its arguments, by which `restrictedActions` recognizes shell and file tools. */
   readonly schema?: unknown;
   /** Its description, which may say that it runs shell commands. */
   readonly description?: unknown;
-  /** Its type, if the API's `Classifier` does not know that. It is reported. */
+  /** The tool's type, if the API's `Classifier` does not recognize it. Used for reporting. */
   readonly unknownType?: string | undefined;
 };
 
-/** Returns whether an offered tool stays. If a forced tool may not stay, the request is denied. */
+/** Returns whether to keep an offered tool. If a forced tool is rejected, the request is denied. */
 export type OfferFilter = (offer: Offer, isForced: boolean) => boolean;
 
 /** How withheld calls are stored, and written into requests. */
 export interface ToolHistory {
   toResult(call: JsonObject, error: string): JsonObject;
-  /** The call as it may be stored: without arguments, unless a signature in its answer may cover them. */
+  /** The call as it may be stored: without arguments, unless a signature in its response may cover them. */
   toStored(call: JsonObject, answer: ModelAnswer): JsonObject;
   /** The signature of a thinking part; '' for any other part. */
   signatureOf(part: JsonObject): string;
@@ -154,22 +163,22 @@ export interface ToolHistory {
   resume?(request: RequestDocument, continuation: Continuation): void;
   /** Whether the request resumes a response that was cut off. The model is then not asked again. */
   isResumption?(request: RequestDocument): boolean;
-  /** Turns the request into the follow-up to this answer and these results. */
+  /** Turns the request into the follow-up to this response and these results. */
   askAgain(request: RequestDocument, answer: ModelAnswer, results: readonly JsonObject[]): void;
 }
 
 export interface ToolDialect extends ToolHistory {
-  /** Part of the keys of stored records. */
+  /** The dialect name, used in the keys of stored records. */
   readonly name: string;
   /** Matches every event that has a piece of a tool call, or reports a provider's call. See `toMarker`. */
   readonly marker: RegExp;
-  /** A stream lists its finished calls again, and a reader takes no such item of a list for a new call. */
+  /** Set if streams repeat their finished calls in a list, and the reader never treats those repeats as new calls. */
   readonly listsCallsAgain?: true;
   /** The text that keeps a client waiting in an event stream. */
   readonly keepAlive: string;
-  /** The API's events have a line `event: TYPE`. */
+  /** Whether the API's events have an `event: TYPE` line. */
   readonly namesEvents: boolean;
-  /** The API's streams have a JSON object on each line, and no server-sent events. */
+  /** Whether the API streams JSON lines instead of server-sent events. */
   readonly hasJsonLines?: boolean;
   createReader(providerCalls?: ProviderCalls): ToolCallReader;
   /** `answerId` is the id that the agent knows. `callsBefore` is the number of calls that it has already received. */

@@ -2,8 +2,8 @@
 // official SDKs declare, and a test fails if one of them is unclassified.
 
 /**
- * Who runs a tool or a call. `either`: the tool or call says so itself. `none`: it is neither a tool nor a call, such as
- * text or a result.
+ * Who runs a tool or a call. `either`: a field of the tool or call specifies it. `none`: it is neither a tool nor a
+ * call, such as text or a result.
  */
 export type Runner = 'agent' | 'provider' | 'either' | 'none';
 

@@ -30,8 +30,8 @@ const WRAPPERS: ReadonlyMap<string, Wrapper> = new Map<string, Wrapper>([
       rules: 'all',
     },
   ],
-  // OpenClaw: one call by name, or a program. It repairs broken JSON, and then runs the call. Qwen Code has the
-  // first too.
+  // OpenClaw: one call by name, or a program. It repairs broken JSON, and then runs the call. Qwen Code also has the
+  // first form.
   [
     'tool_call',
     { unwrap: (args) => args && (callsOfDeferred(args) ?? callsOfSelector(args)), rules: 'named' },
@@ -39,16 +39,16 @@ const WRAPPERS: ReadonlyMap<string, Wrapper> = new Map<string, Wrapper>([
   ['tool_search_code', { unwrap: (args) => args && callsOfBridge(textOf(args.code)), rules: 'named' }],
 ]);
 
-/** OpenClaw's `exec` in code mode. Rules on that name mean its shell, which a program calls by the same name. */
+/** OpenClaw's `exec` in code mode. Rules on that name refer to its shell, which a program calls by the same name. */
 const CODE_MODE: Wrapper = {
   unwrap: (args) => args && callsOfCodeMode(textOf(args.code).trim() || textOf(args.command)),
   rules: 'none',
 };
 
-/** The same if the request does not show code mode. It may then be the shell, whatever its arguments are. */
+/** `exec` when the request does not indicate code mode. It may then be the shell, regardless of its arguments. */
 const SHELL_OR_CODE_MODE: Wrapper = { unwrap: (args) => callsOfCodeMode(textOf(args?.code)), rules: 'all' };
 
-/** A tool of a model's answer or request, as its agent understands it. */
+/** A tool in a model request or response, as its agent interprets it. */
 export type Unwrapped = {
   /** The call itself; empty if no rule applies to it. */
   readonly outer: readonly NamedCall[];

@@ -1,7 +1,7 @@
-// Reduces a call and its result to the hashes by which the rule "nothing new" compares them. A success keeps all but
-// its clocks, so a new id is progress. A failure also loses its ids, its paths and what it quotes of the call.
+// Reduces a call and its result to the hashes that the "nothing new" rule compares. For a success, only time values are
+// ignored, so a new id counts as progress. For a failure, ids, paths and text echoed from the call are ignored too.
 //
-// Every expression takes linear time: a repeat is bounded, or is tried once for each run of its characters.
+// Every regular expression runs in linear time: each repetition is bounded, or is tried once per run of its characters.
 
 import { crc32 } from 'node:zlib';
 import type { NewItem } from '../../../core/runaways/conversation.ts';
@@ -10,16 +10,16 @@ export type CallResult = {
   /** The tool and its arguments; for a message, what the model said before it. */
   readonly call: string;
   readonly text: string;
-  /** The API's own flag. Without it, the text decides. */
+  /** The API's own error flag. If it is not set, failure is inferred from the text. */
   readonly isFailure: boolean;
 };
 
 const anyOf = (flags: string, ...parts: RegExp[]): RegExp =>
   new RegExp(parts.map(({ source }) => source).join('|'), flags);
 
-/** The first digit of a number, unless its label makes it a time that is left, or a measurement. */
+/** The first digit of a number, unless it is labelled as a remaining time or a measurement. */
 const START = /\d(?<![\d.]\d)(?<!(?:\beta|ETA|[Rr]emaining|left|[Ll]atency|mean|median|p\d\d)\D{1,10}\d)/;
-/** What follows that digit in a number that changes while nothing happens. Case matters: 5M is a size. */
+/** The rest of a number that changes even without progress. Case-sensitive, because 5M is a size. */
 const TICKING = anyOf(
   '',
   // Times of day; not parts of MAC or IPv6 addresses.
@@ -29,21 +29,21 @@ const TICKING = anyOf(
   // Numbers that are labelled as times or attempts.
   /(?<=(?:[Tt]ime|stamp|\bts|_at|At|\bnow|[Ee]lapsed|[Tt]ook|[Dd]uration|[Ww]aited|"seconds|[Aa]ttempts?|[Rr]etr(?:y|ies)|\b[Pp]olls?)(?:_?(?:[Mm]?s|[Ss]ec(?:onds)?|[Cc]ount))?\W{1,5}\d)[\d.:]*/,
 );
-/** The end of a progress bar of tqdm, and the head of a finished command's output in Codex. */
+/** The end of a tqdm progress bar, and the header of a finished command's output in Codex. */
 const FRAMES = /\[\d\d:\d\d<[^\]]{1,40}\]|^Chunk ID: \w+(?!\w|\n.*\nProcess running)/;
 const CLOCKS = new RegExp(`${START.source}(?:${TICKING.source})|${FRAMES.source}`, 'g');
 
-/** How long a call waits and how often it was tried, which does not make it another call. */
+/** Wait times and attempt counts, which do not make a call distinct. */
 const WAITS = /(?:sleep|timeout|delay|attempt)(?:_?m?s|_?seconds)?\W{1,4}[\d.]+/gi;
-/** What belongs to one request rather than to what it asked for: its id, or a login's nonce. */
+/** Per-request values that are unrelated to the result, such as a request id or a login nonce. */
 const REQUEST_IDS =
   /(?:(?:req(?:uest)?|trace|correlation|span|ray|chunk)[ _-]?id|[?&](?:state|nonce))\W{1,5}[\w:=/+-]+|\breq_\w+/gi;
 const SCRIPTS = /<script[^<]*/g;
 const NUMBERS = /\d[\d.:-]*/g;
-/** What a failing program makes up: UUIDs, addresses in memory and temporary paths. */
+/** Random values in failure output: UUIDs, memory addresses and temporary paths. */
 const RANDOM = /\b(?:0x[\da-f]+|[\da-f]{8}[\w-]*)|[/\\](?:te?mp|var\/folders)[/\\][\w./\\-]+/gi;
 const NOISE = [CLOCKS, SCRIPTS, REQUEST_IDS, RANDOM];
-/** Whatever has an id's label, and paths, addresses and words with digits. Amounts and small numbers remain. */
+/** Values labelled as ids, paths, addresses and words with digits. Amounts and small numbers are kept. */
 const IDS = anyOf(
   'gi',
   /\d(?<=(?:id|ref|reference|line|column|position|port|job|run|build|retry.after)\W{1,4}\d|[#[]\d)[\w-]*/,
@@ -51,7 +51,9 @@ const IDS = anyOf(
   /(?<![\w./\\@:-])(?=[\w:-]*(?:\d|[./\\@]\w))(?![\d./]+(?:%| of | [a-z]+(?:s|ing)\b)|\d{1,3}(?:[./]\d+)?(?![./:-]?\w))[\w./\\@:-]+/,
 );
 
-/** How frameworks, shells, HTTP clients, test runners and Flyball report a failure, near an end of the text. */
+/**
+ * How frameworks, shells, HTTP clients, test runners and Flyball report a failure, near the start or end of the text.
+ */
 const FAILURE = anyOf(
   'i',
   /^\W{0,4}(?:an |tool[ _]\w{0,9}|mcp )?(?:[\w.]{0,60}(?:error|exception)|fatal|panic|failed|rate_limited)\b(?!\W{1,4}(?:null|none|false|0)\b|\W{1,3}""|[ _-](?:rate|count|log))/,
@@ -61,33 +63,33 @@ const FAILURE = anyOf(
   /["']error(?:s|_?code|_?message)?\\?["']: ?[[{\\"'\s]{1,20}[a-z]/,
   /\n\s{1,8}at .{1,200}:\d+\)|npm (?:ERR!|error)|\b(?<![a-z] )[1-9]\d{0,5} fail(?:ed|ing)\b|\b(?:build|tests?) fail/,
 );
-/** These words make a failure only of a short text that is no record. */
+/** These words indicate a failure only in short text that does not match RECORD. */
 const FAILURE_WORDS =
   /\b(?<!\b(?:0|no|without) )(?:\w{0,40}(?:error|exception)|crash\w*|failed|fatal|denied|refused|rejected|forbidden|unauthori[sz]ed|unavailable|invalid|timed out|exceeded|too many|bad (?:gateway|request)|cannot|could not|unable to|not (?:found|allowed|permitted|complete)|no such|hook feedback|limit hit)\b(?!(?: \w+:)?\W{1,3}0\b)/i;
-/** JSON, or a line of a log. */
+/** Matches JSON or a log line. */
 const RECORD = /^\s*(?:[{[]\s*["{]|\[?\d+[:-]\d)/;
 
-/** A lookup that has its answer: this item is missing, or taken. */
+/** A conclusive lookup result: the item is missing or already exists. */
 const MISS = /not[ _-]?found|no such|n[o']t exist|\b404\b|no match|already|duplicate|taken|out of stock/i;
-/** A search in plain words. */
+/** A natural-language search query. */
 const SEARCH = /(?:search|query|question|"q")[^{]{0,40}"[\p{L}\d'-]+(?: [\p{L}\d'?-]+){1,30}"/u;
-/** What an agent works with, and does not look up. */
+/** Words for things that an agent depends on, as opposed to items that it looks up. */
 const MEANS =
   /command|module|\bfile|director|string|replace|\btable|column|relation\b|repository|element|\btool\b/i;
-/** A failure that no other item would avoid, unless it names the item. */
+/** Failures that trying a different item would not avoid, unless the message names the item. */
 const BARRIER =
   /denied|forbidden|unauth|credential|api.key|token|quota|rate.?limit|too many|no space|unavailable|internal|\b(?:40[13]|429|50[023])\b/i;
-/** The words of a failure that gives no cause, as of `grep` without a match. */
+/** The words in a failure message that gives no cause, such as `grep` finding no match. */
 const NO_CAUSE =
   /error|command|process|failed|exit(?:ed)?|with|return|code|status|std(?:out|err)|output|\d/gi;
 
 const END_LENGTH = 400;
-/** The longest text that different calls or results are expected to share, as "ok" or the arguments of a poll. */
+/** The longest text that different calls or results are expected to share, such as "ok" or the arguments of a poll. */
 const SHORT = 200;
-/** The most parts of a call that are searched for in its failure. */
+/** Maximum number of fragments of a call to search for in its failure message. */
 const MAX_QUOTES = 32;
 
-/** Takes time in proportion to both lengths, so the caller shortens long texts. */
+/** Runs in time proportional to both lengths, so the caller must shorten long inputs. */
 export function fingerprintOf({ call: asked, text, isFailure }: CallResult): NewItem {
   const call = asked.replace(WAITS, '');
   const [head, , tail] = partsOf(text);
@@ -100,7 +102,7 @@ export function fingerprintOf({ call: asked, text, isFailure }: CallResult): New
   };
   if (!isFailure && !readsAsFailure(text, ends)) return { ...item, ...ofSuccess(call, text, ends) };
   if (!MISS.test(ends) || MEANS.test(ends)) return { ...item, ...ofFailure(call, text, BARRIER.test(ends)) };
-  // An answer to a lookup is a line, or JSON. More may be a program that fails, whatever it was asked.
+  // A lookup result is a single line or JSON. Longer output may come from a program that fails regardless of its input.
   const plain = without(text, ...NOISE);
   const same = crc32(plain, crc32(call));
   return { ...item, same, alike: /^[^{].*\n/.test(ends) ? crc32(without(plain, NUMBERS)) : same };
@@ -111,11 +113,14 @@ function readsAsFailure(text: string, ends: string): boolean {
   return text.length <= END_LENGTH && !RECORD.test(text) && FAILURE_WORDS.test(text);
 }
 
-/** Alike are: the results of searches, or of one long call, but for numbers; and one long result of different calls. */
+/**
+ * Treats as similar: results of searches, or of the same long call, that differ only in numbers; and the same long
+ * result from different calls.
+ */
 function ofSuccess(call: string, result: string, ends: string): Pick<NewItem, 'same' | 'alike'> {
   const text = withoutAtEnds(result, CLOCKS);
   const isLong = call.length > SHORT;
-  // An edit that is shown back has made its file longer, which is no news.
+  // If the result only echoes an edit, a larger line count is not new information.
   const isEdit = isLong && text.includes(' lines') && phrasesOf(call).some((phrase) => text.includes(phrase));
   const same = crc32(isEdit ? withoutAtEnds(text, /\b\d+ (?:more )?lines/g) : text, crc32(call));
   if (!isLong && SEARCH.test(call)) {
@@ -140,7 +145,7 @@ function ofFailure(call: string, text: string, isBarrier: boolean): Omit<NewItem
   };
 }
 
-/** Arguments of three words or more are wording. Shorter ones name an item. */
+/** Returns the free-text arguments, which have three or more words. Shorter ones identify an item. */
 function phrasesOf(call: string): string[] {
   const parts = call.split(/\\.|["\n]/);
   return parts.filter((part) => /\S \S+ \S/.test(part)).slice(0, MAX_QUOTES);
@@ -151,7 +156,7 @@ function partsOf(text: string): [head: string, middle: string, tail: string] {
   return [text.slice(0, END_LENGTH), text.slice(END_LENGTH, -END_LENGTH), text.slice(-END_LENGTH)];
 }
 
-/** Most results are successes, so their cost is bounded: between the ends, every character counts. */
+/** Strips noise only from the start and end of the text, to bound the cost for successes, which are the common case. */
 function withoutAtEnds(text: string, noise: RegExp): string {
   const [head, middle, tail] = partsOf(text);
   return without(head, noise) + middle + without(tail, noise);

@@ -17,14 +17,14 @@ export const MAX_FIRST_ITEMS = 8;
 const inputs = new WeakSet<Item>();
 
 export class History {
-  /** The body is too long for one step. */
+  /** Whether the body is too long to process in one step. */
   readonly needsPauses: boolean;
   readonly #dialect: TurnDialect;
   readonly #scan: JsonScan;
   readonly #bounds: readonly number[];
   readonly #firstPieces: ConversationPiece[][] = [];
 
-  /** `scan` is of a body that its endpoint has already parsed. `bounds` is its `itemBounds`. */
+  /** `scan` scans a body that its endpoint has already parsed. `bounds` is its `itemBounds`. */
   constructor(scan: JsonScan, dialect: TurnDialect, bounds: readonly number[]) {
     this.#bounds = bounds;
     this.needsPauses = scan.bytes.length > STEP_BYTES;
@@ -37,7 +37,9 @@ export class History {
     return this.#bounds.length / 2;
   }
 
-  /** What stands for the item in later requests too; undefined in a body whose repeats are not recognized. */
+  /**
+   * The item's identity, which is stable across requests; undefined if this body is not checked for repeated content.
+   */
   itemAt(at: number): Item | undefined {
     return this.#scan.outline?.items?.get(this.#startAt(at));
   }
@@ -80,7 +82,7 @@ function* takeItem(scan: JsonScan, start: number, end: number): Steps<JsonObject
   }
 }
 
-/** An input that is a plain text is one user message. */
+/** A plain string input is a single user message. */
 export function toHistoryItem(value: unknown): JsonObject {
   return typeof value === 'string' ? { role: 'user', content: value } : mapOf(value);
 }

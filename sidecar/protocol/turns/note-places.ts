@@ -1,8 +1,9 @@
-// Finds the place of a note again in later requests of its conversation.
+// Relocates a note in later requests of its conversation.
 //
-// A provider's prompt cache and signed reasoning both need a history that only grows. So a note that must last is written
-// into each later request, at the same place. A place follows an item of the caller, and is identified by its position and
-// a digest of the items from the response before it. If those change, the agent has broken the prefix itself.
+// A provider's prompt cache and signed reasoning both need an append-only history. So a note that must persist is
+// written into each later request, at the same place. A place follows an item of the caller, and is identified by its
+// position and a digest of the items from the response before it. If those change, the agent has broken the prefix
+// itself.
 
 import { createHash, type Hash } from 'node:crypto';
 import { type NoteWriter, roleOf } from './note-writer.ts';
@@ -13,7 +14,7 @@ import { MAX_PIECES } from './turn-reader.ts';
 export type NotePlace = {
   readonly at: number;
   readonly digest: string;
-  /** The response before it has a signature or a call id, so no other conversation has this place. */
+  /** Whether the preceding response has a signature or a call id, so no other conversation has this place. */
   readonly isUnique: boolean;
 };
 
@@ -26,7 +27,10 @@ export type TurnPlaces = { readonly reply: NotePlace; readonly end: NotePlace };
 /** Signatures tell apart responses that have the same text and no call ids. */
 const SIGNATURE = /(?<=ignature":\s?")[^"]*/g;
 
-/** Undefined unless the history ends with a reply to a response. Its last turn must not be too long to read. */
+/**
+ * Finds where notes can go. Returns undefined unless the history ends with a reply to a response, and its last turn is
+ * short enough to read.
+ */
 export function findPlaces(history: NoteWriter): TurnPlaces | undefined {
   const last = history.lastAt();
   let replyAt = last;
@@ -90,7 +94,7 @@ function openTurn(history: NoteWriter, at: number, pieces: readonly Conversation
   };
 }
 
-/** What a client repeats unchanged, wherever it moves its cache markers. */
+/** The content that a client resends unchanged, ignoring cache markers. */
 function toIdentity(piece: ConversationPiece): unknown {
   return piece.kind === 'call' ? [piece.id, piece.tool] : textsOf(piece.content);
 }

@@ -73,7 +73,7 @@ export class NoteWriter {
     return item && { at: start, removedBytes: end - start, inserted: JSON.stringify(item) };
   }
 
-  /** Undefined beyond the end of the history. */
+  /** The author of the item at this position; undefined past the end of the history. */
   roleAt(at: number): ReturnType<typeof roleOf> | undefined {
     return at < this.length ? roleOf(this.piecesAt(at)) : undefined;
   }

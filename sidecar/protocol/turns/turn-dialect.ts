@@ -13,8 +13,10 @@ export type ConversationPiece =
 
 export interface TurnDialect {
   piecesOf(item: JsonObject): ConversationPiece[];
-  /** How the sidecar appends a note: as a new item, or joined to the last item if that can take it. Later
-   * requests repeat a note that `isKept`. */
+  /**
+   * How the sidecar appends a note: as a new item, or joined to the last item where possible. Later requests repeat a
+   * note that `isKept`.
+   */
   readonly note:
     | { readonly kind: 'added'; toItem(text: string): JsonObject }
     | {
@@ -28,7 +30,8 @@ export interface TurnDialect {
 }
 
 /**
- * Converts a text, blocks or any JSON to texts. Prompt cache markers are removed, because they move from call to call.
+ * Converts a string, content blocks or any JSON to strings. Prompt cache markers are removed, because they move from
+ * call to call.
  */
 export function textsOf(content: unknown): string[] {
   if (typeof content === 'string') return [content];

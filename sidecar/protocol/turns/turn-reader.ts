@@ -14,31 +14,33 @@ import { History, isOfModel, MAX_FIRST_ITEMS } from './history.ts';
 import { NoteWriter } from './note-writer.ts';
 import { type ConversationPiece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
-/** The most pieces that are read for the last turn. */
+/** Maximum number of pieces read for the last turn. */
 export const MAX_PIECES = 1_024;
 
 export type ReadTurn = ConversationTurn & {
-  /** A hash of the first message of the user. Stored quarantines name it, so its function must not change. */
+  /** A hash of the first user message. Stored quarantines refer to it, so the hash function must not change. */
   readonly opening: number;
   /** The link to the previous call of the conversation, or undefined if the last turn is too long to read. */
   readonly link?: TurnLink | undefined;
-  /** The tool that all calls in the last answer used; undefined if they differ. */
+  /** The tool that all calls in the last response used; undefined if they differ. */
   readonly tool: string | undefined;
   readonly notes: NoteWriter;
 };
 
 type ToolResult = Extract<ConversationPiece, { kind: 'result' }>;
 
-/** So much of a call or result, half at each end, is searched for clocks and ids. Between, every character counts. */
+/**
+ * How much of a call or result (half at each end) is searched for timestamps and ids. The middle is compared exactly.
+ */
 const SEARCHED_LENGTH = { call: 2_048, result: 32_768 };
 
 /** A step of this length takes at most about a tenth of a millisecond. */
 const HASH_STEP_LENGTH = 64 * 1_024;
 
-/** The results of `hashOfItem`, because every call in a conversation repeats its first messages. */
+/** Caches `hashOfItem`, because every call in a conversation repeats its first messages. */
 const hashes = new WeakMap<Item, number | undefined>();
 
-/** The results of `hashOfResponse`, because the next call in a conversation needs the same hash. */
+/** Caches `hashOfResponse`, because the next call in a conversation needs the same hash. */
 const responseHashes = new WeakMap<Item, number>();
 
 /** Reads the turn from a parsed body and its `itemBounds`; undefined if it has no history. Never throws. */
@@ -77,7 +79,7 @@ type LastTurn = {
   readonly unread: number;
 };
 
-/** The model's last answer, and everything after it. Undefined if they are too long. */
+/** The model's last response, and everything after it. Undefined if they are too long. */
 function* lastTurn(history: History): Steps<LastTurn | undefined> {
   const { length } = history;
   const answer: ConversationPiece[] = [];
@@ -94,7 +96,7 @@ function* lastTurn(history: History): Steps<LastTurn | undefined> {
   return { answer, added, response, unread: 0 };
 }
 
-/** A call is known by the last response in its history, and a first call by its `opening`. */
+/** A call is identified by the last response in its history, and a first call by its `opening`. */
 function* linkOf(history: History, { response, unread }: LastTurn, opening: number): Steps<TurnLink> {
   if (response === undefined) return { own: opening, previous: undefined };
   // The position is part of the link, so a history that was trimmed or compacted is a new conversation.
@@ -165,7 +167,7 @@ function* ofResult(call: string, { content, isFailure = false }: ToolResult): St
   return isApprovalWait(text) ? [] : [fingerprintOf({ call, text, isFailure })];
 }
 
-/** Beside results, clients add tagged reminders in which a count of tokens or turns changes. */
+/** Alongside results, clients add tagged reminders with a changing token or turn count. */
 function ofMessage(said: string | undefined, text: string): NewItem {
   const isReminder = said === undefined && text.startsWith('<');
   const counted = isReminder ? text.replace(/\d+/g, '') : text;
@@ -179,7 +181,10 @@ function* saidIn(answer: readonly ConversationPiece[]): Steps<string> {
   return yield* shortened([withoutNoticeIds(action)], 'call');
 }
 
-/** Joins texts. The middle of a long one becomes its CRC-32, in letters, which nothing takes for a clock or an id. */
+/**
+ * Joins strings. The middle of a long one is replaced by its CRC-32, encoded as letters so that it is not mistaken for
+ * a timestamp or an id.
+ */
 function* shortened(texts: readonly string[], of: keyof typeof SEARCHED_LENGTH = 'result'): Steps<string> {
   const text = texts.join('\n');
   const end = SEARCHED_LENGTH[of] / 2;
@@ -200,7 +205,7 @@ function* openingOf(history: History): Steps<number> {
   return SEED;
 }
 
-/** Applies a hash function that can go on from an earlier value. */
+/** Applies an incremental hash function in steps. */
 function* inSteps(text: string, add: (part: string, hash: number) => number, seed: number): Steps<number> {
   let hash = seed;
   for (let from = 0; from < text.length; from += HASH_STEP_LENGTH) {
@@ -210,7 +215,7 @@ function* inSteps(text: string, add: (part: string, hash: number) => number, see
   return hash;
 }
 
-/** Undefined if the item has no user text. */
+/** Hashes an item's user text, or returns undefined if it has none. */
 function* hashOfItem(history: History, at: number): Steps<number | undefined> {
   let hash: number | undefined;
   for (const piece of yield* history.piecesAt(at)) {

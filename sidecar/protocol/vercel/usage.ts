@@ -44,7 +44,7 @@ export class GatewayUsage implements UsageCollector {
 
   readDetail(scan: JsonScan): (() => void) | undefined {
     const text = scan.readString(MAX_WORD_BYTES) ?? '';
-    // Rounding to thousandths first keeps the error of a float from adding a micro-dollar.
+    // Rounding to thousandths first keeps floating-point error from adding a micro-dollar.
     const micros = Math.ceil(Math.round(Number(text) * MICROS_PER_USD * 1_000) / 1_000);
     if (text.trim() === '' || micros < 0 || !Number.isSafeInteger(micros)) return undefined;
     return () => {

@@ -35,7 +35,7 @@ const CHAT = metered(hostedChat((model) => model.replace(/^google\//, '')));
 const FREE_POST =
   /^\/(?:(?:publishers\/[\w-]+\/models|endpoints)\/\w[\w.@-]*:(?:countTokens|computeTokens|fetchPredictOperation)|(?:batchPrediction|tuning)Jobs\/[\w-]+:cancel)$/;
 
-/** A PATCH renames or describes it. */
+/** A PATCH on a tuned model changes only its name or description. */
 const TUNED_MODEL = /\/models\/[\w@-]+$/;
 
 /** The models whose `predict` embeds text. */
@@ -81,7 +81,7 @@ function postRoute(path: string): Route | undefined {
   return endpoints === undefined ? found : routeToModel(found, `endpoints/${model}`);
 }
 
-/** The body and the answer have the format of the publisher's own API. */
+/** The body and the response have the format of the publisher's own API. */
 function rawRoute(publisher: string, model: string): Route | undefined {
   if (publisher === 'mistralai') return metered(withoutUsageOption(changeModel(chat, () => model)));
   if (publisher !== 'anthropic') return undefined;

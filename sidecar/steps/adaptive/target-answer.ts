@@ -5,7 +5,7 @@ import type { TargetAnswer } from '../../../core/adaptive/watched-call.ts';
 import { parseRetryAfterMs } from '../../../lib/runtime/retry-after.ts';
 import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
 
-/** Names of the headers of each limit. OpenAI and Anthropic both count these by the minute. */
+/** The rate limit header names for each limit. OpenAI and Anthropic both use per-minute windows. */
 const LIMITS = [
   ...['requests', 'tokens'].map((name) => ({
     name,
@@ -21,7 +21,7 @@ const LIMITS = [
 
 const NUMBER = /^\d{1,15}(\.\d+)?$/;
 
-/** Headers that cannot be read count as absent. */
+/** Invalid headers are treated as absent. */
 export function toTargetAnswer(status: number, fields: Fields, wallMs: number): TargetAnswer {
   const limits = LIMITS.flatMap(({ name, limit, remaining: left }): ProviderLimit[] => {
     const perMinute = numberOf(fields, limit);

@@ -9,7 +9,7 @@ import type { OutgoingRequest } from '../../transport/http1/dispatcher.ts';
 import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
 import { toTargetAnswer } from './target-answer.ts';
 
-/** Where providers and most tools take an API key. */
+/** The headers in which providers and most tools expect an API key. */
 const KEY_HEADERS = ['authorization', 'x-api-key', 'api-key', 'x-goog-api-key'];
 
 type MaybeWatched = { readonly allowed: Pick<AllowedCall, 'watched'> };
@@ -19,7 +19,7 @@ export class WatchedAnswer {
   readonly #clock: Clock;
   readonly #isModelStream: boolean;
 
-  /** Call this when the request is sent. Undefined if none of its calls is watched. */
+  /** Call this when the request is sent. Returns undefined if none of its calls is watched. */
   static of(calls: readonly MaybeWatched[], clock: Clock, isModelStream: boolean): WatchedAnswer | undefined {
     if (!calls.some(isWatched)) return undefined;
     const watched = calls.flatMap(({ allowed }) => allowed.watched ?? []);

@@ -1,9 +1,10 @@
-// The step that asks a person: about a tool call before any limit, and about a budget after it has denied a call.
+// The step that requests a person's approval: for a tool call before any limit is checked, and for a budget after it
+// has denied a call.
 //
-// Invariant: a call holds an approval only in the pass that allows it, or during a lookup before that pass. While it is
-// held for anything else it gives the approval back, so that a person can still withdraw it. It takes the approval
-// again when it has its reservations. The one exception: it keeps the approval while an equal call of its request waits
-// for a person, because that call would take it.
+// Invariant: a call owns an approval only during the pass that allows it, or during a lookup before that pass. While
+// held for any other reason, it releases the approval so that a person can still withdraw it, and reclaims it once it
+// has its reservations. The one exception: it keeps the approval while an identical call in the same request is waiting
+// for a person, because that call would claim it.
 
 import type { ApprovalVerdict, Question } from '../../../core/approvals/approval.ts';
 import {
@@ -37,7 +38,7 @@ import type { Governor } from '../../call/governor.ts';
 import { toPlainName } from '../../protocol/tool-calls/notice.ts';
 import type { ParkedCalls } from './parked-calls.ts';
 
-/** How often a budget is tried again. It may get room by a new period, a policy change or a top-up. */
+/** How often an exhausted budget is retried. A new period, a policy change or a top-up may free capacity. */
 const RETRY_MS = 1_000;
 
 type ApprovalParts = {
@@ -48,11 +49,14 @@ type ApprovalParts = {
   readonly approvedInAnswers: CountedCalls;
 };
 
-/** The question that a request waits for. */
+/** The approval request that a request is waiting on. */
 type Asked = {
   readonly call: PendingCall;
   readonly subject: string;
-  /** Undefined until the first lookup has ended. Even a call that may not be held waits for that. */
+  /**
+   * The lookup result; undefined until the first lookup completes. Even a call that cannot be held waits for that
+   * lookup.
+   */
   reply: { readonly verdict: ApprovalVerdict | undefined } | undefined;
   leave: (() => void) | undefined;
 };
@@ -84,9 +88,9 @@ function ruleOf({ active }: Governor, call: Call): ApprovalRule | undefined {
 class Asking implements StepRun {
   readonly #parts: ApprovalParts;
   readonly #admission: OpenAdmission;
-  /** The calls that a person has approved, each with the function that gives its approval back while it holds it. */
+  /** The approved calls. A call that currently owns its approval maps to a function that releases it. */
   readonly #approved = new Map<PendingCall, (() => void) | undefined>();
-  /** The questions of the calls that were approved here. */
+  /** The approval subjects of the calls that were approved here. */
   readonly #subjects = new WeakMap<PendingCall, string>();
   #asked: Asked | undefined;
 
@@ -169,7 +173,10 @@ class Asking implements StepRun {
     return undefined;
   }
 
-  /** An approval in a model's response covers only those arguments, so not a call with a query or without arguments. */
+  /**
+   * Consumes an approval given for a model's tool call. It covers only those exact arguments, so it does not apply to a
+   * call that has a query or no arguments.
+   */
   #takeFromAnswer(pending: PendingCall, { policy }: ApprovalRule): boolean {
     const { call, target } = pending.request;
     if (call.args === undefined || target?.includes('?')) return false;
@@ -183,7 +190,7 @@ class Asking implements StepRun {
     return detail !== undefined;
   }
 
-  /** `ofBudget`: the denial by the budget that the question is about. */
+  /** `ofBudget` is the budget denial that the approval request is about. */
   #waitFor(
     call: PendingCall,
     question: Question,
@@ -204,12 +211,12 @@ class Asking implements StepRun {
   #park(call: PendingCall, question: Question, policy: PolicyName): Asked {
     const subject = subjectOf(question);
     const same = this.#asked?.call === call && this.#asked.subject === subject ? this.#asked : undefined;
-    // The question about a budget changes with its period.
+    // A budget's approval request changes with the budget period.
     if (same === undefined || question.budget !== undefined) this.cancel();
     const asked: Asked = same ?? { call, subject, reply: undefined, leave: undefined };
     this.#asked = asked;
     asked.leave ??= this.#parts.parked.park(question, (verdict, giveBack) => {
-      // An answer about a budget says nothing about the approval of the tool.
+      // A verdict on a budget does not affect the tool's approval.
       if (question.budget === undefined && verdict?.kind !== 'yes') this.#approved.delete(call);
       if (this.#receive(asked, policy, verdict, giveBack)) this.#admission.wake();
     });
@@ -217,7 +224,7 @@ class Asking implements StepRun {
     return asked;
   }
 
-  /** True if the verdict is news. */
+  /** Records a verdict. Returns true if it is new. */
   #receive(
     asked: Asked,
     policy: PolicyName,
@@ -240,7 +247,10 @@ class Asking implements StepRun {
   }
 }
 
-/** Undefined if the call's arguments cannot be shown. `target` is the path and query of a plain HTTP call. */
+/**
+ * Builds a call's approval request, or returns undefined if the call's arguments cannot be shown. `target` is the path
+ * and query of a plain HTTP call.
+ */
 function toCallQuestion(
   call: Call,
   target: string | undefined,

@@ -13,7 +13,7 @@ import { appendLines, parseJsonLines } from '../../../lib/state-file/json-lines.
 const RECORD = 'approvals.jsonl';
 
 /**
- * Every answer that this user's processes recorded in the state folder, oldest first. The record is only a history and
+ * Every verdict that this user's processes recorded in the state folder, oldest first. The record is only a history and
  * approves nothing. Never rejects.
  */
 export async function readAnswers(folder: string | undefined): Promise<Approval[]> {
@@ -26,7 +26,7 @@ export class LocalApprovalStore implements ApprovalStore {
   readonly #folder: string | undefined;
   readonly #log: Pick<Log, 'warn'>;
 
-  /** `folder`: the state folder of the user; undefined = answers are not recorded. */
+  /** `folder` is the user's state folder. If undefined, verdicts are not recorded. */
   constructor(folder: string | undefined, log: Pick<Log, 'warn'>) {
     this.#folder = folder;
     this.#log = log;
@@ -54,7 +54,7 @@ export class LocalApprovalStore implements ApprovalStore {
 
   async #record(file: string, answered: Approval): Promise<void> {
     try {
-      // A crash may have left a line open.
+      // A crash may have left an unterminated line.
       await appendLines(file, `\n${JSON.stringify(answered)}\n`, { flush: false });
     } catch (error) {
       this.#log.warn('an answer to an approval request cannot be recorded', { file, error });

@@ -17,7 +17,7 @@ type ApprovalsContext = Pick<KeeperParts, 'budgets'> & {
   readonly metrics: Metrics;
 };
 
-/** Under a control plane `keeper` stays empty, because requests are not answered at a sidecar. */
+/** With a control plane, `keeper` stays empty, because verdicts are not submitted to a sidecar. */
 export function openApprovals(
   parts: Pick<HostProgram, 'log' | 'recordFolder' | 'onEvent'> & { readonly team?: object | undefined },
   { clock, metrics, budgets }: ApprovalsContext,

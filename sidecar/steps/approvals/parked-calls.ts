@@ -1,8 +1,8 @@
-// The calls that wait for a person's approval. Calls with the same question form a group, which polls the keeper once.
-// They wait outside the decider, so they hold no slot, share or place in a queue.
+// The calls that wait for a person's approval. Calls with the same approval request form a group, which polls the
+// approval store once. They wait outside the decider, so they hold no slot, share or place in a queue.
 //
-// Invariant: a group has at most one lookup at a time. Two would carry the same claim, and the keeper would give both
-// the same approval.
+// Invariant: a group has at most one lookup at a time. Two would carry the same claim, and the approval store would
+// give both the same approval.
 
 import { randomUUID } from 'node:crypto';
 import type { ApprovalVerdict, Question } from '../../../core/approvals/approval.ts';
@@ -11,18 +11,21 @@ import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { type ApprovalService, subjectOf } from '../../../lib/admin/approval-keeper.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 
-/** The interval for looking up answers. */
+/** The polling interval for verdicts. */
 const POLL_MS = 250;
 
-/** `verdict` is undefined if the lookup failed. `giveBack` returns a tool approval, which only this call gets. */
+/** `verdict` is undefined if the lookup failed. `giveBack` releases a tool approval, which only this call gets. */
 type ParkedCall = (verdict: ApprovalVerdict | undefined, giveBack?: () => void) => void;
 
 type Group = {
-  /** The question of the newest call, because the period of a budget may have changed. */
+  /** The approval request of the newest call, because the period of a budget may have changed. */
   question: Question;
   /** In order of arrival. */
   readonly calls: Set<ParkedCall>;
-  /** Stays the same until it has claimed an approval, so that a retry finds an approval whose reply was lost. */
+  /**
+   * The claim id. It is reused until it has claimed an approval, so that a retry finds an approval whose reply was
+   * lost.
+   */
   claim: string;
   isConsulting: boolean;
 };
@@ -50,8 +53,8 @@ export class ParkedCalls {
   }
 
   /**
-   * Parks a call and returns a function that removes it. Undefined if too many other questions are open. The call gets
-   * no verdict before this returns.
+   * Parks a call and returns a function that removes it. Returns undefined if too many other approval requests are
+   * open. The call gets no verdict before this returns.
    */
   park(question: Question, call: ParkedCall): (() => void) | undefined {
     const subject = subjectOf(question);
@@ -82,7 +85,7 @@ export class ParkedCalls {
   async #consult(subject: string, group: Group): Promise<void> {
     const { question, claim, calls } = group;
     group.isConsulting = true;
-    // The calls will ask again, about the new period.
+    // The calls will request approval again for the new period.
     const isOver = this.#clock.wallMs() >= (question.budget?.endMs ?? Number.POSITIVE_INFINITY);
     const verdict = await this.#givingBack
       .then(() => (isOver ? undefined : this.#service.consult(question, claim)))
@@ -93,11 +96,11 @@ export class ParkedCalls {
     const isClaimed = verdict?.kind === 'yes' && !isRaised;
     if (isClaimed) this.#handOver(group, verdict);
     else notifyAll(group, verdict);
-    // A verdict may have led to an equal call being parked, which has started the next lookup.
+    // A verdict may have led to an identical call being parked, which has started the next lookup.
     if (group.isConsulting) return;
     // The other calls have no verdict yet, and wait for one even beyond their deadlines.
     if (isClaimed && calls.size > 0) return this.#consult(subject, group);
-    // After a budget approval, its calls may be parked again at once. Keeping the group prevents a busy loop of
+    // After a budget approval, its calls may be parked again immediately. Keeping the group prevents a busy loop of
     // lookups.
     if (calls.size === 0 && !isRaised) this.#groups.delete(subject);
   }

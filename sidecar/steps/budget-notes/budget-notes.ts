@@ -1,4 +1,5 @@
-// The step for budgets with `tellModelAtPercent`. Its work is in noted-call.ts, which is loaded only once it is needed.
+// The step for budgets with `tellModelAtPercent`. It is implemented in noted-call.ts, which is loaded only once it is
+// needed.
 
 import type { Log } from '../../../lib/runtime/log.ts';
 import type { AdmissionStep, OpenAdmission } from '../../call/admission-step.ts';

@@ -1,5 +1,5 @@
 // The budget notes that models have received, so that later requests of their conversations can repeat them. A record
-// has digests and the sidecar's own text, and nothing of a prompt.
+// has digests and the sidecar's own text, but no prompt content.
 
 import type { ToldBudget } from '../../../core/budget-notes/budget-note.ts';
 import { isMap, listOf } from '../../protocol/json/json.ts';
@@ -9,20 +9,25 @@ import type { RecordStore } from '../model-tools/record-store.ts';
 
 export type KeptNote = NotePlace & {
   readonly text: string;
-  /** Absent from a note that withdraws an earlier one. */
+  /** The budget status that the note reports. Omitted if the note withdraws an earlier one. */
   readonly told?: ToldBudget;
-  /** The note belongs only to histories whose turn ends at its place. Another branch has passed there without it. */
+  /**
+   * If true, the note applies only to histories whose turn ends at its position, because another branch continued past
+   * that position without it.
+   */
   readonly needsTurnEnd?: boolean;
-  /** The provider signs later reasoning together with the note. */
+  /** Whether the provider signs later reasoning together with the note. */
   readonly isSigned: boolean;
   /** A digest of the only user whose conversations get the note. Undefined if it is for any user. */
   readonly user?: string | undefined;
 };
 
-/** The most notes for all conversations of an agent that start with the same message. The newest are kept. */
+/**
+ * Maximum number of notes across all conversations of an agent that start with the same message. The newest are kept.
+ */
 const MAX_NOTES = 256;
 
-/** The notes under this key that belong to the history, in its order. `user` is the digest of the caller's user. */
+/** The notes under this key that belong to the history, in history order. `user` is the digest of the caller's user. */
 export function findNotes(store: RecordStore, key: string, history: NoteWriter, user: string): KeptNote[] {
   const all = readNotes(store, key).filter((note) => (note.user ?? user) === user);
   const places = placesAt(

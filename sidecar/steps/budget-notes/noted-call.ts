@@ -1,7 +1,7 @@
 // Tells a model, once in each conversation, that a budget with `tellModelAtPercent` is nearly spent.
 //
-// It also repeats the notes that the conversation already has, whatever the policies say now: without them the provider
-// would miss its cache, or reject the model's signed reasoning.
+// It also repeats the notes that the conversation already has, regardless of the current policies: without them the
+// provider would miss its cache, or reject the model's signed reasoning.
 
 import { hash } from 'node:crypto';
 import {
@@ -44,7 +44,7 @@ type Conversation = {
   /** A digest of the caller's user. */
   readonly user: string;
   readonly places: TurnPlaces | undefined;
-  /** Those that must stay, because the model may have responded to them. In order. */
+  /** Earlier notes, in order. They must be kept, because the model may have responded to them. */
   readonly earlier: readonly KeptNote[];
   /** A note in the last turn, from an earlier attempt of this request, that may still be removed. */
   readonly attempted: KeptNote | undefined;
@@ -68,10 +68,10 @@ export class NotedCall implements StepRun {
   /** The note that this request adds to its last turn. */
   #added: KeptNote | undefined;
   #report: BudgetNote | undefined;
-  /** Describes the notes that the request has. */
+  /** A fingerprint of the notes currently in the request. */
   #written = '';
   #rewrites = 0;
-  /** The places that the request is counted at, until its response begins. */
+  /** The note positions at which the request is counted until its response starts. */
   #sentAt: readonly SentPlace[] = [];
   /** A follow-up request after withheld tool calls is built from the decided one, and so has its notes. */
   #isDecided = false;
@@ -93,7 +93,7 @@ export class NotedCall implements StepRun {
     return objection;
   }
 
-  /** With a grant, owners report balances that this sidecar did not know. During a wait, a fork may have got a note. */
+  /** Checks again, because a grant can report new balances, and a fork may have received a note during a wait. */
   confirm(): Objection | undefined {
     const [call] = this.#admission.calls;
     const own = call?.reservations[0];
@@ -140,7 +140,7 @@ export class NotedCall implements StepRun {
     });
   }
 
-  /** Gives the request the notes that it needs now. Returns `rewritten` if they have changed. */
+  /** Updates the request's notes. Returns `rewritten` if they have changed. */
   #update(call: PendingCall): Objection | undefined {
     const { model } = this.#admission.content;
     if (this.#rewrites >= MAX_REWRITES) return undefined;
@@ -163,7 +163,8 @@ export class NotedCall implements StepRun {
     const places = this.#conversation?.places ?? (turn?.link && history && findPlaces(history));
     const own = history === undefined ? [] : findNotes(this.#memory.store, key, history, user);
     const last = own.at(-1);
-    // Without room for a withdrawal, a stale note would end the work. Removing an unsigned one costs only a cache miss.
+    // If there is no position for a withdrawal, a stale note would make the model stop working. Removing an unsigned
+    // note costs only a cache miss.
     const isRemovable =
       last !== undefined &&
       isInLastTurn(last, places) &&
@@ -204,7 +205,7 @@ export class NotedCall implements StepRun {
     return undefined;
   }
 
-  /** Finds the place for a new note, and reports `outcome`, or why there is no place. */
+  /** Finds the position for a new note, and reports `outcome`, or why there is no position. */
   #findPlace(
     { places, earlier }: Conversation,
     outcome: NoteOutcome,
@@ -217,7 +218,7 @@ export class NotedCall implements StepRun {
     if (places === undefined) return undefined;
     const place = isSent(places.reply) || places.reply.at <= lastAt ? toTurnEnd(places) : places.reply;
     const { isAccepted, isSigned = false } = turn?.notes?.inspect(place.at) ?? {};
-    // A note in a repeat of a request would also be written into the signed history that followed the original.
+    // A note in a retried request would also be written into the signed history that followed the original.
     const isFixed = isSigned && place.isUnique && isSent(place);
     if (!isAccepted || isFixed || place.at <= lastAt) return undefined;
     this.#report = toReport(outcome, rule, isSigned);
@@ -237,7 +238,7 @@ export class NotedCall implements StepRun {
     if (this.#added !== attempted) replaceNote(store, key, attempted, this.#added);
   }
 
-  /** Undefined unless a budget ends a conversation whose model was never told. */
+  /** Returns the note record if a budget ends a conversation whose model was never warned; otherwise undefined. */
   #reportDenied({ reason, violations }: Denial): BudgetNote | undefined {
     if (reason !== 'BUDGET_EXHAUSTED' || this.#conversation?.earlier.at(-1)?.told !== undefined)
       return undefined;
@@ -251,7 +252,7 @@ export class NotedCall implements StepRun {
 
 /**
  * The only user who gets the note, or undefined for any. A signed note must stay in its conversation even if the user
- * changes, which is possible only if no other conversation has its place.
+ * changes, which is possible only if no other conversation shares its position.
  */
 function audienceOf(
   { isSigned, isUnique }: FoundPlace,
@@ -269,7 +270,7 @@ function isInLastTurn({ at }: KeptNote, places: TurnPlaces | undefined): boolean
   return places !== undefined && at >= places.reply.at;
 }
 
-/** The place for the note of a fork, which its parent does not pass. */
+/** The position for a fork's note, which the parent conversation does not share. */
 function toTurnEnd({ end }: TurnPlaces): NotePlace & SentPlace {
   return { ...end, needsTurnEnd: true };
 }

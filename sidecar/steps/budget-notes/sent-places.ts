@@ -1,5 +1,5 @@
-// Counts the recent requests that were sent through each place for a note, except those that are known to have failed.
-// A response may depend on what the others had there, so a fork or a repeat of them may not change it.
+// Counts the recent requests that included each note position, excluding known failures. A response may depend on what
+// those requests had at that position, so a fork or retry must not change it.
 
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import type { KeptNote } from './kept-notes.ts';
@@ -12,7 +12,9 @@ const MAX_PLACES = 8_192;
 export class SentPlaces {
   readonly #counts = new BoundedMap<number>(MAX_PLACES);
 
-  /** The number of requests through the place that have not failed, or undefined if this process knows of none. */
+  /**
+   * The number of requests that included this position and did not fail, or undefined if this process has seen none.
+   */
   countAt(place: SentPlace): number | undefined {
     return this.#counts.get(keyOf(place));
   }

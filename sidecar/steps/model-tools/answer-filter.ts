@@ -1,5 +1,5 @@
-// Filters a provider's answers into the one answer that the agent gets. Each tool call is buffered until it is decided,
-// and so is everything after it.
+// Filters a provider's responses into the single response that the agent gets. Each tool call is buffered until it is
+// decided, and so is everything after it.
 
 import type { JsonObject } from '../../protocol/json/json.ts';
 import { COPIES } from '../../protocol/response/answer-room.ts';
@@ -19,13 +19,13 @@ import { IncomingAnswer, type Passage, parseMarked } from './incoming-answer.ts'
 export type Withholding = { readonly notice: ToolNotice | undefined };
 
 export interface ToolJudge {
-  /** No rule on tools is enforced, as in Shadow. */
+  /** True if no tool rule is enforced, as in Shadow mode. */
   readonly isWatching: boolean;
-  /** Calls `decided` once, synchronously or later, with the withholding of each call that is not allowed. */
+  /** Calls `decided` once, synchronously or later, with a `Withholding` for each call that is not allowed. */
   decide(calls: readonly ToolCall[], decided: (withholdings: (Withholding | undefined)[]) => void): void;
 }
 
-/** Text is latin1. Until a call is withheld, the output equals the input. */
+/** Operates on latin1 strings. Until a call is withheld, the output equals the input. */
 export class AnswerFilter {
   readonly #dialect: ToolDialect;
   readonly #judge: ToolJudge;
@@ -34,7 +34,7 @@ export class AnswerFilter {
   readonly #passages: Passage[] = [];
   #incoming: IncomingAnswer;
   #rewritten: RewrittenAnswer | undefined;
-  /** The verdicts on the calls of the first passage. */
+  /** The decisions for the calls in the first passage. */
   #verdicts: (Withholding | undefined)[] = [];
   #isHeld = false;
   #waitingBytes = 0;
@@ -50,17 +50,17 @@ export class AnswerFilter {
     this.#incoming = new IncomingAnswer(dialect, maxBytes);
   }
 
-  /** A call is waiting for its decision. */
+  /** Whether a call is waiting for its decision. */
   get isHeld(): boolean {
     return this.#isHeld;
   }
 
-  /** More than `maxBytes` are buffered. */
+  /** Whether more than `maxBytes` are buffered. */
   get isFull(): boolean {
     return this.#waitingBytes > this.#maxBytes;
   }
 
-  /** The memory that the answer takes, with the copies that passing it on will make. */
+  /** The memory used by the response, including the copies needed to forward it. */
   get keptBytes(): number {
     return Math.max(COPIES * (this.#waitingBytes + this.#incoming.openBytes), this.#incoming.keptBytes);
   }
@@ -69,27 +69,27 @@ export class AnswerFilter {
     return this.#rewritten !== undefined || this.#verdicts.some((verdict) => verdict !== undefined);
   }
 
-  /** No call was withheld, and nothing is buffered. */
+  /** Whether no call has been withheld and nothing is buffered. */
   get isTransparent(): boolean {
     return this.#passages.length === 0 && !this.#incoming.isKeeping && this.#rewritten === undefined;
   }
 
-  /** See `EventFraming.keepAlive`. Undefined before an answer has started. */
+  /** See `EventFraming.keepAlive`. Undefined before a response has started. */
   get keepAlive(): string | undefined {
     return this.#incoming.framing?.keepAlive;
   }
 
-  /** The tools that the provider ran in the latest answer. */
+  /** The tools that the provider ran in the latest response. */
   get providerCalls(): ProviderCalls {
     return this.#incoming.providerCalls;
   }
 
-  /** The latest answer, as far as it has arrived. */
+  /** Assembles the part of the latest response received so far. */
   assemble(): ModelAnswer {
     return this.#incoming.assemble();
   }
 
-  /** Adds a piece of the answer. Throws UnreadableAnswer. */
+  /** Adds a chunk of the response. Throws UnreadableAnswer. */
   push(piece: string, isLast: boolean): void {
     const passages = this.#incoming.push(piece);
     for (const passage of isLast ? [...passages, ...this.#incoming.end()] : passages) {
@@ -110,13 +110,13 @@ export class AnswerFilter {
     return output;
   }
 
-  /** Starts the next answer, after the calls of the previous one were withheld. */
+  /** Starts the next response, after the calls of the previous one were withheld. */
   next(): void {
     this.#incoming = new IncomingAnswer(this.#dialect, this.#maxBytes);
     this.#rewritten?.next();
   }
 
-  /** The text that ends the body. Call this when all output is taken and no other answer follows. */
+  /** The text that ends the body. Call this when all output has been consumed and no other response follows. */
   end(): string {
     return this.#rewritten?.end(this.#allowedCalls > 0) ?? '';
   }
@@ -162,7 +162,7 @@ export class AnswerFilter {
   }
 }
 
-/** Text is latin1. Unchanged events keep their bytes. */
+/** Rewrites a response. Operates on latin1 strings, and preserves the bytes of unchanged events. */
 class RewrittenAnswer {
   readonly #rewriter: AnswerRewriter;
   readonly #framing: EventFraming;
@@ -170,7 +170,7 @@ class RewrittenAnswer {
   readonly #frames = new WeakMap<JsonObject, string>();
   #isFirst: boolean;
   #lastFrame = '';
-  /** Another answer has started, but has had no content yet. */
+  /** True if another response has started but has no content yet. */
   #awaitsAnswer = false;
 
   /** `isFirst` is true if no event has been sent yet. */
@@ -205,7 +205,7 @@ class RewrittenAnswer {
     return this.#write(this.#rewriter.rewrite(events, calls, notices)) + others;
   }
 
-  /** See `AnswerRewriter.next`. If the next answer has no event, the previous one ends the body. */
+  /** See `AnswerRewriter.next`. If the next response has no event, the previous one ends the body. */
   next(): void {
     this.#awaitsAnswer = true;
   }
@@ -215,7 +215,7 @@ class RewrittenAnswer {
     return this.#write(this.#rewriter.end(hasCalls)) + this.#lastFrame;
   }
 
-  /** A frame that has a marker and was not read repeats finished calls, of which one may be withheld. */
+  /** An unparsed frame with a marker repeats finished calls, one of which may have been withheld. */
   #parse(frame: string): JsonObject | undefined {
     const data = this.#framing.dataOf(frame);
     return this.#marker.test(data) ? parseMarked(data) : parseEvent(data);

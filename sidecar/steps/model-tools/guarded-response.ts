@@ -1,5 +1,5 @@
 // The response to a model call whose tool calls are decided while it streams. It merges consecutive responses of the
-// provider into one. An answer that cannot be parsed is blocked, unless no tool rule is enforced.
+// provider into one. A response that cannot be parsed is blocked, unless no tool rule is enforced.
 
 import { type Coding, decodeAnswer, toCoding } from '../../protocol/content-encoding.ts';
 import { type AnswerRoom, COPIES } from '../../protocol/response/answer-room.ts';
@@ -14,7 +14,7 @@ import { AnswerFilter, type ToolJudge } from './answer-filter.ts';
 /** While output is buffered, the client gets a keep-alive after this many seconds without data. */
 const KEEP_ALIVE_SECONDS = 5;
 
-/** Nearly every response decodes to less. */
+/** Nearly every response is smaller than this when decompressed. */
 const SMALL_DECODED_BYTES = 4 * 2 ** 20;
 const UNDECODABLE = 'it is compressed, and damaged or larger than --max-body';
 
@@ -24,8 +24,8 @@ export interface ResponseGuard extends ToolJudge {
   /** Headers that are added to the response. */
   readonly fields: Fields;
   /**
-   * Called when an answer has ended, before the agent can act on it. Returns true if another answer is requested, which
-   * requires `isWhole`.
+   * Called when a response has ended, before the agent can act on it. Returns true if another response is requested,
+   * which requires `isWhole`.
    */
   answered(answer: Pick<AnswerFilter, 'assemble' | 'providerCalls'>, isWhole: boolean): boolean;
   /** Ends the client's response with an error. */
@@ -37,9 +37,9 @@ type Head = { readonly status: number; readonly fields: Fields; readonly reason:
 /**
  * - waiting: for the head of the first response.
  * - asking: waiting for the head of a later response.
- * - passing: a provider error, or an answer that cannot be parsed, passes through unchanged.
- * - reading: an answer is arriving.
- * - read: the whole answer has arrived, and a call is held or there is no memory to decode it.
+ * - passing: a provider error, or a response that cannot be parsed, passes through unchanged.
+ * - reading: a response is arriving.
+ * - read: the entire response has arrived, and a call is held or there is no memory to decode it.
  */
 type State = 'waiting' | 'passing' | 'reading' | 'read' | 'asking' | 'done';
 
@@ -49,11 +49,11 @@ export class GuardedResponse implements ResponseWriter {
   readonly #room: AnswerRoom;
   readonly #filter: AnswerFilter;
   #state: State = 'waiting';
-  /** The head, until it is sent. */
+  /** The response head, buffered until it is sent. */
   #head: Head | undefined;
   /** The body from a server that compresses although asked not to. It is decoded when it is complete. */
   #packed: { readonly coding: Coding; text: string } | undefined;
-  /** The bytes received but not yet sent. Kept only while the answer may still be passed through unparsed. */
+  /** The bytes received but not yet sent. Kept only while the response may still be passed through unparsed. */
   #unsent: string | undefined;
   #trailers = NO_FIELDS;
   #keepAlive = '\n';
@@ -205,7 +205,10 @@ export class GuardedResponse implements ResponseWriter {
     }
   }
 
-  /** Undefined while a compressed body is incomplete, or waits for memory. However small, it may expand to any size. */
+  /**
+   * Decompresses the body. Returns undefined while it is incomplete or waiting for memory, since even a small body can
+   * expand to any size.
+   */
   #unpack(data: Buffer): Buffer | undefined {
     const packed = this.#packed;
     const { maxBytes } = this.#guard;
@@ -217,7 +220,7 @@ export class GuardedResponse implements ResponseWriter {
     const bytes = toBytes(packed.text);
     let body = decodeAnswer(packed.coding, bytes, Math.min(maxBytes, SMALL_DECODED_BYTES));
     if (body === undefined) {
-      // The decoded size is unknown, so there must be room for the largest before it is allocated.
+      // The decompressed size is unknown, so reserve memory for the maximum before allocating.
       this.#room.keepAnswer(COPIES * maxBytes);
       if (!this.#mayGrow()) return undefined;
       body = decodeAnswer(packed.coding, bytes, maxBytes, { isLarge: true });

@@ -1,4 +1,4 @@
-// Splits a provider's answer into passages while it arrives: text without tool calls, and the events of each call,
+// Splits a provider's response into passages as it arrives: text without tool calls, and the events of each call,
 // grouped.
 
 import type { JsonObject } from '../../protocol/json/json.ts';
@@ -15,7 +15,7 @@ import {
 import { TextSpool } from './text-spool.ts';
 
 /**
- * Up to this size an answer is kept raw, and parsed only if a call is withheld. A larger one is assembled, which takes
+ * Up to this size a response is kept raw, and parsed only if a call is withheld. A larger one is assembled, which takes
  * far less memory.
  */
 const MAX_UNREAD_BYTES = 256 * 1_024;
@@ -28,7 +28,7 @@ export type Passage = {
   readonly events: [frame: string, event: JsonObject][];
 };
 
-/** Text is latin1. `push` and `end` throw UnreadableAnswer. */
+/** Parses a response incrementally, from latin1 strings. `push` and `end` throw UnreadableAnswer. */
 export class IncomingAnswer {
   readonly providerCalls = new ProviderCalls();
   readonly #dialect: ToolDialect;
@@ -49,23 +49,25 @@ export class IncomingAnswer {
   #bytes = 0;
   #calls = 0;
 
-  /** `maxBytes` bounds one event, the events of one call, and an answer that the sidecar can continue from. */
+  /**
+   * `maxBytes` limits the size of one event, the events of one call, and a response that the sidecar can continue from.
+   */
   constructor(dialect: ToolDialect, maxBytes: number) {
     this.#dialect = dialect;
     this.#maxBytes = maxBytes;
   }
 
-  /** Known from the first passage that is not blank. */
+  /** The event framing, detected from the first non-blank passage. */
   get framing(): EventFraming | undefined {
     return this.#framing;
   }
 
-  /** Some received text is not yet in a passage. */
+  /** Whether any received text is still buffered outside a passage. */
   get isKeeping(): boolean {
     return this.#tail !== '' || this.#open !== undefined;
   }
 
-  /** The size of that text. */
+  /** The size of the text that is not yet in a passage. */
   get openBytes(): number {
     return this.#tail.length + (this.#open?.text.length ?? 0);
   }
@@ -75,7 +77,7 @@ export class IncomingAnswer {
     return this.#unread.length + this.#assembledBytes + this.#finishedBytes;
   }
 
-  /** Returns the passages that this piece completes. All passages together are the body. */
+  /** Returns the passages that this chunk completes. Concatenating all passages gives the body. */
   push(piece: string): Passage[] {
     this.#framing ??= framingOf(piece, this.#dialect);
     const end = this.#framing?.cut(piece) ?? 0;
@@ -114,7 +116,7 @@ export class IncomingAnswer {
   }
 
   #keepUnread(text: string): void {
-    // The steps grow with the answer, so that measuring it takes linear time.
+    // The threshold grows with the response, so that measuring it takes linear time overall.
     if (this.#unread.length > Math.max(MAX_UNREAD_BYTES, this.#assembledBytes / 4))
       this.#assembledBytes = JSON.stringify(this.assemble()).length;
     this.#bytes += text.length;
@@ -147,8 +149,9 @@ export class IncomingAnswer {
   }
 
   /**
-   * Passes over the finished calls that a list repeats byte for byte, each once and in order. So the last event of a
-   * response, which also repeats the instructions and tools, is parsed only if it has anything else with a marker.
+   * Whether the frame may contain a new call. Skips the finished calls that a list repeats byte for byte, each once and
+   * in order. So the last event of a response, which also repeats the instructions and tools, is parsed only if it has
+   * anything else with a marker.
    */
   #mayHaveNewCall(frame: string): boolean {
     let from = 0;
@@ -162,7 +165,7 @@ export class IncomingAnswer {
   }
 
   #keepFinished({ names, args, part }: ToolCall): void {
-    // A stray is not listed, and arguments that cannot be read may nest too deeply to be written.
+    // Stray calls are not listed, and unreadable arguments may be nested too deeply to serialize.
     if (names.length === 0 || args === undefined) return;
     const json = toData(part);
     this.#finished.push(json);

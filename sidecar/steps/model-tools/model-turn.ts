@@ -1,5 +1,5 @@
 // Applies tool rules to one model request. It restores withheld calls in the history, and decides the tool calls in the
-// answer. If all of them are withheld, it asks the model again.
+// response. If all of them are withheld, it asks the model again.
 
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { AdmissionContext } from '../../call/admission.ts';
@@ -23,10 +23,10 @@ import { type ModelCaller, ToolDecisions } from './tool-decisions.ts';
 import { NO_TOOLS, readToolSet } from './tool-set.ts';
 import { type DeniedToolCall, WithheldMemory } from './withheld-memory.ts';
 
-/** The most follow-up requests for one request of the agent. This bounds the cost of a model that insists. */
+/** Maximum follow-up requests per agent request. This limits the cost of a model that keeps making denied calls. */
 export const MAX_ASKED_AGAIN = 3;
 
-/** The most tools that the `flyball-tools-removed` header lists. */
+/** Maximum number of tools that the `flyball-tools-removed` header lists. */
 const MAX_NAMED = 32;
 
 export type TurnContext = AdmissionContext & {
@@ -41,12 +41,12 @@ export type TurnHost = {
   readonly agent: string;
   readonly response: ResponseWriter;
   readonly room: AnswerRoom;
-  /** The request fetches a response that the provider has stored, possibly several times. */
+  /** Whether the request fetches a response that the provider has stored, possibly several times. */
   readonly isFetched: boolean;
   toCaller(): ModelCaller;
   /** Decides and sends a follow-up model call. Its response is written to the turn's response. */
   ask(toBody: () => Buffer | Denial): void;
-  /** Reserves the memory to edit a body of this size. False if there is none. */
+  /** Reserves the memory to edit a body of this size. Returns false if not enough is available. */
   mayCopy(bodyBytes: number): boolean;
   /** Responds with the denial, or destroys the response if it has started. */
   fail(denial: Denial): void;
@@ -60,25 +60,25 @@ export class ModelTurn implements ResponseGuard {
   readonly #context: TurnContext;
   readonly #host: TurnHost;
   readonly #memory: WithheldMemory;
-  /** The names of each tool that the provider runs for every answer. */
+  /** The names of each tool that the provider runs for every response. */
   #alwaysRun: (readonly string[])[] = [];
   /** The tools that were removed from the request. */
   readonly #removed = new Set<string>();
-  /** Undefined until the tools of the request have been read. */
+  /** The parameter lookup; undefined until the request's tools have been parsed. */
   #parametersOf: ParameterLookup | undefined;
   #decisions: ToolDecisions | undefined;
   #body: Buffer | undefined;
   #document: RequestDocument | undefined;
   #facts: CallFacts | undefined;
-  /** The request carries tool results that the provider's stored conversation was waiting for. */
+  /** Whether the request carries tool results that the provider's stored conversation was waiting for. */
   #settlesConversation = false;
   #firstId: string | undefined;
   #asksLeft = 0;
-  /** What the request said, once it is dropped. */
+  /** Whether the request asked for JSON output. Saved when the body is dropped. */
   #wantsJson: boolean | undefined;
-  /** The answer may be fetched again. */
+  /** Whether the response may be fetched again. */
   #isPolled: boolean;
-  /** The number of tool calls in the latest answer. */
+  /** The number of tool calls in the latest response. */
   #calls = 0;
   #denied: DeniedToolCall[] = [];
 
@@ -101,19 +101,19 @@ export class ModelTurn implements ResponseGuard {
     return removed.length === 0 ? NO_FIELDS : ['flyball-tools-removed', removed.join(', ')];
   }
 
-  /** A tool call is waiting for its limits. */
+  /** Whether a tool call is waiting for its limits. */
   get isHeld(): boolean {
     return this.#decisions?.isHeld === true;
   }
 
-  /** The answer must pass through `response`. */
+  /** Whether the provider's response must be written through `response`. */
   get isGuarded(): boolean {
     return this.#context.governor.active.readsToolCallsInAnswers || this.#settlesConversation;
   }
 
   /**
-   * Returns the body to send, which is `body` itself if nothing changes, or a denial. Without this call the model is
-   * never asked again.
+   * Returns the body to send, which is `body` itself if nothing changes, or a denial. Unless this is called, no
+   * follow-up request is sent.
    */
   prepare(body: Buffer, facts: CallFacts, isBackground: boolean): Buffer | Denial {
     this.#body = body;
@@ -123,7 +123,7 @@ export class ModelTurn implements ResponseGuard {
     const prepared = this.#toBody(body, () =>
       this.#restore(body, facts.previousAnswer ?? facts.conversation),
     );
-    // Its parsed values would stay in memory beside the body.
+    // Drop the parsed document, which would otherwise stay in memory alongside the body.
     if (prepared === body) this.#document = undefined;
     return prepared;
   }
@@ -320,12 +320,12 @@ export class ModelTurn implements ResponseGuard {
   }
 
   #remember(answer: ModelAnswer, denied: readonly DeniedToolCall[], asksAgain: boolean): void {
-    // After an empty answer, the provider still waits for the tool results of the previous one.
+    // After an empty response, the provider still waits for the tool results of the previous one.
     if (this.#firstId !== undefined && answer.id === '' && denied.length === 0) return;
     this.#firstId ??= answer.id;
     this.#memory.keep(denied, answer, asksAgain);
     if (this.dialect.resume === undefined) return;
-    // The agent has already received the answers that followed the one that it now fetches.
+    // The agent has already received the responses that followed the one that it now fetches.
     const kept = this.#host.isFetched ? this.#memory.continuationOf(answer.id) : undefined;
     if (kept !== undefined && kept.answerId !== answer.id) return;
     const continuation = { answerId: answer.id, results: denied.map(({ result }) => result) };

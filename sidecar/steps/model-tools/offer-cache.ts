@@ -8,27 +8,30 @@ import type { ToolSet } from './tool-set.ts';
 
 /** Subagents and side requests have tools of their own. */
 const MAX_ENTRIES_PER_SCOPE = 4;
-/** In characters of JSON. That is about 5,000 tools. */
+/** Maximum cache size in JSON characters, or about 5,000 tools. */
 const MAX_WEIGHT = 2 ** 20;
 const ENTRY_WEIGHT = 512;
 
 /** The tools of one request. */
 export type RequestOffers = {
   readonly offers: readonly Offer[];
-  /** Undefined if no policy restricts actions. */
+  /** The analyzed tools; undefined if no policy restricts actions. */
   readonly toolSet: ToolSet | undefined;
 };
 
 type Entry = RequestOffers & { readonly reads: DocumentReads; readonly weight: number };
 
-/** A scope names the caller, the API and whatever else the tools of a request depend on. */
+/** Caches tools by scope, which identifies the caller, the API and anything else that a request's tools depend on. */
 export class OfferCache {
   /** The entries of a scope are newest first. */
   readonly #scopes = new BoundedMap<readonly Entry[]>(MAX_WEIGHT, (entries) =>
     entries.reduce((sum, { weight }) => sum + weight, 0),
   );
 
-  /** The tools of an earlier request that was equal in all that was read of it. They have no schemas or descriptions. */
+  /**
+   * The tools of an earlier request that matches this one in every field that was read. They have no schemas or
+   * descriptions.
+   */
   find(scope: string, request: RequestDocument): RequestOffers | undefined {
     return this.#scopes.get(scope)?.find(({ reads }) => request.matches(reads));
   }

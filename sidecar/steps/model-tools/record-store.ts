@@ -21,7 +21,7 @@ import { mapOf, parseExactly } from '../../protocol/json/json.ts';
 
 const FORMAT = 1;
 
-/** The bound in memory, and separately on disk. The state volume of a pod has 64 MiB. */
+/** The size limit, applied separately to memory and disk. The state volume of a pod has 64 MiB. */
 const MAX_BYTES = 16 * 1_024 * 1_024;
 const MAX_RECORD_BYTES = 1_024 * 1_024;
 /** The disk space that a small file takes. */
@@ -79,7 +79,7 @@ export class RecordStore {
     return format === FORMAT ? record : undefined;
   }
 
-  /** Replaces the record in memory with that on disk, if there is one, unless this process has failed to save its own. */
+  /** Reloads the record from disk if it exists there, unless this process failed to save its own version. */
   reload(key: string): void {
     const known = this.#entries.get(key);
     const entry = known?.isSaved ? this.#read(key) : undefined;

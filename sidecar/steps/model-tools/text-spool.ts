@@ -3,11 +3,11 @@
 
 import { freeBuffer } from '../../../lib/runtime/spent-buffers.ts';
 
-/** A shorter text is not worth a buffer. */
+/** Shorter strings are not worth allocating a buffer for. */
 const MAX_STRING_BYTES = 4 * 1_024;
 const BLOCK_BYTES = 32 * 1_024;
 
-/** An append-only latin1 text. It consists of `#start`, followed by the used part of `#blocks`. */
+/** An append-only latin1 string. It consists of `#start`, followed by the used part of `#blocks`. */
 export class TextSpool {
   #length = 0;
   #start = '';
@@ -22,7 +22,7 @@ export class TextSpool {
   append(text: string): void {
     const isFirst = this.#length === 0;
     this.#length += text.length;
-    // A response that is not streamed arrives as one text of any size, which must not be copied.
+    // A response that is not streamed arrives as one string of any size, which must not be copied.
     if (this.#length <= MAX_STRING_BYTES || (isFirst && text.length > 4 * BLOCK_BYTES)) {
       this.#start += text;
       return;

@@ -1,5 +1,5 @@
 // What one sidecar has learned about the tools that agents offer to models. It warns once about each thing that tool
-// rules cannot see into.
+// rules cannot inspect.
 
 import type { ActionParameter } from '../../../core/call/action-parameter.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
@@ -14,7 +14,10 @@ export type ParameterLookup = (names: readonly string[]) => readonly ActionParam
 
 export class ToolCatalog {
   readonly #log: Pick<Log, 'warn'>;
-  /** By agent and tool. A conversation that the provider stores may call tools that only an earlier request offered. */
+  /**
+   * Keyed by agent and tool. A conversation that the provider stores may call tools that only an earlier request
+   * offered.
+   */
   readonly #parameters = new BoundedMap<readonly ActionParameter[]>(MAX_REMEMBERED_TOOLS);
   readonly #unrecognized: UnrecognizedTools;
   /** The tools whose schema was reported as too large. */
@@ -36,7 +39,7 @@ export class ToolCatalog {
       );
   }
 
-  /** Records the tools of one request. The result also knows the tools of the agent's earlier requests. */
+  /** Records the tools of one request. The returned lookup also covers the tools of the agent's earlier requests. */
   learn(agent: string, toolSet: ToolSet): ParameterLookup {
     for (const names of toolSet.partial) this.#reportPartial(agent, names);
     for (const [key, parameters] of toolSet.parameters) {

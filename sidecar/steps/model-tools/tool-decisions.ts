@@ -1,4 +1,4 @@
-// Decides the tools of one model call: those that the request offers, those that the answer calls, and those that the
+// Decides the tools of one model call: those that the request offers, those that the response calls, and those that the
 // provider ran.
 
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
@@ -42,7 +42,7 @@ const COMPUTED = 'Computed arguments cannot be checked: write them as literals.'
 
 const SKIPPED = 'This action was skipped, because an earlier one of its toolset was denied.';
 
-/** Who calls the model. */
+/** The caller of a model call. */
 export type ModelCaller = {
   readonly call: Call;
   readonly hold: HoldPolicy;
@@ -50,20 +50,20 @@ export type ModelCaller = {
   readonly openClaw?: OpenClawCall | undefined;
 };
 
-/** One tool call of an answer. A wrapper stands for itself and for the calls inside it. */
+/** One tool call in a response. A wrapper represents both itself and the calls inside it. */
 type AnsweredCall = {
   readonly toolCall: ToolCall;
   denied?: RecordedDenial | undefined;
   /** Set once it is allowed: its calls, each with the limits that have counted it. */
   counted?: readonly CallRequest[];
-  /** Those of `counted` that a person has approved. */
+  /** The calls in `counted` that a person approved. */
   approved?: readonly CallRequest[];
 };
 
 export class ToolDecisions {
   readonly #context: AdmissionContext;
   readonly #caller: ModelCaller;
-  /** One for all calls, because they share the client's timeout. */
+  /** A single admission for all calls, because they share the client's timeout. */
   readonly #admission: Admission;
   readonly #parametersOf: ParameterLookup | undefined;
   /** The denial that ended each sequence of the current response. See `ToolCall.sequence`. */
@@ -98,7 +98,7 @@ export class ToolDecisions {
     decideAll([...calls], false);
   }
 
-  /** False if the call waits. `next` is then called when it is decided. */
+  /** Decides one call. Returns false if it must wait, and then calls `next` once it is decided. */
   #decideOne(answered: AnsweredCall, next: () => void): boolean {
     const { toolCall } = answered;
     const earlier = this.#endedSequences.get(toolCall.sequence);
@@ -146,7 +146,7 @@ export class ToolDecisions {
     for (const call of allowed) call.settle(HANDED_OVER);
   }
 
-  /** Whether an allowed call would not be allowed at once under the rules that are active now. */
+  /** Whether an allowed call would no longer be allowed immediately under the rules that are active now. */
   #isOutdated({ denied, counted = [], approved = [] }: AnsweredCall): boolean {
     const objects = (request: CallRequest): boolean => {
       const { kind } = this.#context.admissions.preview(request);
@@ -193,7 +193,7 @@ export class ToolDecisions {
     this.#admission.abandon();
   }
 
-  /** The model reads that the wrapper was not run, so it is told what to change inside it. */
+  /** Adds a hint about what to change inside the wrapper, since the model is only told that the wrapper did not run. */
   #withHint(denial: Denial, inner: readonly NamedCall[]): Denial {
     if (denial.class !== 'FORBIDDEN') return denial;
     const calls = inner.map((call) => this.#toCall(call));

@@ -1,7 +1,7 @@
-// Bounds what a sidecar remembers about agents and tools, whose names come from outside.
+// Bounds what a sidecar remembers about agents and tools, whose names are client-supplied.
 
 export const MAX_REMEMBERED_TOOLS = 512;
-/** Beyond this many warnings of one kind, there are no more. */
+/** Maximum number of warnings of each kind. */
 const MAX_WARNED = 256;
 /** Providers allow 128 characters. */
 const MAX_NAME_LENGTH = 256;

@@ -16,9 +16,9 @@ export type ToolSet = {
   readonly parameters: ReadonlyMap<string, readonly ActionParameter[]>;
   /** The names of each tool whose schema is too large to read completely. */
   readonly partial: readonly (readonly string[])[];
-  /** At least one tool is known to perform actions. */
+  /** Whether at least one tool is known to perform actions. */
   readonly hasRecognized: boolean;
-  /** The request names the tool to call. */
+  /** Whether the request forces a specific tool. */
   readonly isForced: boolean;
 };
 

@@ -7,18 +7,18 @@ import { toPlainName } from '../../protocol/tool-calls/notice.ts';
 import { isNew, MAX_REMEMBERED_TOOLS } from './tool-keys.ts';
 import type { ToolSet } from './tool-set.ts';
 
-/** The most tools that a warning names. */
+/** Maximum number of tools listed in a warning. */
 const MAX_NAMED = 8;
 
 /**
- * Reports each set of tools once, unless all its tools were reported or were offered beside a recognized one, as those
- * of a subagent are. A single tool is often the output format of a side request, such as one for a title. So it is
- * reported only if the model chooses to call it, or if the agent offers it twice in a row.
+ * Reports each set of tools once, unless all its tools were reported or were offered alongside a recognized one, as
+ * those of a subagent are. A single tool is often the output format of a side request, such as one for a title. So it
+ * is reported only if the model chooses to call it, or if the agent offers it twice in a row.
  */
 export class UnrecognizedTools {
   readonly #log: Pick<Log, 'warn'>;
   readonly #familiar = new BoundedMap<true>(MAX_REMEMBERED_TOOLS);
-  /** By agent, the tool of its last request with tools, if that had only one. */
+  /** For each agent whose last request with tools offered only one, that tool. */
   readonly #lastSingle = new BoundedMap<string>(MAX_REMEMBERED_TOOLS);
   readonly #warned = new Set<string>();
 

@@ -14,7 +14,8 @@ import type {
 import type { RecordStore } from './record-store.ts';
 
 /**
- * The most lookups for one request; more than the store holds. Each may read the disk, which blocks all other calls.
+ * Maximum lookups per request, which is more than the store holds. Each may read the disk, which blocks all other
+ * calls.
  */
 const MAX_LOOKUPS = 10_000;
 
@@ -54,7 +55,7 @@ export class WithheldMemory implements WithheldCalls {
     return signature !== '' && this.hasUnmarked ? this.#takeCalls(this.#keyOf('behind', signature)) : [];
   }
 
-  /** `id` is the id of an answer or a conversation, as the agent knows it. */
+  /** `id` is the id of a response or a conversation, as the agent knows it. */
   continuationOf(id: string): Continuation | undefined {
     const record = this.#store.get(this.#keyOf('after', id));
     return isMap(record) ? { answerId: textOf(record.answerId), results: mapsOf(record.results) } : undefined;
@@ -75,7 +76,7 @@ export class WithheldMemory implements WithheldCalls {
     this.#store.set(this.#keyOf('allowed', JSON.stringify(call)), true);
   }
 
-  /** Keeps the withheld calls of one answer. */
+  /** Stores the withheld calls of one response. */
   keep(denied: readonly DeniedToolCall[], answer: ModelAnswer, isAskedAgain: boolean): void {
     const { parts, thinkingLengths } = answer;
     const ids = new Set(denied.map(({ part }) => part.id));
@@ -116,7 +117,7 @@ export class WithheldMemory implements WithheldCalls {
   }
 }
 
-/** The last part, if none is like the call. */
+/** The index of the part that matches the call, or of the last part if none does. */
 function positionOf(call: JsonObject, parts: readonly JsonObject[]): number {
   const position = parts.findLastIndex((part) =>
     (call.id ?? call.call_id)

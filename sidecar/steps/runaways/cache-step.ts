@@ -1,4 +1,4 @@
-// The step that gives ended model calls to the rule "cache misses". It never objects to a call.
+// The step that reports finished model calls to the "cache misses" rule. It never holds or denies a call.
 
 import type { Call } from '../../../core/call/call.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
@@ -38,7 +38,7 @@ function linkOf({ turn, previousAnswer }: EditableModelCall): TurnLink | undefin
   return { ...turn.link, previous: hashString(previousAnswer) };
 }
 
-/** A function of its own, so that the callback refers to nothing of the request. */
+/** A separate function, so that the closure does not retain the request. */
 function toCounter(
   watch: RunawayWatch,
   call: Call,
@@ -48,7 +48,7 @@ function toCounter(
     if (end === 'abandoned' || end.usage === undefined || end.estimated) return;
     const { usage } = end;
     const { tenant, agent, user, session, subagent, upstream, model } = call;
-    // A router may serve one requested model with several, each of which has a cache of its own.
+    // A router may map one requested model to several, each with its own cache.
     const names = [tenant, agent, user, session, subagent?.id, upstream, model, usage.model];
     watch.countCacheUsage(call, { ...sent, usage, scope: hashString(names.join('\n')) });
   };

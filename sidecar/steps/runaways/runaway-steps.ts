@@ -1,4 +1,5 @@
-// The steps that slow runaways down before any limit is checked. Each judges a request once, and may hold it for a time.
+// The steps that slow runaways down before any limit is checked. Each checks a request once, and may hold it
+// temporarily.
 
 import { crc32 } from 'node:zlib';
 import type { Call } from '../../../core/call/call.ts';
@@ -40,7 +41,7 @@ export function earlyRetries(watch: RunawayWatch, clock: Clock): AdmissionStep {
   };
 }
 
-/** A hold that ends after its time, or when no policy holds runaways any more. */
+/** A hold that ends when its duration elapses, or when no policy throttles runaways any more. */
 class TimedHold {
   readonly #watch: RunawayWatch;
   readonly #clock: Clock;
@@ -57,7 +58,7 @@ class TimedHold {
     call.waited = { ...call.waited, heldFor };
   }
 
-  /** Undefined once the hold is over. */
+  /** Returns the remaining wait, or undefined once the hold is over. */
   verdictOn(call: PendingCall): Objection | undefined {
     const forMs = this.#untilMs - this.#clock.nowMs();
     if (forMs <= 0 || !this.#watch.isEnforced) {
@@ -140,7 +141,7 @@ class JudgedConversation implements StepRun {
   }
 }
 
-/** A function of its own, so that the callback refers to nothing of the request. */
+/** A separate function, so that the closure does not retain the request. */
 function toSpendCounter(watch: RunawayWatch, seen: HashedCall): (end: CallEnd) => void {
   return (end) => {
     if (end !== 'abandoned') watch.spent(seen, end.spendMicros ?? 0);
@@ -153,7 +154,7 @@ class JudgedRetry implements StepRun {
   readonly #hold: TimedHold;
   readonly #clock: Clock;
   #state: 'new' | 'held' | 'passed' = 'new';
-  /** Computed only if some caller has been given a wait, or if this call is denied. */
+  /** Computed only if some caller has been given a retry delay, or if this call is denied. */
   #hash: number | undefined;
 
   constructor(watch: RunawayWatch, admission: OpenAdmission, clock: Clock) {

@@ -34,11 +34,14 @@ export type WatchParts = {
   readonly active: ActiveRules;
   readonly stops: Pick<StopSources, 'mayQuarantine' | 'quarantine' | 'toResume'>;
   readonly onEvent: OnEvent;
-  /** Receives reports for notices. Quarantined runaways are left out, because their stop already causes a notice. */
+  /** Receives reports for notices. Quarantined runaways are omitted, because their stop already causes a notice. */
   readonly reported: ((report: RunawayReport) => void) | undefined;
 };
 
-/** What to do with a call that matched a rule. `note` is for the model. `waitedMs` of a hold have already passed. */
+/**
+ * What to do with a call that matched a rule. `note` is for the model. `waitedMs` is the part of a hold that has
+ * already elapsed.
+ */
 export type Treatment =
   | { readonly kind: 'note'; readonly note: string }
   | {
@@ -64,7 +67,7 @@ export class RunawayWatch {
     this.#parts = parts;
   }
 
-  /** Undefined while no policy enables runaway detection. */
+  /** The runaway detection plan; undefined while no policy enables it. */
   get plan(): AnomalyPlan | undefined {
     return this.#parts.active.policies.anomaly;
   }
@@ -107,7 +110,9 @@ export class RunawayWatch {
       : { kind: 'hold', note, cause: { policy, detail }, waitedMs: verdict.waitedMs };
   }
 
-  /** Counts a call of any kind on the ladder. Undefined if it proceeds at once. */
+  /**
+   * Counts a call of any kind toward escalation and returns its treatment, or undefined if it may proceed immediately.
+   */
   judgeRepeat(
     call: Call,
     toHash: () => number,
@@ -124,7 +129,7 @@ export class RunawayWatch {
     return act === 'hold' ? { forMs, cause } : { denial: denyFor('LOOPING', forMs, cause) };
   }
 
-  /** Counts an allowed call of any kind to detect low and slow use. That is only reported, never enforced. */
+  /** Counts an allowed call of any kind to detect low-and-slow usage, which is only reported, never enforced. */
   allowed(call: Call): void {
     const { plan } = this;
     const { clock, metrics, onEvent, reported } = this.#parts;
@@ -138,7 +143,9 @@ export class RunawayWatch {
     reported?.({ rule: 'creep', agent: '', sentences });
   }
 
-  /** Counts an ended model call to detect cache misses. Their cost is recorded, and under any action also reported. */
+  /**
+   * Counts a finished model call to detect cache misses. Their cost is recorded, and under any action also reported.
+   */
   countCacheUsage(call: Call, ended: ReportedCall): void {
     const loss = this.#cacheMisses.count(ended);
     if (loss === undefined) return;
@@ -152,7 +159,7 @@ export class RunawayWatch {
     reported?.({ rule: 'cache_misses', agent, sentences });
   }
 
-  /** Takes the provider's response head for a call. */
+  /** Records the provider's response head for a call. */
   answered(seen: HashedCall, status: number, fields: Fields): void {
     const { clock } = this.#parts;
     const waitMs = status < 400 ? 0 : retryAfterMs(fields, clock.wallMs());

@@ -1,8 +1,8 @@
 // The stops of one user on one machine: a file with one line per stop or resume, which all of the user's flyball
 // processes watch. Each line is appended in one write, so writers need no lock and the file is also the history.
 //
-// While the disk is full, lines go to a spare file in shared memory, which counts as the end of the file. The next
-// line that finds room takes them along.
+// While the disk is full, lines go to a spare file in shared memory, which is read as a continuation of the main file.
+// The next successful append moves them to disk.
 
 import type { Stats } from 'node:fs';
 import { appendFile, lstat, readFile, rm, stat } from 'node:fs/promises';
@@ -17,7 +17,7 @@ import { isMissing } from '../../../lib/state-file/replace-file.ts';
 /** The interval for polling the file. */
 const POLL_MS = 200;
 
-/** On Linux a file system in memory. /tmp is often on the same disk as the state folder. */
+/** An in-memory file system on Linux. /tmp is often on the same disk as the state folder. */
 const MEMORY = '/dev/shm';
 
 export class StopFile {
@@ -31,18 +31,20 @@ export class StopFile {
   }
 
   /**
-   * Every action, oldest first; none if the file is missing. Damaged lines are skipped. Rejects with the system's error.
+   * Every action, oldest first; none if the file is missing. Corrupt lines are skipped. Rejects on file system errors.
    */
   async read(): Promise<StopAction[]> {
     const { saved, unsaved } = await this.#texts();
     return parseJsonLines(`${saved}\n${unsaved}`).flatMap((value) => parseAction(value) ?? []);
   }
 
-  /** Resolves to where the action is now. On the disk it is durable. Rejects with the system's error. */
+  /**
+   * Appends an action and resolves to where it was written. A write to disk is durable. Rejects on file system errors.
+   */
   async append(action: StopAction): Promise<'disk' | 'memory'> {
     const { saved, unsaved } = await this.#texts();
     const line = `${JSON.stringify(toActionData(action))}\n`;
-    // A crash or an editor may have left a line open.
+    // A crash or an editor may have left an unterminated line.
     const start = /[^\n]/.test(saved.slice(-1)) ? '\n' : '';
     try {
       await appendLines(this.path, start + unsaved + line, { flush: true });
@@ -85,7 +87,7 @@ export class StopFile {
     };
   }
 
-  /** The spare file is read first, so that lines that move meanwhile are seen, and seen once. */
+  /** Reads the spare file first, so that lines moved to disk in the meantime are seen exactly once. */
   async #texts(): Promise<{ readonly saved: string; readonly unsaved: string }> {
     const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(orWhenMissing(''));
     const spare = (await this.#findSpare()) === undefined ? '' : await read(this.#sparePath);
@@ -93,14 +95,14 @@ export class StopFile {
     return { saved, unsaved: saved.includes(spare) ? '' : spare };
   }
 
-  /** Any user can create a file of that name, and it must then neither stop nor resume anything. */
+  /** Finds the spare file. Another user could create a file with that name, and it must not stop or resume anything. */
   async #findSpare(): Promise<Stats | undefined> {
     const found = await lstat(this.#sparePath).catch(() => undefined);
     const isOwn = found?.isFile() && found.uid === process.getuid?.() && (found.mode & 0o077) === 0;
     return isOwn ? found : undefined;
   }
 
-  /** False if that fails too. */
+  /** Appends to the spare file. Returns false on failure. */
   async #appendSpare(line: string): Promise<boolean> {
     const flag = (await this.#findSpare()) === undefined ? 'ax' : 'a';
     return appendFile(this.#sparePath, line, { flag, mode: 0o600 }).then(

@@ -27,7 +27,7 @@ type StopParts = Pick<
 /** Sends a quarantine to the control plane, if that is reachable. */
 type Control = { quarantine(quarantine: Quarantine): void; toResume(flags: string): string };
 
-/** The most active quarantines per process. It is bounded because each call is compared with each stop. */
+/** Maximum number of active quarantines per process. It is bounded because each call is compared with each stop. */
 const MAX_QUARANTINES = 64;
 
 export class StopSources {
@@ -62,9 +62,9 @@ export class StopSources {
   }
 
   /**
-   * Starts a quarantine at once, and sends it to the control plane or the stop file. There `flyball stops` lists it and
-   * `resume` lifts it. If sending fails, it stays active here until it expires. A process that saves nothing keeps it
-   * in memory, where `resume` lifts it too.
+   * Starts a quarantine immediately, and sends it to the control plane or the stop file. There `flyball stops` lists it
+   * and `resume` lifts it. If sending fails, it stays active here until it expires. A process that saves nothing keeps
+   * it in memory, where `resume` lifts it too.
    */
   quarantine(quarantine: Quarantine): Stop {
     const { workload, recordFolder, log } = this.#parts;
@@ -99,14 +99,14 @@ export class StopSources {
     lifecycle.onStop('stops', end, 0);
   }
 
-  /** The active stops that a line in the file cannot lift here. */
+  /** The active stops that require the confirmation code, and cannot be lifted by appending to the file. */
   async listStopsNeedingCode(): Promise<StopAction[]> {
     await this.#readFile();
     const guarded = this.#guarded === undefined ? [] : (this.#actions.get('machine') ?? []);
     return activeAt([...guarded, ...this.#unsaved], this.#clock.wallMs());
   }
 
-  /** Lifts the one of them that has this target. A person must have confirmed it. */
+  /** Lifts the code-protected stop with this target. A person must have confirmed the action. */
   liftGuarded(action: StopAction): void {
     this.#applyUnsaved({ ...action, kind: 'resume' });
     this.#guarded?.lift(action.target);
@@ -201,9 +201,7 @@ export class StopSources {
     this.#confirm((own) => find(now, own) !== undefined);
   }
 
-  /**
-   * Drops the local copy of confirmed quarantines. From now on the stop file or the control plane decides about them.
-   */
+  /** Drops the local copy of confirmed quarantines. From now on the stop file or the control plane is authoritative. */
   #confirm(isKept: (own: StopAction) => boolean): void {
     if (!this.#unconfirmed.some(isKept)) return;
     this.#unconfirmed = this.#unconfirmed.filter((own) => !isKept(own));

@@ -1,4 +1,5 @@
-// The step that denies a call whatever its cost: it is stopped, or its session is too old or too deep.
+// The step that denies a call regardless of cost, because a stop applies or its session is too old or too deeply
+// nested.
 
 import type { Call } from '../../../core/call/call.ts';
 import { SessionBounds } from '../../../core/decide/session-bounds.ts';

@@ -1,7 +1,7 @@
 // Parses the task-related parts of the Prefer header (RFC 7240).
 
 export type Preferences = {
-  /** `respond-async`. */
+  /** Whether `respond-async` is present. */
   readonly isAsync: boolean;
   /** `wait=N`; an hour at most. */
   readonly waitMs: number | undefined;
@@ -11,7 +11,7 @@ export type Preferences = {
 
 const MAX_WAIT_MS = 3_600_000;
 
-/** Up to a comma outside of quotes. */
+/** Matches up to the next unquoted comma. */
 const PREFERENCE = /(?:[^,"]|"(?:[^"\\]|\\.)*"?)+/g;
 const ASYNC = /^respond-async\s*(?:;|$)/i;
 const WAIT = /^wait\s*=\s*("?)(\d+)\1\s*(?:;|$)/i;

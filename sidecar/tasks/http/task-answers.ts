@@ -10,7 +10,7 @@ import type { Tasks } from '../tasks.ts';
 
 export const TASKS_PATH = '/v1/tasks';
 
-/** `agent` is the one that the path of the request names. */
+/** `agent` is the agent named in the request path. */
 export type ViewContext = { readonly tasks: Tasks; readonly agent: string | undefined };
 
 /** The JSON view of a task. `body` is its result's body, which is included if it is text. */

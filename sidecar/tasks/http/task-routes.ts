@@ -1,4 +1,4 @@
-// The paths below /v1/tasks.
+// The routes under /v1/tasks.
 
 import { isOpen, type Task, type TaskKey } from '../../../core/tasks/task.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
@@ -26,7 +26,7 @@ const ID_IN_PATH = /(?<=^\/v1\/tasks\/)[^/:]+/;
 const MAX_INLINE_BYTES = 64 * 1_024;
 const HEARTBEAT_MS = 15_000;
 
-/** Answers a request of this caller, or rejects with a Problem for it. */
+/** Handles a task request. Rejects with a Problem that can be shown to the caller. */
 export async function answerTaskRoute(
   context: ViewContext,
   messages: Messages,
@@ -102,7 +102,7 @@ async function cancel(context: ViewContext, { response }: Messages, key: TaskKey
   );
 }
 
-/** Reads a task, and waits for its end as long as the request's Prefer header says. */
+/** Reads a task, waiting for it to finish for up to the time in the Prefer header. */
 function read({ tasks }: ViewContext, { request, connection }: Messages, key: TaskKey): Promise<Task> {
   const { waitMs = 0 } = parsePrefer(fieldValue(request.fields, 'prefer'));
   return waitMs === 0 ? tasks.get(key) : tasks.watch(key, connection, waitMs);

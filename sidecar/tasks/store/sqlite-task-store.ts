@@ -54,7 +54,7 @@ export class SqliteTaskStore implements TaskStore {
   #database: DatabaseSync | undefined;
   #hasTasks: boolean;
 
-  /** `directory` must exist and belong to this process alone; undefined = in memory. */
+  /** `directory` must exist and be exclusive to this process. If undefined, tasks are stored in memory. */
   constructor(directory: string | undefined, clock: Clock) {
     this.#file = directory && join(directory, 'tasks.db');
     this.#clock = clock;
@@ -97,7 +97,7 @@ export class SqliteTaskStore implements TaskStore {
     );
   }
 
-  /** Deletes what has expired. */
+  /** Deletes expired data. */
   async sweep(): Promise<void> {
     const nowMs = this.#clock.wallMs();
     // No task expires before this, and reading all of them would delay calls.

@@ -21,7 +21,7 @@ import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 export type TaskStorage = {
   readonly store: TaskStore;
   readonly worker: WorkerId;
-  /** Its tasks persist across restarts. */
+  /** Whether tasks persist across restarts. */
   readonly isDurable: boolean;
 };
 
@@ -32,7 +32,7 @@ type Change = (task: Task, nowMs: number) => Task | undefined;
 
 const WARNING_GAP_MS = 60_000;
 
-/** Methods reject as those of the store do. */
+/** Methods reject with the underlying store's errors. */
 export class TaskRecords {
   readonly storage: TaskStorage;
   /** Events for this process's writes: `ended`, and each change under the id of its task. */
@@ -47,7 +47,7 @@ export class TaskRecords {
   }
 
   /**
-   * Replaces or removes this revision of a task. Undefined if another writer came first. All writes go through here.
+   * Replaces or removes this revision of a task. Resolves to undefined on a write conflict. All writes go through here.
    */
   async write(write: TaskWrite, next: StoredTask, body?: Buffer): Promise<StoredTask | undefined> {
     const { metrics } = this.#context;
@@ -77,7 +77,7 @@ export class TaskRecords {
       return written;
     }
     const stored = await this.storage.store.get(task);
-    // Its idempotency key may name a later task by now.
+    // The idempotency key may now belong to a newer task.
     return stored?.task.createdMs === task.createdMs ? this.change(write, stored, change, body) : undefined;
   }
 
@@ -96,7 +96,7 @@ export class TaskRecords {
     return body && Buffer.from(body.buffer, body.byteOffset, body.length);
   }
 
-  /** Logs a failure of the store, one a minute at most. */
+  /** Logs a store failure, at most once a minute. */
   warn(error: unknown): void {
     const { clock, log } = this.#context;
     if (clock.nowMs() - this.#warnedMs < WARNING_GAP_MS) return;

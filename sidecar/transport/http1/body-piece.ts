@@ -10,7 +10,7 @@ export const NO_BYTES: Buffer = Buffer.alloc(0);
  */
 export type BodyPiece =
   | { readonly kind: 'more' | 'malformed'; readonly data: Buffer }
-  /** `rest` is what follows the message. */
+  /** `rest` is the bytes after the message. */
   | { readonly kind: 'last'; readonly data: Buffer; readonly trailers: Fields; readonly rest: Buffer };
 
 /** Decodes one body. */

@@ -10,7 +10,7 @@ const CR = 0x0d;
 const LF = 0x0a;
 const SEMICOLON = 0x3b;
 
-/** The most bytes in the line before a chunk, and in all trailers together. */
+/** Maximum size of a chunk-size line, and of all trailers combined. */
 const MAX_TEXT_BYTES = 16 * 1_024;
 
 const TOKEN = "[\\w!#$%&'*+.^`|~-]+";

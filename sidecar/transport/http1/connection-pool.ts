@@ -25,7 +25,7 @@ export type PoolOptions = {
   readonly maxHeadBytes: number;
   /** All certificates to trust, in PEM; undefined for Node's defaults. */
   readonly ca: string[] | undefined;
-  /** By default the system's resolver. */
+  /** The DNS resolver. Defaults to the system resolver. */
   readonly lookup?: LookupFunction | undefined;
 };
 
@@ -35,15 +35,15 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
   readonly #options: PoolOptions;
   readonly #connector: Connector;
   readonly #connections = new ConnectionSet<PooledConnection>();
-  /** The most recently used is taken first, so that the extra connections of a burst expire. */
+  /** Idle connections, reused in LIFO order so that the extra connections from a burst expire. */
   readonly #idle: PooledConnection[] = [];
   /**
    * Connections returned in this turn of the event loop. A close right after a response is only read in the next turn.
    */
   readonly #returned: PooledConnection[] = [];
   /**
-   * For each aborted connection that was not yet replaced: until when the upstream may not have seen the close. Latest
-   * last.
+   * For each aborted connection that was not yet replaced: the time by which the upstream should have seen the close,
+   * in ascending order.
    */
   readonly #closingUntilMs: number[] = [];
   #isDestroyed = false;

@@ -3,7 +3,7 @@
 
 import type { Socket } from 'node:net';
 
-/** A deadline is noticed at most this late. */
+/** The check interval, and therefore the maximum delay in noticing a deadline. */
 const CHECK_INTERVAL_MS = 500;
 
 export const NO_DEADLINE = Number.POSITIVE_INFINITY;
@@ -15,7 +15,7 @@ export function uptimeMs(): number {
 
 export interface TimedConnection {
   readonly socket: Socket;
-  /** On the clock of `uptimeMs()`. */
+  /** The deadline, on the `uptimeMs()` clock. */
   readonly deadlineMs: number;
   /** Called at every check while the deadline has passed. */
   onDeadline(): void;
@@ -26,7 +26,7 @@ export class ConnectionSet<Connection extends TimedConnection> {
   readonly #connections = new Set<Connection>();
   #timer: NodeJS.Timeout | undefined;
 
-  /** Keeps a connection until its socket closes. */
+  /** Tracks a connection until its socket closes. */
   add(connection: Connection): void {
     if (this.#connections.size === 0)
       this.#timer = setInterval(() => this.#check(), CHECK_INTERVAL_MS).unref();

@@ -9,11 +9,11 @@ export type OutgoingRequest = {
   readonly method: string;
   /** Path and query, in printable ASCII. */
   readonly target: string;
-  /** Without the host, connection and framing headers. */
+  /** The headers, excluding Host, Connection and framing headers. */
   readonly fields: Fields;
   /**
-   * A body in memory, whole or in parts, and empty if there is none. Or a body that is streamed as it arrives. The
-   * sender may empty the list of parts when it has the final head of the response.
+   * An in-memory body (one buffer or several, empty if there is no body), or a streamed body. The sender may clear the
+   * array of buffers once the final response headers have arrived.
    */
   readonly body: Buffer | Buffer[] | IncomingBody;
   /** The timeouts for the head of the response, and between two chunks of its body. */
@@ -33,7 +33,7 @@ export function joinParts(body: Buffer | Buffer[]): Buffer {
 export type Switched = {
   readonly fields: Fields;
   readonly stream: Duplex;
-  /** Masks a key that the sidecar holds in one whole message. Absent if the request had no such key. */
+  /** Redacts the sidecar's stored API key from a complete message. Absent if the request used no stored key. */
   readonly mask?: (message: Buffer) => Buffer;
 };
 
@@ -42,9 +42,9 @@ export type Switched = {
  * passed to `onError`.
  */
 export interface ResponseHandler {
-  /** From now on, the upstream may have received the request. */
+  /** Called as soon as the upstream may have received the request. */
   onSent(): void;
-  /** Each informational head, then the final one. */
+  /** Called for each informational (1xx) response, then for the final response. */
   onHead(head: ResponseHead): void;
   onData(data: Buffer): void;
   /** `data` is the last piece of the body; it may be empty. */
@@ -56,9 +56,14 @@ export interface ResponseHandler {
 
 /** One request in flight. After it has ended, these methods do nothing. */
 export interface Transfer {
-  /** Its connection closes with the client's, so the response cannot be read after the client has left. */
+  /**
+   * Whether the upstream connection closes with the client's, so that the response cannot be read after the client
+   * disconnects.
+   */
   readonly endsWithClient?: boolean;
-  /** True if the OS has the whole request, so that no write refers to its body. Absent if that cannot be known. */
+  /**
+   * Whether the entire request was flushed to the OS, so that no pending write references its body. Absent if unknown.
+   */
   readonly isFlushed?: boolean;
   /** Stops reading the response body. The time paused does not count towards the timeouts. */
   pause(): void;
@@ -67,9 +72,15 @@ export interface Transfer {
   abort(): void;
 }
 
-/** Sends requests to one origin. */
+/**
+ * Sends requests to one origin.
+ *
+ * @example
+ * const transfer = dispatcher.dispatch(request, handler);
+ * response.on('close', () => transfer.abort());
+ */
 export interface Dispatcher {
-  /** Never throws. */
+  /** Sends a request. Never throws: failures are passed to `handler.onError`. */
   dispatch(request: OutgoingRequest, handler: ResponseHandler): Transfer;
   /** Closes every connection; open transfers fail. */
   destroy(): Promise<void>;

@@ -1,4 +1,5 @@
-// Header and trailer lines (RFC 9112, 5). Text is latin1, one character for each byte, so that it is forwarded as it came.
+// Header and trailer lines (RFC 9112, 5). Text is latin1, one character for each byte, so that it is forwarded
+// unchanged.
 
 import { isUtf8 } from 'node:buffer';
 
@@ -45,7 +46,7 @@ export function detached(slice: string): string {
 
 const NOT_ASCII = /[\x80-\xff]/;
 
-/** A value as the text that its sender meant: UTF-8 if its bytes are valid as that, and otherwise Latin-1. */
+/** Decodes a header value as UTF-8 if it is valid, and otherwise as Latin-1. */
 export function toFieldText(value: string): string {
   if (!NOT_ASCII.test(value)) return value;
   const bytes = Buffer.from(value, 'latin1');
@@ -79,7 +80,7 @@ export function withoutFields(fields: Fields, names: readonly string[]): string[
   return kept;
 }
 
-/** The bytes of the fields as lines. With an `overhead` for each name and value, the memory that they take. */
+/** The serialized size of the fields. Pass an `overhead` per name and value to estimate memory usage instead. */
 export function sizeOf(fields: Fields, overhead = 2): number {
   return fields.reduce((bytes, text) => bytes + text.length + overhead, 0);
 }

@@ -25,13 +25,14 @@ export class HeadReader {
     this.#prefix = prefix;
   }
 
-  /** Part of a head has arrived. */
+  /** Whether part of a head has arrived. */
   get hasBegun(): boolean {
     return this.#text !== '';
   }
 
   /**
-   * Reads the next bytes. Another protocol is reported as malformed at once, because it may never send an empty line.
+   * Reads the next bytes. Another protocol is reported as malformed immediately, because it may never send an empty
+   * line.
    */
   read(bytes: Buffer): HeadResult {
     const from = this.hasBegun ? 0 : afterEmptyLines(bytes);

@@ -10,11 +10,11 @@ export type RequestHead = {
   readonly method: string;
   /** Printable ASCII; not checked further. */
   readonly target: string;
-  /** The client supports neither chunks nor informational responses. */
+  /** Whether the client speaks HTTP/1.0, which has no chunked encoding or informational responses. */
   readonly isHttp10: boolean;
   readonly fields: Fields;
   readonly framing: Exclude<BodyFraming, 'until-close'>;
-  /** Another request may follow on its connection. */
+  /** Whether the connection may be reused for another request. */
   readonly keepsAlive: boolean;
   /** The protocols to which the client wants to switch. */
   readonly upgrade: string | undefined;
@@ -79,7 +79,7 @@ export function parseResponseHead(text: string, method: string): FramedResponseH
   return { status, reason, fields, framing, keepsAlive: isKept };
 }
 
-/** Whether a body follows the head of a response, whatever its fields say (RFC 9112, 6.3). */
+/** Whether a body follows the head of a response, regardless of its headers (RFC 9112, 6.3). */
 export function hasResponseBody(method: string, status: number): boolean {
   return method !== 'HEAD' && status >= 200 && status !== 204 && status !== 304;
 }

@@ -21,7 +21,7 @@ export class HttpServer {
     );
   }
 
-  /** Serves a connection like those of its own port, and closes it with them. */
+  /** Serves a connection accepted elsewhere, and closes it together with the server's own connections. */
   accept(open: OpenSocket, handler: RequestHandler): void {
     this.#count += 1;
     this.#connections.add(new ServerConnection(open, this.#count, handler, this.#bounds));
@@ -32,7 +32,7 @@ export class HttpServer {
     return this.#server.listening;
   }
 
-  /** Resolves to the port in use. Rejects with the system's error (EADDRINUSE, EACCES). */
+  /** Resolves to the bound port. Rejects with a system error such as EADDRINUSE or EACCES. */
   listen(host: string, port: number): Promise<number> {
     return listen(this.#server, host, port);
   }

@@ -23,11 +23,11 @@ export interface BodySource {
 
 /** Decides when a body may be read into memory. */
 export interface BodyGate {
-  /** Calls `granted` when so many bytes may be read, synchronously if possible. Otherwise it ends the request. */
+  /** Calls `granted` when this many bytes may be read, synchronously if possible. Otherwise it ends the request. */
   reserve(bytes: number, granted: () => void): void;
-  /** Returns the buffer for a reserved body of this length. Its content is arbitrary. */
+  /** Returns the buffer for a reserved body of this length. It is uninitialized. */
   allocate(length: number): Buffer;
-  /** The request no longer keeps the body. */
+  /** Called when the request no longer retains the body. */
   release(): void;
   /** Keeps the reservation until this work has ended, even if the request ends first. `work` must not reject. */
   during<T>(work: Promise<T>): Promise<T>;
@@ -37,15 +37,19 @@ const IN_MEMORY: BodySource = { askForBody: () => undefined, adjustFlow: () => u
 
 export class IncomingBody {
   readonly framing: RequestHead['framing'];
-  /** Is asked before a watcher with more room than `READ_AHEAD_BYTES` gets more than that, or the end. */
+  /**
+   * Consulted before a watcher with a limit above `READ_AHEAD_BYTES` receives more than that, or the end of the body.
+   */
   gate: BodyGate | undefined;
-  /** Something besides its exchange refers to the body until the response has ended. */
+  /** Whether something besides its exchange refers to the body until the response has ended. */
   isRetained = false;
   readonly #source: BodySource;
   #pieces: Buffer[] = [];
   /** The number of leading pieces that were already joined. */
   #joined = 0;
-  /** If set, the buffered bytes are at its start, the rest of the body fills it, and only the first piece is listed. */
+  /**
+   * A preallocated buffer for the entire body. If set, the body accumulates in it, and only the first piece is listed.
+   */
   #whole: Buffer | undefined;
   #hasTaken = false;
   #waitingBytes = 0;
@@ -55,7 +59,7 @@ export class IncomingBody {
   #watcher: (() => void) | undefined;
   #gateState: 'unasked' | 'asked' | 'passed' = 'passed';
 
-  /** A body that is in memory already, and stays there. */
+  /** Wraps a body that is already in memory and remains there. */
   static of(bytes: Buffer): IncomingBody {
     const body = new IncomingBody({ framing: bytes.length, expectation: undefined }, IN_MEMORY);
     body.isRetained = true;
@@ -69,28 +73,28 @@ export class IncomingBody {
     this.#isWithheld = expectation !== undefined;
   }
 
-  /** Bytes that have arrived and were not yet taken. */
+  /** The number of bytes received but not yet consumed. */
   get waitingBytes(): number {
     return this.#waitingBytes;
   }
 
-  /** The last byte has arrived. */
+  /** Whether the last byte has arrived. */
   get isComplete(): boolean {
     return this.#isComplete;
   }
 
-  /** The client is waiting for 100 Continue. */
+  /** Whether the client is waiting for 100 Continue. */
   get isWithheld(): boolean {
     return this.#isWithheld;
   }
 
-  /** Reading must pause until some bytes are taken. */
+  /** Whether reading must pause until some bytes are consumed. */
   get isFull(): boolean {
     const roomBytes = this.#gateState === 'passed' ? this.#roomBytes : READ_AHEAD_BYTES;
     return !this.#isComplete && this.#waitingBytes > roomBytes;
   }
 
-  /** Where the next bytes belong, if that is known. Bytes that are read into it are not copied. */
+  /** The destination buffer for the next bytes, if known. Bytes that are read into it are not copied. */
   get room(): Buffer | undefined {
     return this.#isComplete ? undefined : this.#whole?.subarray(this.#waitingBytes);
   }
@@ -109,7 +113,7 @@ export class IncomingBody {
     else this.#pass();
   }
 
-  /** Whether this watcher would hear of more bytes: it is still the watcher, and does not wait at the gate. */
+  /** Whether this watcher would be notified of more bytes: it is still registered, and is not blocked by the gate. */
   isFeeding(watcher: () => void): boolean {
     return watcher === this.#watcher && this.#gateState !== 'asked';
   }
@@ -170,7 +174,8 @@ export class IncomingBody {
       return;
     }
     watcher();
-    // Asked early, so that the rest is read in place. A client that announces much and sends little reserves nothing.
+    // Reserve early, so that the rest is read in place. A client that declares a large body but sends little reserves
+    // nothing.
     const isUnderWay = this.framing !== 'chunked' && this.#waitingBytes > READ_AHEAD_BYTES / 2;
     if (isUnderWay && this.#gateState === 'unasked' && watcher === this.#watcher) this.#askGate(watcher);
   }
@@ -190,7 +195,10 @@ export class IncomingBody {
     this.#notify();
   }
 
-  /** One buffer for a large body that has a length and may be buffered whole. Its pages take memory once written. */
+  /**
+   * Allocates a single buffer for a large body of known length that may be fully buffered. Its pages use memory only
+   * once written.
+   */
   #allocateWhole(): Buffer | undefined {
     const { framing } = this;
     if (framing === 'chunked' || framing <= READ_AHEAD_BYTES || framing > this.#roomBytes) return undefined;
@@ -202,7 +210,7 @@ export class IncomingBody {
   }
 
   #list(data: Buffer, isLast: boolean): void {
-    // Copy a few bytes between much framing. Otherwise they would retain the whole read buffer.
+    // Copy small payloads, which would otherwise retain the entire read buffer.
     const isSparse = !isLast && 2 * data.length < data.buffer.byteLength;
     if (data.length > 0) this.#pieces.push(isSparse ? Buffer.from(data) : data);
     if (this.#pieces.length - this.#joined >= MAX_PIECES) this.#joinSmallPieces();

@@ -1,8 +1,8 @@
-// The bytes of a piece of a body as text. The writer, the usage reader and the tool rules ask for it one after another.
+// Caches the latin1 text of a body chunk, which the writer, the usage reader and the tool rules request in turn.
 
 import { NO_BYTES } from './body-piece.ts';
 
-/** The size of one read. A piece of a larger buffer is not kept, because it would retain all of that. */
+/** The size of one read. A slice of a larger buffer is not cached, because it would retain the entire buffer. */
 const MAX_KEPT_BYTES = 64 * 1_024;
 
 let lastPiece = NO_BYTES;

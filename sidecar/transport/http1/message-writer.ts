@@ -26,8 +26,8 @@ export class MessageWriter {
   }
 
   /**
-   * Writes the last piece. Only a chunked body has trailers. `written` is called later, when the OS has all bytes or
-   * the write failed.
+   * Writes the last piece. Only a chunked body has trailers. `written` is called later, when all bytes are flushed to
+   * the OS or the write failed.
    */
   end(data: Buffer, trailers: Fields, written?: () => void): void {
     this.#send(data, this.#isChunked ? `0\r\n${toFieldLines(trailers)}\r\n` : '', written);

@@ -1,4 +1,4 @@
-// The response to one request. It chooses the framing, and whether the connection is kept.
+// The response to one request. It chooses the framing, and whether the connection is kept alive.
 
 import type { Socket } from 'node:net';
 import { STATUS_CODES } from '../../../lib/runtime/node-http.ts';
@@ -14,7 +14,7 @@ export interface ResponseSink {
   readonly socket: Socket;
   /** The idle timeout of the connection. */
   readonly idleMs: number;
-  /** Called when the OS has the whole response. */
+  /** Called when the entire response has been flushed to the OS. */
   onWritten(): void;
 }
 
@@ -46,12 +46,12 @@ export class OutgoingResponse {
     this.keepsAlive = request.keepsAlive;
   }
 
-  /** `begin` has been called. */
+  /** Whether `begin` has been called. */
   get hasBegun(): boolean {
     return this.#hasBegun;
   }
 
-  /** The client reads more slowly than the response is written. */
+  /** Whether the client is reading more slowly than the response is written. */
   get isBehind(): boolean {
     return this.#sink.socket.writableNeedDrain;
   }
@@ -97,7 +97,7 @@ export class OutgoingResponse {
     this.#writer = new MessageWriter(socket, head, isChunked);
   }
 
-  /** Sends the head in this turn of the event loop, together with any body that is written at once. */
+  /** Sends the head in this turn of the event loop, together with any body that is written immediately afterwards. */
   flushHead(): void {
     process.nextTick(() => this.write(NO_BYTES));
   }

@@ -12,11 +12,11 @@ type Written = (error?: Error | null) => void;
 
 /** The transfer that uses a connection. */
 export interface ConnectionUser {
-  /** A request may be written. */
+  /** Called when the connection is ready for a request. */
   onReady(): void;
   onBytes(bytes: Buffer): void;
   onDrain(): void;
-  /** The upstream has closed its side gracefully. */
+  /** Called when the upstream has closed its side gracefully. */
   onEnd(): void;
   onError(error: unknown): void;
   onDeadline(): void;
@@ -24,10 +24,10 @@ export interface ConnectionUser {
 
 export class PooledConnection implements TimedConnection {
   readonly socket: Socket;
-  /** On the clock of `uptimeMs()`. */
+  /** When the connection was opened, on the `uptimeMs()` clock. */
   readonly openedMs = uptimeMs();
   deadlineMs: number;
-  /** Undefined while it is idle. */
+  /** The transfer using the connection; undefined while idle. */
   user: ConnectionUser | undefined;
   #writeError: Error | undefined;
 

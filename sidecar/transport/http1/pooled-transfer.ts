@@ -16,15 +16,19 @@ import { TransferError } from './transfer-error.ts';
 /** Safe methods (RFC 9110, 9.2.1) may be retried. Any other call is counted once, so it is never sent twice. */
 const SAFE_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
-/** What a transfer needs of its pool. */
+/** The pool operations that a transfer uses. */
 export interface ConnectionSource {
-  /** As in the Host header. */
+  /** The value of the Host header. */
   readonly host: string;
   readonly maxHeadBytes: number;
   takeIdle(): PooledConnection | undefined;
-  /** Throws if it cannot even start to connect. */
+  /**
+   * Opens a new connection.
+   *
+   * @throws If the connection attempt cannot be started.
+   */
   open(): PooledConnection;
-  /** Takes a connection back after a response with these fields. */
+  /** Returns a connection to the pool after a response with these headers. */
   keep(connection: PooledConnection, fields: Fields): void;
   /** Closes a connection whose request the upstream may still be processing. */
   abort(connection: PooledConnection): void;
@@ -35,13 +39,13 @@ export class PooledTransfer implements Transfer, ConnectionUser {
   readonly #request: OutgoingRequest;
   readonly #handler: ResponseHandler;
   readonly #heads: HeadReader;
-  /** Undefined after the end. */
+  /** The connection in use; undefined once the transfer has ended. */
   #connection: PooledConnection | undefined;
-  /** Undefined while it connects. */
+  /** The request writer; undefined while connecting. */
   #sender: RequestSender | undefined;
   /** Set when the final head has arrived. */
   #response: { readonly head: FramedResponseHead; readonly decoder: BodyDecoder } | undefined;
-  /** A retry is possible, because an upstream may close a reused connection just as a request is sent. */
+  /** Whether the request may be retried. An upstream may close a reused connection just as a request is sent. */
   #mayRepeat = false;
   #isPaused = false;
 
@@ -140,7 +144,7 @@ export class PooledTransfer implements Transfer, ConnectionUser {
     }
   }
 
-  /** Returns what follows the head. */
+  /** Parses the response head, and returns the bytes after it. */
   #readHead(bytes: Buffer): Buffer {
     const read = this.#heads.read(bytes);
     if (read.kind === 'incomplete') return NO_BYTES;

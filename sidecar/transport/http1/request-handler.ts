@@ -34,7 +34,7 @@ export type Messages = {
 /** Why a request cannot be read. `too-large` refers to its head. */
 export type RequestFault = 'malformed' | 'too-large' | 'too-slow';
 
-/** What the client is told. */
+/** The error message for each fault. */
 export const FAULTS: Readonly<Record<RequestFault, string>> = {
   malformed: 'The request is not well-formed HTTP/1.1.',
   'too-large': `The headers are larger than ${MAX_HEAD_BYTES} bytes: send fewer or shorter ones.`,
@@ -52,7 +52,9 @@ export interface RequestHandler {
    * the head.
    */
   onFault(fault: RequestFault, request: RequestHead | undefined): WholeResponse;
-  /** Takes over a paused connection that starts with the preface of HTTP/2. If absent, the preface is malformed. */
+  /**
+   * Takes over a paused connection that starts with the HTTP/2 preface. If absent, the preface is treated as malformed.
+   */
   onHttp2?(socket: Socket, handover: Handover): Promise<TakenConnection>;
 }
 
@@ -66,7 +68,7 @@ export type Handover = {
 
 /** A connection that another protocol serves. */
 export interface TakenConnection {
-  /** No request is open. */
+  /** Whether no request is in progress. */
   readonly isIdle: boolean;
   /** Closes the connection after its open requests. */
   finish(): void;

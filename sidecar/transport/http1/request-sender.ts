@@ -11,7 +11,7 @@ import { MessageWriter } from './message-writer.ts';
 const WITH_BODY: ReadonlySet<string> = new Set(['POST', 'PUT', 'PATCH', 'QUERY', 'PROPFIND', 'PROPPATCH']);
 
 /**
- * The most bytes of an in-memory body that are written in one turn of the event loop. TLS encrypts each write
+ * Maximum number of bytes of an in-memory body that are written in one turn of the event loop. TLS encrypts each write
  * synchronously.
  */
 const SLICE_BYTES = 512 * 1_024;
@@ -42,12 +42,12 @@ export class RequestSender {
     this.#body = unsent;
   }
 
-  /** The upstream is ready for more of the body, but the client has not sent it yet. */
+  /** Whether the upstream is ready for more of the body, but the client has not sent it yet. */
   get waitsForCaller(): boolean {
     return this.#body instanceof IncomingBody && this.#mayWrite();
   }
 
-  /** The whole request is written, and another may follow it. */
+  /** Whether the entire request was written, and the connection may be reused. */
   get allowsReuse(): boolean {
     return this.#keepsAlive && this.#hasEnded;
   }

@@ -27,14 +27,16 @@ import { flushBatch } from './write-batch.ts';
  * which may lose the response.
  */
 const MAX_DROPPED_BYTES = 8 * 1_024 * 1_024;
-/** A body that declares up to this length is discarded whole, so that a denial for want of memory arrives. */
+/**
+ * A body with a declared length up to this size is fully drained, so that the client receives an out-of-memory denial.
+ */
 const MAX_DECLARED_BYTES = 32 * 1_024 * 1_024;
 const MAX_DROPPING_MS = 2_000;
 
 /** Added to the announced idle timeout, for a request that is already in transit. */
 const IDLE_MARGIN_MS = 1_000;
 
-/** The preface of HTTP/2 starts like a head (RFC 9113, 3.4). */
+/** The HTTP/2 preface starts like a request head (RFC 9113, 3.4). */
 const HTTP2_HEAD = 'PRI * HTTP/2.0\r\n\r\n';
 
 export class ServerConnection implements TimedConnection, BodySource, ResponseSink {
@@ -54,7 +56,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
   #pipelined = NO_BYTES;
   #isPaused = false;
   #isTunnel = false;
-  /** Undefined unless the client speaks HTTP/2. */
+  /** The HTTP/2 connection, if the client speaks HTTP/2. */
   #http2: TakenConnection | undefined;
   /** Set once the connection has switched protocols. It receives all further bytes. */
   #receive: ((bytes: Buffer) => void) | undefined;
@@ -72,13 +74,14 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     this.#named = { id, isOpen: true };
     this.#heads = new HeadReader(bounds.maxHeadBytes);
     const close = (): void => this.#close();
-    // A client that half-closes cannot be distinguished from one that has disconnected. A tunnel leaves that to its host.
+    // A client that half-closes cannot be distinguished from one that has disconnected. In a tunnel, the remote host
+    // handles a half-close.
     socket.on('end', () => this.#isTunnel || close());
     socket.on('error', close).on('close', close);
     socket.on('drain', () => this.#current?.response.notify('drain'));
   }
 
-  /** No request has begun. */
+  /** Whether no request is in progress. */
   get isIdle(): boolean {
     return this.#http2?.isIdle ?? (this.#current === undefined && !this.#heads.hasBegun);
   }
@@ -197,7 +200,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     this.#pipelined = NO_BYTES;
     this.adjustFlow();
     flushBatch();
-    // The caller first needs the stream.
+    // Deferred, so that the caller receives the stream first.
     if (early.length > 0) queueMicrotask(() => readFirst(early));
     return stream;
   }

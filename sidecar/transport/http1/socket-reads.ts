@@ -17,7 +17,7 @@ let slabUsedBytes = 0;
 /** Replaces `data` events, and owns the bytes that it gets. */
 type OnBytes = (bytes: Buffer) => void;
 
-/** Asked after each read for a place, not empty, into which the next one goes without a copy. */
+/** Called after each read. May return a non-empty buffer that the next read fills directly, without a copy. */
 type NextRoom = () => Buffer | undefined;
 
 /** Creates the `onread` option of a socket. */
@@ -36,10 +36,10 @@ export function readsFor(onBytes: OnBytes, nextRoom?: NextRoom): OnReadOpts {
   };
 }
 
-/** Gives the socket of a connection, whose bytes then go to `onBytes`. */
+/** Returns the socket of a connection, whose bytes then go to `onBytes`. */
 export type OpenSocket = (onBytes: OnBytes, nextRoom?: NextRoom) => Socket;
 
-/** Like `takeOver`, for a paused connection of which `first`, and nothing else, has been read. */
+/** Like `takeOver`, for a paused connection from which exactly `first` has been read. */
 export function takeOverAfter(accepted: Socket, first: Buffer): OpenSocket {
   return (onBytes, nextRoom) => {
     queueMicrotask(() => onBytes(first));

@@ -1,4 +1,5 @@
-// A stream on a socket that has left HTTP. The socket reads into the shared buffer, so it has no `data` events itself.
+// A stream on a socket that has switched from HTTP to another protocol. The socket reads into the shared buffer, so it
+// has no `data` events itself.
 
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';

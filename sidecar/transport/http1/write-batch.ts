@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 /** With larger batches, peers and the sidecar end up waiting for each other. */
 const MAX_WAITING = 16;
 
-/** A waiting write takes in the next ones to its socket, up to about this size. */
+/** Consecutive pending writes to one socket are coalesced up to about this size. */
 const MAX_JOINED_BYTES = 16 * 1_024;
 
 type Written = (() => void) | undefined;
@@ -19,9 +19,9 @@ let finished: (() => void)[] = [];
 let hasWritten = false;
 
 /**
- * Writes latin1 text: at once if it is the first write of this turn, otherwise by the end of the turn. `written` is
- * called later, when the OS has all bytes or the write failed. Call `flushBatch` before writing to the socket in
- * another way, or closing it.
+ * Writes latin1 text: immediately if it is the first write of this turn, otherwise by the end of the turn. `written` is
+ * called later, when all bytes are flushed to the OS or the write failed. Call `flushBatch` before writing to the
+ * socket in another way, or closing it.
  */
 export function writeInBatch(socket: Socket, text: string, written?: () => void): void {
   if (!hasWritten) {
@@ -30,7 +30,7 @@ export function writeInBatch(socket: Socket, text: string, written?: () => void)
     write(socket, text, written);
     return;
   }
-  // TLS hands over each record of a read by itself, and a provider sends a record for each event.
+  // TLS delivers each record separately, and providers send one record per event.
   const last = waiting.at(-1);
   if (last?.socket === socket && last.written === undefined && last.text.length < MAX_JOINED_BYTES) {
     last.text += text;

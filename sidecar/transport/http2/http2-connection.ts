@@ -11,7 +11,7 @@ import { IncomingBody } from '../http1/incoming-body.ts';
 import type { Handover, RequestFault, TakenConnection } from '../http1/request-handler.ts';
 import { StreamResponse } from './stream-response.ts';
 
-/** A client queues further requests, or opens another connection. */
+/** Maximum concurrent streams. Beyond it, a client queues requests or opens another connection. */
 const MAX_STREAMS = 256;
 /** With the default of 64 KiB, a long prompt would take many round trips. */
 const WINDOW_BYTES = 256 * 1_024;
@@ -54,7 +54,7 @@ export class Http2Connection implements TakenConnection {
 
   #serve(stream: ServerHttp2Stream, raw: readonly string[]): void {
     const { id, handler, bounds } = this.#handover;
-    // A stream that the client resets is to a call what a closed connection is in HTTP/1.1.
+    // A stream reset by the client is treated like a closed connection in HTTP/1.1.
     const connection = { id, isOpen: true };
     const request = toRequestHead(raw, stream.endAfterHeaders);
     let isDropped = false;
@@ -88,7 +88,7 @@ export class Http2Connection implements TakenConnection {
       if (body.isFull && !isDropped) stream.pause();
     });
     stream.once('end', () => {
-      // Node also ends a body that the client has cut off.
+      // Node also emits `end` for a body that the client aborted.
       if (stream.aborted || stream.closed || !connection.isOpen) return;
       clearTimeout(timer);
       if (!isDropped) body.push(NO_BYTES, true);

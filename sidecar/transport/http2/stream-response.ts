@@ -1,14 +1,14 @@
-// The response on one stream of HTTP/2.
+// The response on one HTTP/2 stream.
 
 import type { OutgoingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import { type Fields, NO_FIELDS } from '../http1/fields.ts';
 import type { ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
 
-/** HTTP/2 forbids the fields that belong to a connection (RFC 9113, 8.2.2). */
+/** HTTP/2 forbids connection-specific headers (RFC 9113, 8.2.2). */
 const OF_CONNECTION =
   /^(?:connection|upgrade|keep-alive|proxy-connection|te|transfer-encoding|http2-settings)$/;
 
-/** Discards the rest of the request. True if some is still to come, and is sure to end. */
+/** Discards the rest of the request. Returns true if more data is expected and is known to be finite. */
 type DropRequest = () => boolean;
 
 /** After the client has reset the stream, all writes are dropped. */
@@ -29,7 +29,7 @@ export class StreamResponse implements ResponseWriter {
     stream.once('close', () => this.#listeners.get('close')?.());
     stream.once('wantTrailers', () => {
       this.#attempt(() => stream.sendTrailers(toHeaders(this.#trailers)));
-      // The rest of a request that was answered early is not needed. Trailers are sent in the next turn.
+      // After an early response, the rest of the request is not needed. Trailers are sent in the next turn.
       if (!stream.state.remoteClose) setImmediate(() => stream.close());
     });
   }
@@ -66,12 +66,13 @@ export class StreamResponse implements ResponseWriter {
 
   end(data: Buffer, trailers = NO_FIELDS): void {
     this.#trailers = trailers;
-    // Node's client hangs on a reset while it sends, and takes no head while it has over 10 MB left to send.
+    // Node's client hangs if the stream is reset while it is sending, and accepts no response headers while it has over
+    // 10 MB left to send.
     if (this.#dropRequest()) this.#stream.once('end', () => this.#finish(data));
     else this.#finish(data);
   }
 
-  /** Resets the stream with an error, so that the client does not take what it has for the whole response. */
+  /** Resets the stream with an error, so that the client does not mistake a partial response for a complete one. */
   destroy(): void {
     this.#stream.destroy(new Error('the response is incomplete'));
   }

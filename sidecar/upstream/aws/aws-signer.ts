@@ -1,7 +1,7 @@
-// Decides whether the sidecar signs a request again, and with which credentials. A signature covers host and path, so
-// the client's is worthless behind the sidecar. By default only a signature that verifies is replaced: signing every
-// request would give the user's role to any local process. Temporary credentials differ between processes, so roles and
-// SSO need `--aws-signing any`.
+// Decides whether the sidecar re-signs a request, and with which credentials. A signature covers host and path, so the
+// client's signature is invalid once the request is proxied. By default only a signature that verifies is replaced:
+// signing every request would give the user's role to any local process. Temporary credentials differ between
+// processes, so roles and SSO need `--aws-signing any`.
 
 import { timingSafeEqual } from 'node:crypto';
 import { rememberLast } from '../../../core/common/remember-last.ts';
@@ -34,7 +34,7 @@ import {
 
 export type SigningSettings = Pick<SidecarSettings, 'awsSigning' | 'containers'>;
 
-/** The upstream that signs what follows from the request, or one sentence on why nothing is signed. */
+/** An upstream that signs the request and its follow-ups, or a message that explains why it cannot be signed. */
 export type SigningResult =
   | { readonly kind: 'signed'; readonly upstream: Upstream; readonly accessKeyId: string }
   | { readonly kind: 'refused'; readonly problem: string };
@@ -46,7 +46,7 @@ const REGION_IN_HOST = /(?:^|\.)(?:bedrock[a-z-]*|aws-external-anthropic)\.([a-z
 
 const RUNTIME_HOST = /(?:^|\.)bedrock-runtime(?:-fips)?\./;
 
-/** AWS accepts an older signature nowhere. */
+/** AWS rejects signatures older than this. */
 const MAX_AGE_MS = 15 * 60_000;
 
 const PROBLEMS = {
@@ -60,7 +60,7 @@ const PROBLEMS = {
 
 export class AwsSigner {
   readonly #signsAny: boolean;
-  /** The keys in the variables of this process and of the pod's containers. */
+  /** The keys in the environment variables of this process and of the pod's containers. */
   readonly #written: readonly AwsKeys[];
   #chain: Promise<KeySource> | undefined;
 
@@ -70,8 +70,8 @@ export class AwsSigner {
   }
 
   /**
-   * `request` has a signature, and `body` is all of its body. If that signature `isForUpstream`, keys are needed only
-   * for an edited request. Rejects only if code cannot be loaded.
+   * `request` must be signed, and `body` must be complete. With `isForUpstream`, the signature is already valid
+   * upstream, so keys are needed only if the request is edited. Rejects only if a module fails to load.
    */
   async admit(
     request: RequestHead,
@@ -114,7 +114,10 @@ export class AwsSigner {
     return keys();
   }
 
-  /** The keys that the client has shown to have, or else with `any` the sidecar's own. A string is the problem. */
+  /**
+   * Returns the keys that match the client's signature or, with `any`, the sidecar's own. A string result is an error
+   * message.
+   */
   async #chooseKeys(parts: SignedParts, signature: ClientSignature): Promise<KeySource | string> {
     const written = this.#written.find(({ accessKeyId }) => accessKeyId === signature.accessKeyId);
     // With `any`, the keys of a container may be dummies.
@@ -130,7 +133,7 @@ export class AwsSigner {
   }
 }
 
-/** The region and the service are undefined unless the host shows them. */
+/** Extracts the region and service from the host name, where it includes them. */
 const readOrigin = rememberLast((origin: string) => {
   const { host } = new URL(origin);
   // OpenAI's SDK takes the service from the host, and signs for Mantle at a host that it does not know.
@@ -138,7 +141,7 @@ const readOrigin = rememberLast((origin: string) => {
   return { host, region: REGION_IN_HOST.exec(host)?.[1], service };
 });
 
-/** The credentials as every AWS SDK finds them. They are cached, and renewed before they expire. */
+/** Opens the standard AWS credential chain. Credentials are cached, and renewed before they expire. */
 async function openChain(region: string): Promise<KeySource> {
   const { defaultProvider } = await import('@aws-sdk/credential-provider-node');
   return defaultProvider({ clientConfig: { region } });
@@ -146,7 +149,7 @@ async function openChain(region: string): Promise<KeySource> {
 
 function isSignedWith(keys: AwsKeys, parts: SignedParts, signature: ClientSignature): boolean {
   if (Math.abs(Date.now() - signature.wallMs) > MAX_AGE_MS) return false;
-  // A signature that leaves the host out could have been made for another server.
+  // A signature that does not cover the host could have been made for another server.
   if (!signature.headerNames.some((name) => name === 'host' || name === ':authority')) return false;
   const expected = fieldValue(sign(parts, signature, keys, signature.time), 'authorization') ?? '';
   return timingSafeEqual(Buffer.from(expected.slice(-signature.value.length)), Buffer.from(signature.value));
@@ -162,17 +165,20 @@ function refused(problem: string): SigningResult {
   return { kind: 'refused', problem };
 }
 
-/** Gives the current keys of one identity. Rejects if there are none. */
+/** Returns the current keys of one identity. Rejects if there are none. */
 type KeySource = () => Promise<AwsKeys>;
 
-/** How the requests that follow from one request of a client are signed. */
+/** How to sign the upstream requests that result from one client request. */
 type Signing = {
   readonly host: string;
   readonly scope: SigningScope;
   readonly keys: KeySource;
-  /** The hash of the client's body, which serves again unless the body is edited. It does not retain the body. */
+  /** The hash of the client's body, which is reused unless the body is edited. It does not retain the body. */
   readonly given: WeakMap<Buffer, string>;
-  /** The client's request, if its signature is good at this host. That is kept unless what it covers is edited. */
+  /**
+   * The client's request, if its signature is valid for this host. The signature is reused unless a signed part is
+   * edited.
+   */
   readonly signed?: SignedParts | undefined;
 };
 
@@ -232,7 +238,9 @@ class SigningDispatcher implements Dispatcher {
   }
 }
 
-/** The dispatcher writes the host and the length, as the client had them. */
+/**
+ * Whether the request is unchanged since it was signed. The dispatcher writes the same host and length as the client.
+ */
 function isAsSigned(
   { target, fields }: OutgoingRequest,
   signed: SignedParts,

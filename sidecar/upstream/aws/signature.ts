@@ -1,5 +1,5 @@
-// AWS Signature Version 4: reads a client's signature, and computes signatures. AWS's own library is the reference
-// model of the tests. It takes longer than the rest of a call.
+// AWS Signature Version 4: reads a client's signature, and computes signatures. AWS's own library is the reference in
+// tests, but is not used here because it takes longer than the rest of a call.
 
 import { createHmac, createSecretKey, hash, type KeyObject, webcrypto } from 'node:crypto';
 import { rememberLast } from '../../../core/common/remember-last.ts';
@@ -11,24 +11,24 @@ export type AwsKeys = {
   readonly sessionToken?: string;
 };
 
-/** What a signature is for. */
+/** The credential scope of a signature. */
 export type SigningScope = {
   readonly region: string;
   readonly service: string;
-  /** The names of the headers that it covers, in lower case. */
+  /** The signed header names, in lower case. */
   readonly headerNames: readonly string[];
 };
 
 export type ClientSignature = SigningScope & {
   readonly accessKeyId: string;
-  /** As `x-amz-date` has it. */
+  /** The signing time, in `x-amz-date` format. */
   readonly time: string;
   readonly wallMs: number;
   /** 64 hexadecimal digits. */
   readonly value: string;
 };
 
-/** A request as a signature covers it. `target` is the path and query as they are sent. */
+/** The signed parts of a request. `target` is the path and query as they are sent. */
 export type SignedParts = {
   readonly method: string;
   readonly host: string;
@@ -49,7 +49,7 @@ const NOT_NORMAL = /\/[./]/;
 /** A larger body is hashed on another thread. */
 const MAX_HASHED_AT_ONCE_BYTES = 256 * 1_024;
 
-/** Undefined if the headers hold no well-formed signature. */
+/** Parses the client's signature. Returns undefined if it is missing or malformed. */
 export function readSignature(fields: Fields): ClientSignature | undefined {
   const [, accessKeyId = '', region = '', service = '', names = '', value] =
     AUTHORIZATION.exec(fieldValue(fields, 'authorization') ?? '') ?? [];
@@ -81,7 +81,7 @@ export function sign(request: SignedParts, scope: SigningScope, keys: AwsKeys, t
   return ['authorization', `${ALGORITHM} ${credential}, SignedHeaders=${names}, Signature=${value}`, ...own];
 }
 
-/** A time as `x-amz-date` has it. */
+/** Formats a time for `x-amz-date`. */
 export function toSigningTime(wallMs: number): string {
   return formatSeconds(Math.floor(wallMs / 1_000));
 }
@@ -94,7 +94,7 @@ const parseTime = rememberLast((time: string) =>
   TIME.test(time) ? Date.parse(time.replace(TIME, '$1-$2-$3T$4:$5:$6Z')) : Number.NaN,
 );
 
-/** The key that each identity derived last. Deriving one takes four HMACs, and it serves for a day. */
+/** Caches the latest signing key of each identity. Deriving one takes four HMACs, and it is valid for a day. */
 const derived = new WeakMap<AwsKeys, { readonly purpose: string; readonly key: KeyObject }>();
 
 function signingKey(keys: AwsKeys, purpose: string): KeyObject {
@@ -111,7 +111,7 @@ function signingKey(keys: AwsKeys, purpose: string): KeyObject {
 function toCanonicalHeaders(request: SignedParts, covered: readonly string[], own: Fields) {
   const values = valuesOf(request.fields, covered);
   for (const name of covered) {
-    // A client of HTTP/2 signs the host under its name there.
+    // An HTTP/2 client signs the host as `:authority`.
     if (name === 'host' || name === ':authority') values.set(name, request.host);
     if (name === BODY_HASH) values.set(name, request.bodyHash);
   }
@@ -133,13 +133,13 @@ function valuesOf(fields: Fields, names: readonly string[]): Map<string, string>
   return values;
 }
 
-/** The path, encoded once more; then the sorted query. */
+/** The canonical target: the path, encoded a second time, followed by the sorted query. */
 function toCanonicalTarget(target: string): string {
   const at = target.indexOf('?');
   const path = at < 0 ? target : target.slice(0, at);
   const line = encode(NOT_NORMAL.test(path) ? normalize(path) : path).replaceAll('%2F', '/');
   if (at < 0) return `${line}\n`;
-  // A space sorts before all that `encode` writes, so a name comes before those that start with it.
+  // A space sorts before any character that `encode` produces, so a name sorts before longer names that start with it.
   const pairs = [...new URLSearchParams(target.slice(at))].map(
     ([name, value]) => `${encode(name)} ${encode(value)}`,
   );

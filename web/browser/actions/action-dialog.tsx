@@ -1,4 +1,4 @@
-// The dialogs for actions. On a single machine, each also asks for the code of the terminal.
+// The dialogs for actions. On a single machine, each also asks for the confirmation code.
 
 import type { ComponentChildren } from 'preact';
 import type { ExtraRequest, LimitRow, StopRequest } from '../../../core/page/page-api.ts';
@@ -16,7 +16,7 @@ import { type Act, closeDialog, dialog, needsCode, perform } from './action.ts';
 import { type Entered, Field, Form } from './form.tsx';
 import { SignInForm } from './sign-in.tsx';
 
-/** When a stop ends, by the label of the choice. */
+/** Maps each option label to the stop's expiry time. */
 const ENDS: Readonly<Record<string, (nowMs: number) => number | undefined>> = {
   'somebody resumes it': () => undefined,
   'in one hour': (ms) => ms + HOUR_MS,
@@ -120,7 +120,7 @@ function MoreDialog({ who, limit }: { readonly who: string; readonly limit: Limi
 type FormDialogProps = {
   readonly title: ComponentChildren;
   readonly verb: string;
-  /** The request, or what is wrong with the fields. */
+  /** Returns the request to send, or a validation error message. */
   readonly toChange: (entered: Entered) => WriteRequest | string;
   readonly children?: ComponentChildren;
 };

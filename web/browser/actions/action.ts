@@ -1,4 +1,4 @@
-// Sends a user's acts to the server, and shows their results.
+// Sends a user's actions to the server, and shows their results.
 
 import { batch, signal } from '@preact/signals';
 import type { ActionReply, Blocked, LimitRow } from '../../../core/page/page-api.ts';
@@ -12,7 +12,9 @@ export type Act = {
   readonly title: string;
   readonly verb: string;
   readonly change: WriteRequest;
-  /** The request that it answers. The dialog for the code repeats it, because it covers the request's line. */
+  /**
+   * The approval request being decided. The confirmation dialog repeats it, because the dialog hides the request's row.
+   */
   readonly request?: Pick<Blocked, 'sentence' | 'toolArguments'>;
 };
 
@@ -36,7 +38,7 @@ export function closeDialog(): void {
   dialog.value = undefined;
 }
 
-/** Performs an action, or first asks for the code of the terminal if that is needed. */
+/** Performs an action, first prompting for the confirmation code if required. */
 export async function start(action: Act): Promise<void> {
   if (needsCode()) {
     dialog.value = { kind: 'code', act: action };

@@ -1,4 +1,4 @@
-// The buttons for actions. Each names its action, and for screen readers also its target.
+// Action buttons. Each is labelled with its action; the screen reader label also includes the target.
 
 import type { Blocked, LimitRow } from '../../../core/page/page-api.ts';
 import type { AgentRef } from '../parts/link.tsx';
@@ -50,7 +50,7 @@ function ActionButton({
   readonly act: Act;
   readonly class?: string;
 }) {
-  // Ignore the second click of a double click: another agent's line may have moved under the pointer.
+  // Ignore the second click of a double click: another agent's row may have moved under the pointer.
   const click = ({ detail }: MouseEvent): void => void (detail <= 1 && start(action));
   return (
     <button type="button" class={names} aria-label={action.title} onClick={click}>

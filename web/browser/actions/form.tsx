@@ -2,7 +2,7 @@ import type { ComponentChildren, InputHTMLAttributes } from 'preact';
 import { useId, useRef, useState } from 'preact/hooks';
 import { Note } from '../parts/note.tsx';
 
-/** What was entered into the field with this name, trimmed. */
+/** Returns the trimmed value of the named form field. */
 export type Entered = (name: string) => string;
 
 type FormProps = {

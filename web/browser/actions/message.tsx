@@ -2,7 +2,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import { CloseButton } from '../parts/dialog.tsx';
 import { message, start } from './action.ts';
 
-/** The last message that has taken the focus. */
+/** The last message that received focus. */
 let focused: unknown;
 
 /** The result of the last action. It stays until dismissed, and takes the focus once, so that Undo is one Tab away. */

@@ -6,7 +6,7 @@ import { Note } from '../parts/note.tsx';
 import { closeDialog } from './action.ts';
 import { type Entered, Field, Form } from './form.tsx';
 
-/** The only view of a user who may not read. */
+/** The view shown to a user without read access. */
 export function SignInView() {
   if (session.value?.proof !== 'sign-in')
     return (

@@ -3,7 +3,7 @@
 import { signal } from '@preact/signals';
 import { type Grouping, ORDERS, parseGrouping } from '../../../core/page/page-api.ts';
 
-/** '' is the default of each field, and is left out of the URL. */
+/** Each field defaults to '', which is omitted from the URL. */
 export type Address = {
   readonly view: '' | 'limits' | 'activity';
   readonly namespace: string;
@@ -34,13 +34,13 @@ function parseAddress(search: string): Address {
   };
 }
 
-/** The URL of what is shown, with these changes. */
+/** Returns the current URL with these changes applied. */
 export function toHref(change: Partial<Address>): string {
   const given = Object.entries({ ...address.value, ...change }).filter(([, value]) => value !== '');
   return given.length === 0 ? location.pathname : `?${new URLSearchParams(given)}`;
 }
 
-/** Navigates. With `replaceState`, Back skips the step, as for each letter of a search. */
+/** Navigates. With `replaceState`, no history entry is added, for example while typing a search. */
 export function go(change: Partial<Address>, how: 'pushState' | 'replaceState' = 'pushState'): void {
   const before = toHref({});
   address.value = { ...address.value, ...change };

@@ -6,7 +6,7 @@ import { type Polled, SLOW_MS, usePolled } from './polled.ts';
 export type Pages = {
   /** Rows on the pages before this one. */
   readonly skipped: number;
-  /** Undefined if there is no such page. `next` takes the number of rows on this page. */
+  /** Page navigation, undefined if there is no such page. `next` takes the current page's row count. */
   readonly previous: (() => void) | undefined;
   readonly next: ((rows: number) => void) | undefined;
 };
@@ -29,7 +29,7 @@ export function usePages<Value extends { readonly after: string | null }>(
   const pages: Pages = {
     skipped,
     previous: cursors.length === 0 ? undefined : () => goTo(cursors.slice(0, -1)),
-    // While the next page is loading, `following` still names it.
+    // While the next page is loading, `following` still refers to it.
     next:
       following === null || following === after
         ? undefined

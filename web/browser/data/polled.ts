@@ -11,11 +11,11 @@ export const FAST_MS = 2_000;
 export const SLOW_MS = 10_000;
 
 export type Polled<Value> = {
-  /** The last value received. It stays while the next one loads, and if that fails. */
+  /** The last value received. It is kept during a reload and after a failed one. */
   readonly value: Value | undefined;
   /** The URL that `value` came from. */
   readonly url: string;
-  /** When the server last confirmed it, by the browser's clock. */
+  /** When the server last confirmed the value, by the browser's clock. */
   readonly confirmedMs: number;
   /** The error of the last request; '' if it succeeded. */
   readonly problem: string;
@@ -24,7 +24,7 @@ export type Polled<Value> = {
 const NOTHING = { value: undefined, url: '', confirmedMs: 0, problem: '' };
 const round = signal(0);
 
-/** Reloads all data on the screen at once. */
+/** Reloads all data on the screen immediately. */
 export function refresh(): void {
   round.value += 1;
 }

@@ -1,11 +1,11 @@
-// Requests to the server of the page. Addresses are relative, so the page works under any path of a proxy.
+// Requests to the web UI server. URLs are relative, so the UI works under any proxy path prefix.
 
 import type { ProblemReply } from '../../../core/page/page-api.ts';
 
 const TIMEOUT_MS = 30_000;
 const NO_ANSWER = 'Flyball does not answer. Check that it still runs.';
 
-/** `status` is 0 if no response came. `detail` is a sentence for the user. */
+/** `status` is 0 if no response was received. `detail` is a sentence for the user. */
 export type FetchFailure = { readonly kind: 'failed' } & ProblemReply;
 export type FetchResult<Value> =
   | { readonly kind: 'value'; readonly value: Value; readonly etag: string }
@@ -18,7 +18,7 @@ export type WriteRequest = {
   readonly body?: object;
 };
 
-/** The address of a route, with the reader's time zone and the parameters that are not ''. */
+/** Builds the URL of a route, with the browser's time zone and all non-empty parameters. */
 export function toUrl(path: string, parameters: Readonly<Record<string, string>> = {}): string {
   const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
   const given = Object.entries({ ...parameters, timeZone }).filter(([, value]) => value !== '');
@@ -31,9 +31,9 @@ export function read<Value>(url: string, known?: FetchResult<Value>): Promise<Fe
   return request(url, { headers: isKnown ? { 'if-none-match': known.etag } : {} }, known);
 }
 
-/** Sends a change. `code` is the code of the terminal, if one is needed. Never rejects. */
+/** Sends a change. `code` is the confirmation code, if one is needed. Never rejects. */
 export function send<Value>({ method, path, body }: WriteRequest, code = ''): Promise<FetchResult<Value>> {
-  // A header takes bytes and no control characters, and fetch would throw for anything else.
+  // fetch throws unless the header is a byte string without control characters.
   const bytes = new TextEncoder().encode(code.replace(/\p{Cc}/gu, ''));
   const proof =
     code === '' ? {} : { 'flyball-code': Array.from(bytes, (byte) => String.fromCharCode(byte)).join('') };

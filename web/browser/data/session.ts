@@ -6,9 +6,9 @@ import { read, send, toUrl } from './request.ts';
 
 const RETRY_MS = 2_000;
 
-/** Undefined until the server has responded. */
+/** The current session, or undefined until the server has responded. */
 export const session = signal<SessionReply | undefined>(undefined);
-/** Why the session could not be read, and why sign-in by link has failed. */
+/** Error messages from loading the session and from signing in by link. */
 export const sessionProblem = signal('');
 export const linkProblem = signal('');
 
@@ -21,7 +21,7 @@ export function startSession(): void {
 async function enter(): Promise<void> {
   const token = new URLSearchParams(location.hash.slice(1)).get('link');
   if (token !== null) {
-    // Remove the token first: an address gets copied, bookmarked and seen on shared screens.
+    // Remove the token first: URLs get copied, bookmarked and seen on shared screens.
     history.replaceState(null, '', location.pathname + location.search);
     linkProblem.value = await signIn(token);
   }

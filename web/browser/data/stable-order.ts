@@ -1,8 +1,8 @@
-// Keeps rows in a stable order while their figures change, because a moving line is hard to read or click.
+// Keeps rows in a stable order while their values change, because a moving row is hard to read or click.
 
 import { useRef } from 'preact/hooks';
 
-/** The rows in the order in which they were first shown for this `question`. New ones fill the gaps, then follow. */
+/** Keeps rows in the order first shown for this `question`. New rows fill any gaps, and the rest are appended. */
 export function useStableOrder<Row>(
   rows: readonly Row[],
   question: string,

@@ -1,4 +1,4 @@
-// The sum of the month day by day, its forecast as a band, and the budget.
+// Chart of the month's cumulative daily spend, with the forecast band and the budget.
 
 import type { Forecast } from '../../../core/page/page-api.ts';
 import { nowMs } from '../data/clock.ts';
@@ -76,7 +76,7 @@ export function MonthChart({ month, forecast, onPoint }: ChartProps) {
   );
 }
 
-/** Days since the month began, within today. */
+/** The fractional number of days since the start of the month, clamped to today. */
 function dayNow({ from, days }: Month): number {
   return Math.min(days.length, Math.max(days.length - 1, (nowMs.peek() - Date.parse(from)) / DAY_MS));
 }

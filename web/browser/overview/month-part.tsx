@@ -1,4 +1,4 @@
-// The month's cost and its forecast. Until there is a forecast, today's cost.
+// Shows the month's cost and forecast, or today's cost until a forecast is available.
 
 import { useState } from 'preact/hooks';
 import type { Forecast, Overview } from '../../../core/page/page-api.ts';
@@ -58,7 +58,7 @@ export function TodayPart({ overview: { month, hours } }: { readonly overview: O
   );
 }
 
-/** The guessed spend of the month through this day; by default through today. */
+/** The month's spend at guessed prices, up to and including `day` (default: today). */
 function guessedUntil({ guessedDays = [] }: Month, day = -1): number | undefined {
   return sumsOf(guessedDays).at(day);
 }

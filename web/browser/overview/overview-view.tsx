@@ -1,4 +1,4 @@
-// The first screen: who is blocked, what the month will cost, who spends what.
+// The overview screen: blocked agents, the monthly forecast and the spend breakdown.
 
 import type { Overview } from '../../../core/page/page-api.ts';
 import { counted, plainUsd } from '../words/amounts.ts';

@@ -1,4 +1,4 @@
-// Who spends what: the grouping, the search and the pages around the table.
+// The spend breakdown: grouping, search and pagination controls for the table.
 
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { GROUPINGS, type Grouping, type Overview, type RowsReply } from '../../../core/page/page-api.ts';
@@ -10,7 +10,7 @@ import { Pager } from '../parts/pager.tsx';
 import { nameOf } from '../words/month.ts';
 import { SpendTable, titleOf } from './spend-table.tsx';
 
-/** With more agents than this, the table is first grouped by namespace. */
+/** With more agents than this, the table is initially grouped by namespace. */
 const MOST_AGENTS = 200;
 /** The debounce time of the search. */
 const TYPING_MS = 80;

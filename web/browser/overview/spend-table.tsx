@@ -1,4 +1,4 @@
-// The table of who spends what. `mid` columns are left out on a phone, `wide` ones on anything but a wide screen.
+// The spend table. `mid` columns are hidden on phones, and `wide` columns appear only on wide screens.
 
 import type { ComponentChildren } from 'preact';
 import { UNKNOWN } from '../../../core/call/call.ts';
@@ -32,7 +32,7 @@ const FULLEST: Column = {
   cell: (row) => <Fullest row={row} />,
 };
 
-/** Orders that are ascending by default. */
+/** Sort keys that default to ascending order. */
 const RISING: readonly string[] = ['name', 'state'];
 
 export const titleOf = (by: Grouping): string =>

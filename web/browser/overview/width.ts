@@ -1,7 +1,10 @@
 import type { RefObject } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 
-/** The width in pixels of the chart that gets the ref. Charts are drawn to it, since scaling would scale their text. */
+/**
+ * Measures the pixel width of the chart that the ref is attached to. Charts render at that width, because scaling would
+ * also resize their text.
+ */
 export function useWidth(): [RefObject<SVGSVGElement | null>, number] {
   const ref = useRef<SVGSVGElement>(null);
   const [width, setWidth] = useState(300);

@@ -2,7 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { useId, useLayoutEffect, useRef } from 'preact/hooks';
 
 type DialogProps = {
-  /** panel: at the side, for reading. ask: in the middle, for a form. */
+  /** `panel` is a side panel for details; `ask` is a centered dialog for a form. */
   readonly kind: 'panel' | 'ask';
   readonly title: ComponentChildren;
   /** Must unmount the dialog. */
@@ -10,7 +10,9 @@ type DialogProps = {
   readonly children: ComponentChildren;
 };
 
-/** A dialog that is modal while mounted. The focus starts at its first field, and returns to where it came from. */
+/**
+ * A dialog that is modal while mounted. It focuses its first field on open and restores the previous focus on close.
+ */
 export function Dialog({ kind, title, onClose, children }: DialogProps) {
   const ref = useRef<HTMLDialogElement>(null);
   const id = useId();

@@ -1,4 +1,4 @@
-// Small figures and pictures for the cells of tables. Sizes are attributes of SVG: the page may have no inline styles.
+// Numbers and small charts for table cells. Sizes are set with SVG attributes, because the CSP forbids inline styles.
 
 import type { ComponentChildren } from 'preact';
 import { limitLabel } from '../../../core/denial/denial.ts';
@@ -13,7 +13,10 @@ export function Usd({ micros, guessed }: { readonly micros: number; readonly gue
   return <span title={title}>{markGuess(usd(micros), guessed)}</span>;
 }
 
-/** The footnote of the amounts that `Usd` marks. Early in a month, the last 7 days may have more than the month. */
+/**
+ * The footnote for amounts that `Usd` marks as guessed. Early in a month, the 7-day amount may exceed the monthly
+ * amount.
+ */
 export function GuessNote({ guessed }: Pick<SpendRow, 'guessed'>) {
   if (guessed === undefined) return null;
   return <p class="quiet">{toGuessNote(usd(Math.max(guessed.week, guessed.month)))}.</p>;
@@ -40,7 +43,7 @@ export function LimitName({ limit: { policy, name } }: { readonly limit: LimitRo
   );
 }
 
-/** How full a limit is, as a bar and in words. */
+/** Shows a limit's usage as a bar and as text. */
 export function LimitUse({ limit }: { readonly limit: LimitRow }) {
   const share = limit.quota === 0 ? 1 : Math.min(1, Math.max(0, limit.used / limit.quota));
   return (
@@ -59,7 +62,7 @@ export function LimitUse({ limit }: { readonly limit: LimitRow }) {
   );
 }
 
-/** A bar for each day, today last. */
+/** A sparkline with one bar per day, ending with today. */
 export function Spark({ days }: { readonly days: readonly number[] }) {
   const most = Math.max(...days, 1);
   return (

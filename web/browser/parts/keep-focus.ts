@@ -1,4 +1,5 @@
-// A browser drops the focus when its element is moved or removed, and the keyboard then begins at the top of the page.
+// Browsers lose focus when the focused element is moved or removed, which sends keyboard navigation back to the top of
+// the page.
 
 /** Restores a dropped focus. If its element is gone, focuses the heading of the nearest remaining ancestor. */
 export function keepFocus(root: HTMLElement): void {

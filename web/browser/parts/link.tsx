@@ -1,4 +1,4 @@
-// Links within the page, and names in them.
+// Components for in-app links and the names they display.
 
 import type { ComponentChildren } from 'preact';
 import { type Address, go, toHref } from '../data/address.ts';
@@ -11,7 +11,7 @@ type LinkProps = {
   readonly children: ComponentChildren;
 };
 
-/** Changes the address without loading the page again, and opens in another tab as any link does. */
+/** A link that navigates without reloading the page. It can still be opened in a new tab. */
 export function Link({ to, class: names = 'link', isCurrent, onFollow, children }: LinkProps) {
   const follow = (event: MouseEvent): void => {
     if (event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
@@ -37,7 +37,7 @@ export function Name({ text }: { readonly text: string }) {
 
 export type AgentRef = { readonly name: string; readonly namespace: string };
 
-/** Opens an agent. */
+/** A link that opens the agent's panel. */
 export function AgentLink({ agent }: { readonly agent: AgentRef }) {
   return (
     <Link to={{ agent: agent.name, agentNamespace: agent.namespace }}>

@@ -8,11 +8,11 @@ type TableProps<Row> = {
   readonly columns: readonly Column<Row>[];
   /** Needed if rows contain focusable elements. */
   readonly keyOf?: (row: Row) => string;
-  /** Only screen readers get the titles. */
+  /** Whether column headings are visible only to screen readers. */
   readonly isBare?: boolean;
 };
 
-/** A plain table, whose first column names its rows. */
+/** A plain table whose first column contains the row headers. */
 export function Table<Row>({ rows, columns, keyOf, isBare }: TableProps<Row>) {
   return (
     <table class={isBare ? 'bare' : undefined}>

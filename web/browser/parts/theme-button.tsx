@@ -1,9 +1,9 @@
-// The theme, dark or light. It is the system's until the user chooses one.
+// The dark/light theme toggle. Follows the system theme until the user chooses one.
 
 const KEY = 'flyball-theme';
 const { dataset } = document.documentElement;
 
-/** Applies the last choice. */
+/** Applies the saved theme preference. */
 export function restoreTheme(): void {
   withStorage((storage) => {
     dataset.theme = storage.getItem(KEY) ?? '';

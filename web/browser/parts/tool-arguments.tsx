@@ -1,4 +1,5 @@
-// The arguments of a tool call that waits for approval. An agent wrote them, so they are only ever text.
+// Shows the arguments of a tool call awaiting approval. They are untrusted agent output, so they are always rendered as
+// plain text.
 
 import { Fragment } from 'preact';
 

@@ -1,4 +1,4 @@
-// Denied calls, and who did what; the newest first.
+// The Activity view: denied calls and admin actions, newest first.
 
 import type { ActionRow, ActivityReply, DenialRow } from '../../../core/page/page-api.ts';
 import { address } from '../data/address.ts';

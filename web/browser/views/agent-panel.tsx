@@ -1,4 +1,4 @@
-// The panel of one agent: its state, limits, usage, denied calls, and the actions about it.
+// The agent detail panel: its state, limits, usage, denied calls, and related admin actions.
 
 import type { ActionRow, AgentReply, DecisionRow, LimitRow, PartRow } from '../../../core/page/page-api.ts';
 import { BlockedButtons, MoreButton, StopButton } from '../actions/buttons.tsx';
@@ -163,7 +163,7 @@ type ListProps<Row> = {
   readonly title: string;
   readonly rows: readonly Row[];
   readonly columns: readonly Column<Row>[];
-  /** The text for an empty list. Without it, an empty list is left out. */
+  /** The placeholder for an empty list. If omitted, an empty list is hidden. */
   readonly none?: string;
 };
 

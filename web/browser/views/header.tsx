@@ -1,4 +1,4 @@
-// The header: the views, the namespace, the age of the figures, and the viewer.
+// The header: navigation, namespace selector, data freshness and current user.
 
 import type { Overview } from '../../../core/page/page-api.ts';
 import { dialog, message } from '../actions/action.ts';
@@ -16,10 +16,10 @@ const VIEWS = [
   ['activity', 'Activity'],
 ] as const;
 
-/** Figures that the server has not confirmed for this long are stale. */
+/** Data is considered stale if it has not been refreshed for this long. */
 const OLD_MS = 10_000;
 
-/** Without `polled`, for a user who may not read, it shows only the product name. */
+/** Shows only the product name if `polled` is omitted, as it is for a user without read access. */
 export function Header({ polled }: { readonly polled?: Polled<Overview> }) {
   return (
     <header>

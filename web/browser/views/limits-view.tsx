@@ -1,4 +1,4 @@
-// Every limit and key, the fullest first.
+// The Limits view: every limit and key, highest usage first.
 
 import type { LimitRow, LimitsReply } from '../../../core/page/page-api.ts';
 import { MoreButton } from '../actions/buttons.tsx';

@@ -1,4 +1,4 @@
-// Amounts as people read and write them. All come in the smallest step of their unit.
+// Formats and parses amounts. Amounts are stored in steps, the smallest increment of their unit.
 
 import { MICROS_PER_USD, type Unit } from '../../../core/call/unit.ts';
 
@@ -9,7 +9,7 @@ const decimals = (least: number, most: number): Intl.NumberFormat =>
 const [WHOLE, CENTS, MICROS, ANY] = [decimals(0, 0), decimals(2, 2), decimals(2, 6), decimals(0, 6)];
 const SHORT = new Intl.NumberFormat('en-US', { notation: 'compact', maximumSignificantDigits: 3 });
 
-/** What one of a unit is called, and how many steps it has. */
+/** Each unit's singular name and number of steps per unit. */
 const UNITS: Readonly<Record<Unit, readonly [word: string, steps: number]>> = {
   Requests: ['call', 1],
   ToolCalls: ['tool call', 1],
@@ -25,12 +25,12 @@ const UNITS: Readonly<Record<Unit, readonly [word: string, steps: number]>> = {
 
 export const whole = (count: number): string => WHOLE.format(count);
 
-/** `1 agent`, `1,200 agents`. */
+/** Formats a count with its noun, such as `1 agent` or `1,200 agents`. */
 export function counted(count: number, one: string, many = `${one}s`): string {
   return `${whole(count)} ${count === 1 ? one : many}`;
 }
 
-/** Rounds to the cent, and below ten cents to two digits, so that only zero reads $0.00. */
+/** Formats dollars to the cent, or to two significant digits below ten cents, so that only zero is shown as $0.00. */
 export function usd(micros: number): string {
   if (micros < 10 * CENT) return exactUsd(Number(micros.toPrecision(2)));
   return `$${CENTS.format(micros / MICROS_PER_USD)}`;
@@ -38,37 +38,37 @@ export function usd(micros: number): string {
 
 export const exactUsd = (micros: number): string => `$${MICROS.format(micros / MICROS_PER_USD)}`;
 
-/** Exact, and without cents if there are none: `$3,000`. */
+/** Formats an exact dollar amount, omitting zero cents: `$3,000`. */
 export function plainUsd(micros: number): string {
   return exactUsd(micros).replace(/\.00$/, '');
 }
 
-/** No more exact than a forecast is: `$2,650`, `$7`, and below a dollar one digit. */
+/** Formats dollars at forecast precision: `$2,650`, `$7`, or one significant digit below a dollar. */
 export function aboutUsd(micros: number): string {
   if (micros < MICROS_PER_USD) return plainUsd(Number(micros.toPrecision(1)));
   const step = Math.max(MICROS_PER_USD, 10 ** (Math.floor(Math.log10(micros)) - 1) / 2);
   return plainUsd(Math.round(micros / step) * step);
 }
 
-/** Rounded, without its unit: `$24.87`, `2M`, `41`. */
+/** Formats a rounded amount without the unit name: `$24.87`, `2M`, `41`. */
 export function figure(unit: Unit, steps: number): string {
   if (unit === 'USD') return usd(steps);
   const amount = steps / UNITS[unit][1];
   return amount >= 100_000 ? SHORT.format(amount).replace('K', 'k') : ANY.format(Number(amount.toFixed(2)));
 }
 
-/** Exact, as needed for amounts that a user grants: `$5.00`, `500,000 tokens`. */
+/** Formats an exact amount, as needed for top-ups: `$5.00`, `500,000 tokens`. */
 export function exactAmount(unit: Unit, steps: number): string {
   return unit === 'USD' ? exactUsd(steps) : `${toField(unit, steps)} ${unitWord(unit, steps)}`.trim();
 }
 
-/** `tokens`; '' for a sum of arguments, whose unit only its tool knows. */
+/** Returns the unit name, such as `tokens`, or '' for an argument sum, whose unit is tool-specific. */
 export function unitWord(unit: Unit, steps = 0): string {
   const [word, one] = UNITS[unit];
   return word === '' || steps === one ? word : `${word}s`;
 }
 
-/** As `parseField` reads it. */
+/** Formats an amount for an input field. The inverse of `parseField`. */
 export function toField(unit: Unit, steps: number): string {
   return (unit === 'USD' ? MICROS : ANY).format(steps / UNITS[unit][1]);
 }
@@ -82,7 +82,7 @@ export function parseField(unit: Unit, text: string): number | undefined {
   return Number.isSafeInteger(steps) && steps > 0 ? steps : undefined;
 }
 
-/** `19 %`, `7.4 %`, `<0.1 %`. */
+/** Formats a percentage, such as `19 %`, `7.4 %` or `<0.1 %`. */
 export function percent(part: number, all: number): string {
   const share = all === 0 ? 0 : (100 * part) / all;
   if (share >= 9.95 || share === 0) return `${Math.round(share)} %`;

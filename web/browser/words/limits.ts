@@ -1,4 +1,4 @@
-// Limits and states in words.
+// Formats limits and agent states for display.
 
 import type { AgentState, Blocked, LimitRow } from '../../../core/page/page-api.ts';
 import { exactAmount, figure, unitWord } from './amounts.ts';
@@ -15,14 +15,17 @@ export const STATE_WORDS: Readonly<Record<AgentState, string>> = {
 
 const WINDOWS: Readonly<Record<number, string>> = { 1: 'second', 60: 'minute', 3600: 'hour', 86400: 'day' };
 
-/** `agent researcher, user lead`; `each agent` while no key is used; `everybody` if the limit has one bucket. */
+/**
+ * Formats a limit's key, such as `agent researcher, user lead`. Returns `each agent` if no key has been used yet, and
+ * `everybody` for a single-bucket limit.
+ */
 export function keyWords({ key, per }: LimitRow): string {
   const parts = Object.entries(key).map(([part, value]) => `${part} ${value}`);
   if (parts.length > 0) return parts.join(', ');
   return per.length === 0 ? 'everybody' : `each ${per.join(' and ')}`;
 }
 
-/** `today`, `this month`, `per hour`, `at once`. */
+/** Formats a limit's period or window: `today`, `this month`, `per hour`, `at a time`. */
 export function spanWords({ period, windowSeconds }: LimitRow): string {
   if (period === 'Day') return 'today';
   if (period === 'Total') return 'in total';
@@ -30,27 +33,30 @@ export function spanWords({ period, windowSeconds }: LimitRow): string {
   return windowSeconds === 0 ? 'at once' : `per ${WINDOWS[windowSeconds] ?? duration(1_000 * windowSeconds)}`;
 }
 
-/** `$25.00`, `2M tokens`. */
+/** Formats a quota, such as `$25.00` or `2M tokens`. */
 export function quotaWords({ unit, quota }: LimitRow): string {
   return `${figure(unit, quota)} ${unit === 'USD' ? '' : unitWord(unit, quota)}`.trim();
 }
 
-/** `$24.87 of $25.00 today`. */
+/** Formats a limit's usage, such as `$24.87 of $25.00 today`. */
 export function usedWords(limit: LimitRow): string {
   return `${figure(limit.unit, limit.used)} of ${quotaWords(limit)} ${spanWords(limit)}`;
 }
 
-/** A budget denies a call that does not fit, so it ends below its quota. */
+/** A budget denies any call that would exceed it, so it can be effectively full while still below its quota. */
 export const isFull = ({ used, quota, isBlocking }: LimitRow): boolean => isBlocking || used >= 0.99 * quota;
 
-/** `used up`, `blocks calls`, `used up about 16:40`; '' if the limit is expected to last. */
+/**
+ * Describes when a limit runs out: `used up`, `blocking calls`, `runs out around 16:40`, or '' if it is expected to
+ * last.
+ */
 export function endWords(limit: LimitRow, nowMs: number): string {
   if (limit.used >= limit.quota) return 'used up';
   if (isFull(limit)) return limit.isBlocking ? 'blocks calls' : 'almost used up';
   return limit.usedUpAt === null ? '' : `used up about ${clockTime(limit.usedUpAt, nowMs)}`;
 }
 
-/** `Asks for $5.00`, `Denied`, `Stopped by Flyball`. */
+/** Formats a blocked state, such as `Asks for $5.00`, `Denied` or `Stopped by Flyball`. */
 export function blockedWords({ state, by, asks, count }: Blocked): string {
   if (state === 'asks') {
     const what = asks === null ? 'to call a tool' : `for ${exactAmount(asks.unit, asks.amount)}`;

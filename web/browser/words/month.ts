@@ -1,4 +1,4 @@
-// What the page says about the month and about who is blocked.
+// Summary text about monthly spend and blocked agents.
 
 import type { Forecast, Overview } from '../../../core/page/page-api.ts';
 import { markGuess } from '../../../core/prices/guess-words.ts';
@@ -36,7 +36,7 @@ export function monthSentence(month: Month): string {
   return `${ofBudget} will be spent around ${dayAbove(month, forecast.mid, budget)}.`;
 }
 
-/** What the month is expected to cost, which is no more than its budget, and the caption that explains it. */
+/** Returns the month's expected cost, capped at the budget, and an explanatory caption. */
 export function expectation(month: Month, forecast: Forecast): { figure: string; caption: string } {
   const { budget, spent } = month;
   const [low, high] = [endOf(forecast.low), endOf(forecast.high)];

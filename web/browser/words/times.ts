@@ -1,4 +1,4 @@
-// Times as people say them, in the time zone of the browser.
+// Formats human-readable times in the browser's time zone.
 
 const format = (options: Intl.DateTimeFormatOptions): ((ms: number) => string) =>
   new Intl.DateTimeFormat('en-GB', options).format;
@@ -6,7 +6,7 @@ const format = (options: Intl.DateTimeFormatOptions): ((ms: number) => string) =
 export const HOUR_MS = 3_600_000;
 export const DAY_MS = 24 * HOUR_MS;
 
-/** `14:50`, `14:50:07`, `December`, `31 December`, `Mon 14 Dec`. */
+/** Date and time formatters. Example output: `14:50`, `14:50:07`, `December`, `31 December`, `Mon 14 Dec`. */
 const minuteOf = format({ hour: '2-digit', minute: '2-digit' });
 const secondOf = format({ hour: '2-digit', minute: '2-digit', second: '2-digit' });
 export const monthOf = format({ month: 'long' });
@@ -14,12 +14,12 @@ export const dateOf = format({ day: 'numeric', month: 'long' });
 export const weekdayOf = format({ weekday: 'short', day: 'numeric', month: 'short' });
 const shortDateOf = format({ day: 'numeric', month: 'short' });
 
-/** When tomorrow begins. */
+/** Returns the timestamp of the next local midnight. */
 export function nextMidnight(nowMs: number): number {
   return new Date(nowMs).setHours(24, 0, 0, 0);
 }
 
-/** `14:50` from this midnight to the next; on other days `16 Dec, 14:50`. */
+/** Formats a time as `14:50` for today, including the coming midnight, or as `16 Dec, 14:50` otherwise. */
 export function clockTime(at: string, nowMs: number, to: 'minute' | 'second' = 'minute'): string {
   const ms = Date.parse(at);
   const time = to === 'minute' ? minuteOf(ms) : secondOf(ms);
@@ -27,7 +27,7 @@ export function clockTime(at: string, nowMs: number, to: 'minute' | 'second' = '
   return isToday ? time : `${shortDateOf(ms)}, ${time}`;
 }
 
-/** `40 s`, `18 min`, `9 h 28 min`, `3 days`. */
+/** Formats a duration, such as `40 s`, `18 min`, `9 h 28 min` or `3 days`. */
 export function duration(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1_000));
   const minutes = Math.round(seconds / 60);

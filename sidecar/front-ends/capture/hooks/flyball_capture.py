@@ -5,7 +5,7 @@ import errno
 import os
 import sys
 
-# Stands for a captured host between the look-up and `connect`, because anyio keeps only the address of a look-up.
+# A placeholder address for a captured host between DNS lookup and `connect`, because anyio keeps only the address.
 MARK = "127.70.66.1"
 settings = {}
 
@@ -14,7 +14,7 @@ PASSIVE, DATAGRAM = 1, 2
 
 
 def read_settings():
-    """Now, because the run may end before the first connection. They are parsed only then."""
+    """Reads the settings eagerly, because the run may end before the first connection. They are parsed lazily."""
     try:
         with open(os.path.join(FOLDER, "capture.json"), "rb") as file:
             return file.read()
@@ -39,7 +39,7 @@ def to_text(host):
 
 
 def is_in(name, host, ending=""):
-    """As in a certificate, * stands for the first label."""
+    """As in a certificate, * matches the first label."""
     text = to_text(host).lower().rstrip(".")
     return text + ending in setting(name) or "*." + text.partition(".")[2] + ending in setting(name)
 
@@ -101,13 +101,13 @@ def is_ip(host):
 
 
 def marked(host, port, flags):
-    """A server looks up its own address too, and `connect` knows the addresses of this machine."""
+    """Returns MARK for a captured host name. Skips lookups for binding, and addresses that `connect` handles itself."""
     is_name = to_text(host) != "localhost" and not is_ip(host)
     return MARK if is_name and not flags & PASSIVE and is_captured(host, port) else host
 
 
 def is_down(host, port):
-    """Programs connect to a port of this machine to learn whether its server runs. So that server is tried first."""
+    """Programs connect to a local port to check whether its server is running, so probe the real server first."""
     import _socket
 
     if host not in ("localhost", "127.0.0.1", "::1"):
@@ -227,7 +227,7 @@ def hook_aiohttp(resolver):
 
 
 def watch_requests(owner, name, describe):
-    """After each call of the method, `describe` gets its arguments, and returns those of `report_request`."""
+    """After each call of the method, `describe` gets its arguments, and returns the arguments for `report_request`."""
     original = getattr(owner, name)
 
     def watched(self, *args, **kwargs):
@@ -235,7 +235,7 @@ def watch_requests(owner, name, describe):
         try:
             report_request(*describe(self, *args, **kwargs))
         except Exception:
-            # Another version of the library has other attributes.
+            # Other versions of the library may have different attributes.
             pass
         return result
 
@@ -275,7 +275,7 @@ def hook_litellm(_):
 
 
 def hook_os(os):
-    """A launcher, such as opentelemetry-instrument, puts a sitecustomize of its own first, and replaces itself."""
+    """A launcher, such as opentelemetry-instrument, prepends its own sitecustomize and calls exec. Keep ours first."""
     execv, execve = os.execv, os.execve
 
     def lead(env):
@@ -318,14 +318,14 @@ def hook(module):
     try:
         HOOKS[module.__name__](module)
     except Exception:
-        # Another module of that name, or a version that is built otherwise. The program goes on without this hook.
+        # An unrelated module with the same name, or an incompatible version. Continue without this hook.
         pass
 
 
 class Finder:
-    """Hooks a module when it is imported, so that a program without network pays nothing."""
+    """Hooks a module when it is imported, so that programs that do not use the network have no overhead."""
 
-    # The finders of tracers also ask all others, and so ask this one again.
+    # Guards against recursion: the finders of tracing tools delegate to all other finders, including this one.
     searching = set()
 
     @staticmethod
@@ -344,7 +344,7 @@ class Finder:
 
 
 def hook_after_loading(loader, name):
-    """One loader may serve many modules, as that of a zip file does."""
+    """One loader may serve many modules, as a zip importer does."""
     run = loader.exec_module
 
     def exec_module(module):
@@ -362,7 +362,7 @@ def run_next_sitecustomize():
     """Runs the next sitecustomize that has not run yet, and leaves that one for `import sitecustomize`."""
     from importlib.machinery import PathFinder
 
-    # One that comes earlier has run ours.
+    # Any sitecustomize earlier on the path has already run, and chained to ours.
     later = sys.path[sys.path.index(FOLDER) + 1 :] if FOLDER in sys.path else sys.path
     spec = PathFinder.find_spec("sitecustomize", [path for path in later if path not in started])
     if spec and spec.origin:

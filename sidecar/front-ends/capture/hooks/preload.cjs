@@ -9,7 +9,7 @@ const { join } = require('path');
 const tls = require('tls');
 const util = require('util');
 
-/** Undefined once the run has ended. `toNodeHook` in lib/agent-env/capture-variables.ts says where they are. */
+/** Returns the settings, or undefined after the run. For their path, see lib/agent-env/capture-variables.ts. */
 function readSettings() {
   const options = [process.env.NODE_OPTIONS, process._preload_modules].join(' ');
   const encoded = /flyball-capture-([\da-f]+)[/\\]\.\./.exec(options);
@@ -29,7 +29,7 @@ const OWN_MACHINE = ['localhost', '127.0.0.1', '::1'];
 const [secureNames, captured] = [new Set(names), new Set(addresses)];
 const redirected = new WeakSet();
 
-/** The sockets whose requests the sidecar does not read. Those of mocks such as nock never connect, and are not in it. */
+/** Sockets whose requests the sidecar does not see. Mock sockets, such as nock's, never connect and are excluded. */
 const uncaptured = new WeakSet();
 
 const reported = new Set();
@@ -80,17 +80,17 @@ function watchRequests() {
     watch('undici:client:sendHeaders', ({ origin }) => String(origin).replace(/\/$/, ''));
     watch('http.client.request.start', (request) => `${request.protocol}//${request.getHeader('host')}`);
   } catch {
-    // Node has these channels since version 16.17.
+    // These channels require Node 16.17 or later.
   }
 }
 
-/** As in a certificate, `*` stands for the first label. */
+/** As in a certificate, `*` matches the first label. */
 function isIn(set, host, ending = '') {
   const name = String(host).toLowerCase().replace(/\.$/, '');
   return set.has(name + ending) || set.has(name.replace(/^[^.]+/, '*') + ending);
 }
 
-/** The arguments of `connect` in one form: ([port, [host]], [options], [listener]), or a list of the last two. */
+/** Normalizes the arguments of `connect`: ([port, [host]], [options], [listener]), or a list of the last two. */
 function toOptions(given) {
   const args = Array.isArray(given[0]) ? given[0] : given;
   const options = args.find((arg) => typeof arg === 'object');
@@ -103,7 +103,7 @@ function isCaptured({ host, port, path }) {
   return !path && isIn(captured, host || 'localhost', `:${port}`);
 }
 
-// tls.connect calls this too, and keeps the name for SNI and for the check of the certificate.
+// tls.connect calls this too, and keeps the name for SNI and for certificate verification.
 const connect = net.Socket.prototype.connect;
 function connectSocket(...args) {
   const [options, listener] = toOptions(args);
@@ -117,7 +117,7 @@ function connectSocket(...args) {
   return connect.call(this, { ...options, ...atSidecar, ...(isLocal && onlyIfUp(options)) }, listener);
 }
 
-/** Programs connect to a port of this machine to learn whether its server runs. So that server is tried first. */
+/** Programs connect to a local port to check whether its server is running, so probe the real server first. */
 function onlyIfUp({ host, port }) {
   const lookup = (_name, _options, done) => {
     const probe = connect.call(new net.Socket(), { host, port }, () => {
@@ -129,7 +129,7 @@ function onlyIfUp({ host, port }) {
   return { host: 'localhost', lookup };
 }
 
-/** A `socket` is a tunnel, or is about to connect. */
+/** Whether the sidecar terminates this TLS connection. `options.socket` is a tunnel, or is about to connect. */
 function endsAtSidecar(options) {
   const { socket, servername, host } = options;
   if (!socket) return isCaptured(options) && isIn(secureNames, host || 'localhost');
@@ -148,7 +148,7 @@ function connectSecurely(...args) {
   }
   const mayBeGrpc = options.socket && /^(?:grpc-exp,)?h2$/.test(String(options.ALPNProtocols));
   if (!mayBeGrpc) return connectTls.call(this, { ...options, ca, secureContext: undefined }, listener);
-  // The sidecar passes a tunnel with gRPC on unopened, so the host's own certificate must be trusted too. The
+  // The sidecar does not intercept gRPC tunnels, so the host's own certificate must be trusted too. The
   // client's context then trusts the CA in all its connections, but the CA is constrained to the captured names.
   const secureContext = options.secureContext || tls.createSecureContext(options);
   secureContext.context.addCACert(ca);
@@ -167,12 +167,12 @@ function optionsInEnvFiles() {
   }, '');
 }
 
-/** Node ignores NODE_OPTIONS in an env file if the variable is set. If only this hook has set it, Node starts again. */
+/** Node ignores NODE_OPTIONS in an env file if the variable is set. If only this hook set it, re-execute Node. */
 function restoreEnvFileOptions() {
   const own = process.env.NODE_OPTIONS || '';
   const lost = /^--require=(?:"[^"]*"|\S*)$/.test(own) && optionsInEnvFiles();
   if (!lost || !require('worker_threads').isMainThread) return;
-  // The channel to a parent would not survive.
+  // An IPC channel to the parent would not survive exec.
   if (process.execve && !process.channel) {
     const words = [process.argv0, ...process.execArgv, ...process.argv.slice(1)];
     try {

@@ -1,4 +1,4 @@
-// Makes a call of Envoy's descriptors: what must be free for it to pass, and what it is charged.
+// Converts Envoy's descriptors to a call: the capacity required to allow it, and the amount to charge.
 
 import { create } from '@bufbuild/protobuf';
 import { UNKNOWN } from '../../../../core/call/call.ts';
@@ -27,7 +27,8 @@ export type EnvoyCall = {
   /**
    * - request: it has hits of `requests`. It is decided, and charged only if it is allowed.
    * - report: it has hits of other units. They were used already, so they are always charged.
-   * - total: it has only hits of `total_tokens`. It is a report if one is due, and else an estimate before a call.
+   * - total: it has only hits of `total_tokens`. It is a report if one is pending, and otherwise an estimate before a
+   *   call.
    * - check: it has no hits, and is charged nothing.
    */
   readonly kind: 'request' | 'report' | 'total' | 'check';
@@ -42,7 +43,7 @@ const NAME_KEYS: readonly string[] = ['agent', 'user', 'session', 'tool', 'model
 /** An entry `tag:NAME` has the value of that tag. */
 const TAG = 'tag:';
 
-/** The values of the entry `unit`, which says what the hits of its descriptor count. */
+/** The values of the entry `unit`, which specifies what the hits of its descriptor count. */
 const HIT_UNITS = [
   'requests',
   'input_tokens',
@@ -54,11 +55,11 @@ const HIT_UNITS = [
   'compute_ms',
 ] as const;
 
-/** The hits by unit. A unit that no descriptor has is absent. */
+/** Hits by unit. Units that appear in no descriptor are omitted. */
 type Hits = Partial<Record<(typeof HIT_UNITS)[number], number>>;
 
 type DescribedCall = {
-  /** By the keys of their entries: NAME_KEYS and tags. */
+  /** Descriptor entry values by key: NAME_KEYS and tags. */
   readonly names: Record<string, string>;
   readonly hits: Hits;
 };
@@ -122,7 +123,10 @@ function kindOf(hits: Hits): EnvoyCall['kind'] {
   return Object.keys(hits).join() === 'total_tokens' ? 'total' : 'report';
 }
 
-/** Undefined if no descriptor counts tokens or dollars. The unexplained part of a total is output, which costs most. */
+/**
+ * Converts hits to usage, or returns undefined if no descriptor counts tokens or dollars. Any unattributed part of a
+ * total counts as output, the most expensive kind.
+ */
 function toUsage({ requests: _, compute_ms: __, ...hits }: Hits): Usage | undefined {
   if (Object.keys(hits).length === 0) return undefined;
   const { input_tokens: inputTokens = 0, output_tokens: output = 0, total_tokens: total = 0 } = hits;
@@ -165,8 +169,8 @@ function withRequests(one: CallCost, requests: number): CallCost {
 // Reads Envoy's descriptors. Together they describe one call: their entries name it, and their hits are its amounts.
 
 /**
- * Entries with other keys are ignored. Of several descriptors with one unit the largest counts, because a proxy sends
- * the same hits with each of them. What is wrong is added to `problems`.
+ * Entries with unknown keys are ignored. If several descriptors share a unit, the largest value is used, because a
+ * proxy sends the same hits with each. Validation errors are added to `problems`.
  */
 function readDescriptors(request: RateLimitRequest, problems: FieldProblems): DescribedCall {
   const described: DescribedCall = { names: {}, hits: {} };
@@ -184,7 +188,7 @@ function readDescriptors(request: RateLimitRequest, problems: FieldProblems): De
 
 function addNames(names: DescribedCall['names'], { entries }: RateLimitDescriptor, problems: FieldProblems) {
   for (const { key, value } of entries) {
-    // The name of a tag is the caller's text, which no problem quotes.
+    // Tag names are caller input, which error messages never quote.
     const field = key.startsWith(TAG) ? 'a tag' : NAME_KEYS.find((each) => each === key);
     if (field === undefined || value === '') continue;
     if ((names[key] ?? value) !== value) problems.add(field, 'has two values; a request describes one call');
@@ -192,7 +196,7 @@ function addNames(names: DescribedCall['names'], { entries }: RateLimitDescripto
   }
 }
 
-/** A refund counts as 0: nothing shows that its hits were ever charged. */
+/** A refund counts as 0: there is no proof that its hits were ever charged. */
 function hitsOf({ hitsAddend, isNegativeHits }: RateLimitDescriptor, request: RateLimitRequest): bigint {
   return isNegativeHits ? 0n : (hitsAddend ?? BigInt(Math.max(1, request.hitsAddend)));
 }

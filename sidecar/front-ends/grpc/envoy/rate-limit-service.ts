@@ -1,4 +1,5 @@
-// Envoy's rate limit service (docs/guides/your-own-code.md#use-flyball-from-envoy). Envoy never says when a call ends, so each call is settled at once.
+// Envoy's rate limit service (docs/guides/your-own-code.md#use-flyball-from-envoy). Envoy never reports when a call
+// ends, so each call is settled immediately.
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { durationFromMs } from '@bufbuild/protobuf/wkt';
@@ -71,7 +72,7 @@ export function createRateLimitService(context: LimitsContext): Handlers<typeof 
 /** A report counts even if its connection has closed. */
 const CLOSED: CallerConnection = { id: 0, isOpen: false };
 
-/** The callers whose due reports are remembered. It is bounded because callers choose their names. */
+/** Maximum number of callers tracked for pending reports. Callers choose their own names, so this must be bounded. */
 const MAX_CALLERS = 10_000;
 
 /**
@@ -87,7 +88,7 @@ class DueReports {
     this.#counts.set(caller, (this.#counts.get(caller) ?? 0) + 1);
   }
 
-  /** False if none was due. */
+  /** Consumes one pending report. Returns false if there was none. */
   take(call: Call): boolean {
     const caller = callerOf(call);
     const count = this.#counts.get(caller) ?? 0;
@@ -157,8 +158,8 @@ class RateLimitRpc {
   }
 
   /**
-   * Answers whether a call with these amounts would pass. The amounts of a report are charged either way, and those of
-   * an estimate only if it would.
+   * Responds with whether a call with these amounts would be allowed. A report is always charged; an estimate is
+   * charged only if allowed.
    */
   #checkAndCharge({ kind, wanted, use }: EnvoyCall): void {
     const { governor, admissions } = this.#context;
@@ -167,7 +168,7 @@ class RateLimitRpc {
     const hasTokens = use.usage !== undefined;
     const wasDue = kind !== 'check' && hasTokens && this.#due.take(wanted.call);
     const isReport = kind === 'report' || wasDue;
-    // The call of a report has run, so it is not recorded as denied.
+    // A report describes a call that has already run, so do not record a denial.
     if (!isReport && preview.kind === 'deny') {
       this.#deny(preview.denial);
       return;
@@ -191,7 +192,7 @@ class RateLimitRpc {
     this.#sendDenial(deny(this.#context, { call, denial }));
   }
 
-  /** In the error format of the upstream's API, so that its SDKs show the text. */
+  /** Sends the denial in the upstream API's error format, so that its SDKs display the message. */
   #sendDenial({ denial, decisionId }: RecordedDenial): void {
     const { upstreams, clock } = this.#context;
     const protocol = upstreams.get(this.#call?.upstream ?? '')?.service.protocol ?? http;
@@ -208,7 +209,7 @@ class RateLimitRpc {
   }
 }
 
-// The answers to Envoy. It adds their headers to its response, and sends the body of a denial with its own status.
+// Responses to Envoy. Envoy adds their headers to its own response, and sends a denial body with its own status code.
 
 /** The status of each descriptor shows the tightest enforced limit of the call. */
 function toAllowedResponse(
@@ -231,7 +232,7 @@ function toAllowedResponse(
   });
 }
 
-/** Every denial is OVER_LIMIT. Envoy takes a gRPC error for a broken service, and by default lets the call pass. */
+/** Every denial is OVER_LIMIT. Envoy treats a gRPC error as a service failure, and fails open by default. */
 function toDeniedResponse(
   descriptors: number,
   denial: Denial,

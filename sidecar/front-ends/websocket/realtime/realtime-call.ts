@@ -13,7 +13,7 @@ import type { Handshake } from '../proxied-socket.ts';
 
 type KnownSocket = Pick<Handshake, 'context' | 'request'>;
 
-/** The model as the agent and as the provider name it, and the id of the previous response. Each if it is known. */
+/** The requested model, the served model and the previous response id, where known. */
 type KnownCall = { readonly [Name in 'model' | 'served' | 'previous']?: string | undefined };
 
 /** No cap bounds the audio that the provider has buffered, so strict limits deny these calls. */
@@ -32,9 +32,12 @@ let count = 0;
 
 export class RealtimeCall {
   readonly reader = new RealtimeUsage();
-  /** Stands for the request, whose input is at the provider. Each differs, so that none counts as a repeated call. */
+  /**
+   * A placeholder body, since the real input is at the provider. Each is unique, so that calls are not mistaken for
+   * repeats.
+   */
   readonly body: Buffer;
-  /** Undefined if the cost cannot be read. */
+  /** The endpoint that meters the call; undefined if its cost cannot be determined. */
   readonly endpoint: Endpoint | undefined;
   readonly #whyUnread: string;
 
@@ -58,7 +61,10 @@ export class RealtimeCall {
   }
 }
 
-/** False if audio would be charged at the price of text, which is a fraction of the bill. */
+/**
+ * Whether the call can be metered. False if audio would be charged at the price of text, which is a fraction of the
+ * bill.
+ */
 function isReadable({ context, request }: KnownSocket, { model, served }: KnownCall): boolean {
   if (model === undefined) return false;
   const { seller } = request.upstream;
@@ -69,12 +75,12 @@ function isReadable({ context, request }: KnownSocket, { model, served }: KnownC
 }
 
 /**
- * A token of output is 50 ms of audio, which is 3,200 characters of 24 kHz PCM in base64. The estimate takes about four
- * bytes of text for a token.
+ * A token of output is 50 ms of audio, which is 3,200 characters of 24 kHz PCM in base64. The estimate assumes about
+ * four bytes of text per token.
  */
 const AUDIO_BYTES_PER_TEXT_BYTE = 800;
 
-/** The session passes the events on itself, and shows them to this reader. */
+/** Collects realtime usage. The session forwards events itself, and reports them to this reader. */
 export class RealtimeUsage implements UsageReader {
   outputBytes = 0;
   ending: AnswerEnd = 'open';
@@ -89,7 +95,7 @@ export class RealtimeUsage implements UsageReader {
     this.outputBytes += Buffer.byteLength(text);
   }
 
-  /** Takes the object with the final `usage`: a response, or the event of a transcription. */
+  /** Records the final `usage` from a response or a transcription event. */
   finish({ id, usage, status }: JsonObject, model?: string): void {
     const counted = toUsage(usage);
     this.#usage = counted && { ...counted, model, id: typeof id === 'string' ? id : undefined };
@@ -109,7 +115,7 @@ export class RealtimeUsage implements UsageReader {
   }
 }
 
-/** Cached tokens are part of `input_tokens`, and of the count of their medium. */
+/** Cached tokens are part of `input_tokens`, and of the count for their modality. */
 function toUsage(usage: unknown): Usage | undefined {
   if (!isMap(usage) || !hasCounts(usage)) return undefined;
   const input = mapOf(usage.input_token_details);
@@ -125,7 +131,7 @@ function toUsage(usage: unknown): Usage | undefined {
   };
 }
 
-/** False for a report that no provider could mean. The estimate is charged then, as over HTTP. */
+/** Whether a usage report is plausible. If not, the estimate is charged, as over HTTP. */
 function hasCounts({ type, seconds, input_tokens, output_tokens }: JsonObject): boolean {
   const given = (type === 'duration' ? [seconds] : [input_tokens, output_tokens]).filter(
     (each) => each !== undefined,

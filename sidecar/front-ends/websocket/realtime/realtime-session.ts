@@ -16,7 +16,7 @@ import { RealtimeCall } from './realtime-call.ts';
 import { MAY_HAVE_CALL, ToolGate } from './tool-gate.ts';
 import { closeDenied, closeIfForbidden, toolDenialOf, toRealtimeError } from './voice-denials.ts';
 
-/** With this many responses that the provider has not yet announced, the agent is not read. */
+/** Reading from the agent pauses when this many responses await the provider's announcement. */
 const MAX_UNANNOUNCED = 64;
 const MAX_ENDED = 16;
 
@@ -30,12 +30,15 @@ export class RealtimeSession implements Session {
   readonly #socket: ProxiedSocket;
   readonly #model: string;
   readonly #tools: ToolGate;
-  /** The model as the provider names it. It decides the price, while rules match the name that the agent gave. */
+  /**
+   * The model name reported by the provider. It determines the price, whereas rules match the name that the agent
+   * requested.
+   */
   #servedModel: string | undefined;
   #transcriptionModel: string | undefined;
-  /** The ids of the latest responses that are done, newest first. */
+  /** The ids of recently finished responses, newest first. */
   #ended: readonly string[] = [];
-  /** Sent, oldest first. */
+  /** Responses requested but not yet announced by the provider, oldest first. */
   readonly #unannounced: OpenResponse[] = [];
   readonly #running = new Map<string, OpenResponse>();
 
@@ -63,7 +66,7 @@ export class RealtimeSession implements Session {
     const toolDenial = type.includes('mcp_') ? toolDenialOf(socket.context) : undefined;
     if (toolDenial !== undefined) closeDenied(socket, socket.record(toolDenial));
     else if (type === 'response.created') this.#announce(message);
-    // The calls of a response that is done have been decided, and its usage counted.
+    // A finished response has already had its calls decided and its usage counted.
     else if (!MAY_HAVE_CALL.test(type) || !this.#hasEnded(responseIdOf(EventFields.of(data)))) {
       this.#tools.pass(type, message);
       if (type.startsWith('response.') && type.endsWith('.delta')) this.#readDelta(type, data);
@@ -127,7 +130,8 @@ export class RealtimeSession implements Session {
     const begin = (response: OpenResponse): void => {
       this.#running.set(id, response);
       this.#tools.pass('response.created', message);
-      // From here on the provider bills it, also if it breaks off. Deferred, because the call may be being sent.
+      // From here on the provider bills the response, even if it is aborted. Deferred, because the send may still be in
+      // progress.
       queueMicrotask(() => response.call.receive(NO_BYTES, false));
     };
     const asked = this.#unannounced.shift();
@@ -147,7 +151,7 @@ export class RealtimeSession implements Session {
   #adopt(metered: RealtimeCall, allowed: (call: SocketCall) => void): void {
     const socket = this.#socket;
     const deny = (denial: HttpResponse): void => {
-      // The provider bills it all the same.
+      // The provider bills the call regardless.
       if (!call.wasSent) socket.context.governor.charge(metered.toRequest(socket));
       closeDenied(socket, denial);
     };
@@ -186,7 +190,7 @@ export class RealtimeSession implements Session {
     open?.call.receive(NO_BYTES, true);
   }
 
-  /** The provider names the model behind a deployment, and the model that transcribes. */
+  /** Reads the model behind a deployment, and the transcription model, from the provider's session object. */
   #readSession({ model, audio, input_audio_transcription: earlierForm }: JsonObject): void {
     const transcription = mapOf(mapOf(mapOf(audio).input).transcription ?? earlierForm);
     this.#servedModel = textOf(model) || this.#servedModel || this.#model;

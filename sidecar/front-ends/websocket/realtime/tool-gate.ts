@@ -1,5 +1,5 @@
 // Decides the tool calls of realtime responses before the agent sees them. From the first event of a tool call until
-// its response is done, all events wait here. A denied call is left out, and the model gets an error as its result.
+// its response is done, all events wait here. A denied call is removed, and the model gets an error as its result.
 
 import { type JsonObject, mapOf, mapsOf, parseJson, textOf } from '../../../protocol/json/json.ts';
 import { isUnknownCall } from '../../../protocol/openai/responses/tool-types.ts';
@@ -22,9 +22,9 @@ export class ToolGate {
   readonly #askAgain: () => void;
   readonly #waiting: Message[] = [];
   #waitingBytes = 0;
-  /** The latest form of each waiting call, by the id of its item. */
+  /** The latest version of each pending tool call, by item id. */
   readonly #calls = new Map<unknown, JsonObject>();
-  /** The responses that have a call and are not done. */
+  /** Unfinished responses that contain a tool call. */
   readonly #unfinished = new Set<unknown>();
   /** The results of the calls that were last denied. The provider may add their items to the conversation late. */
   #denied: ReadonlyMap<unknown, unknown> = new Map();
@@ -39,7 +39,7 @@ export class ToolGate {
     this.#askAgain = askAgain;
   }
 
-  /** Passes an event of the upstream on to the agent, now or later. */
+  /** Forwards an upstream event to the agent, or buffers it. */
   pass(type: string, message: Message): void {
     const socket = this.#socket;
     const isGuarded = socket.context.governor.active.readsToolCallsInAnswers || this.#waiting.length > 0;
@@ -115,14 +115,14 @@ export class ToolGate {
       const data = Buffer.from(JSON.stringify({ type: 'conversation.item.create', item }));
       socket.toUpstream({ data, isBinary: false });
     }
-    // An agent that has got a call starts the next response itself.
+    // An agent that received a tool call starts the next response itself.
     this.#askedAgain = isNoneLeft ? this.#askedAgain + 1 : 0;
     if (isNoneLeft && this.#isCompleted && this.#askedAgain <= MAX_ASKED_AGAIN) this.#askAgain();
     socket.upstream.release(this);
   }
 }
 
-/** Undefined if the event is about one of these items. */
+/** Removes the denied calls from an event. Returns undefined if the entire event is about one of them. */
 function withoutCalls(data: Buffer, denied: ReadonlyMap<unknown, unknown>): Buffer | undefined {
   if (denied.size === 0) return data;
   const event = mapOf(parseJson(data));

@@ -1,4 +1,4 @@
-// When a voice session may not open or go on, and how its agent learns that.
+// Decides when a voice session may not open or continue, and reports the denial to the agent.
 
 import type { Denial } from '../../../../core/denial/denial.ts';
 import { denial } from '../../../call/denials.ts';
@@ -17,7 +17,7 @@ const TOOLS_UNGOVERNED = denial(
   'A rule on tools is enforced, and the tool calls of this session cannot be withheld: use realtime with function tools alone, or run this agent without such a rule.',
 );
 
-/** Undefined unless tool calls that the sidecar cannot withhold would escape a rule. */
+/** Returns a denial if tool calls that the sidecar cannot withhold would bypass a rule. */
 export function toolDenialOf({ governor }: Handshake['context']): Denial | undefined {
   return governor.active.readsToolCallsInAnswers && governor.active.hasEnforcedToolRules
     ? TOOLS_UNGOVERNED
@@ -40,7 +40,7 @@ export function closeIfForbidden(socket: ProxiedSocket, call: RealtimeCall): voi
   if (found?.class === 'FORBIDDEN') closeDenied(socket, socket.record(found, call.toRequest(socket).call));
 }
 
-/** The `error` event of the realtime API. `eventId` is that of the agent's event that is denied. */
+/** The `error` event of the realtime API. `eventId` is the id of the denied client event. */
 export function toRealtimeError({ body }: HttpResponse, eventId = ''): string {
   const error = errorOf(body);
   const id = `event_${textOf(mapOf(error.flyball).decisionId)}`;
@@ -49,7 +49,7 @@ export function toRealtimeError({ body }: HttpResponse, eventId = ''): string {
 
 /**
  * Sends the denial and closes with 1008, or with 1011 if the upstream has failed. Gemini Live has no error event: its
- * clients show the reason of the close.
+ * clients show the close reason.
  */
 export function closeDenied(socket: ProxiedSocket, response: HttpResponse): void {
   if (!socket.request.target.path.includes('BidiGenerate'))

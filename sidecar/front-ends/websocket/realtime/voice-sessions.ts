@@ -1,4 +1,4 @@
-// Chooses how a voice session is governed: by its responses if its URL names the model, otherwise as a whole.
+// Chooses how a voice session is governed: per response if its URL names the model, otherwise as a single call.
 
 import type { Denial } from '../../../../core/denial/denial.ts';
 import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
@@ -10,7 +10,7 @@ import { RealtimeCall } from './realtime-call.ts';
 import { RealtimeSession } from './realtime-session.ts';
 import { closeDenied, closeIfForbidden, previewDenialOf, toolDenialOf } from './voice-denials.ts';
 
-/** Why the session must not open: its first call would be denied. */
+/** Returns a denial if the session's first call would be denied. */
 export function voiceDenialOf(handshake: Handshake): Denial | undefined {
   const { context, request } = handshake;
   const model = modelOf(request);
@@ -23,7 +23,10 @@ export function openVoiceSession(socket: ProxiedSocket): Session {
   return model === undefined ? new UnreadSession(socket) : new RealtimeSession(socket, model);
 }
 
-/** Undefined for a session that only transcribes, or that joins a call whose audio takes another way. */
+/**
+ * Returns the session's model. Undefined for a transcription-only session, or one that joins a call whose audio uses
+ * another transport.
+ */
 function modelOf({ kind, target: { pathAndQuery } }: SocketRequest): string | undefined {
   const query = new URLSearchParams(pathAndQuery.slice(pathAndQuery.indexOf('?') + 1));
   const [model, ...others] = new Set([...query.getAll('deployment'), ...query.getAll('model')]);

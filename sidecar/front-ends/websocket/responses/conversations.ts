@@ -5,22 +5,25 @@ import type { BodyMemory, Claim, Claimant } from '../../http/body-memory.ts';
 
 /** A conversation up to and including one response. */
 export type KeptConversation = {
-  /** The id of that response, as the agent knows it. */
+  /** The response id, as seen by the agent. */
   readonly id: string;
-  /** Its items as the agent knows them: JSON objects with commas between them. */
+  /** The conversation items as seen by the agent, as comma-separated JSON objects. */
   readonly items: Buffer;
   /** The JSON value of `previous_response_id` for what precedes these items. */
   readonly root: string;
-  /** The model at the upstream; undefined if the agent did not get the upstream's response as it was. */
+  /** The model used upstream; undefined if the response was modified before the agent received it. */
   readonly model: string | undefined;
 };
 
 /** Keeps the latest conversation of each lane, until its memory is needed for another body. */
 export class Conversations {
-  /** The most bytes of one conversation. */
+  /** Maximum size of one conversation. */
   readonly maxBytes: number;
   readonly #memory: BodyMemory;
-  /** In slots, which are emptied: the outgrown tables of a map stay in the old generation with all that they held. */
+  /**
+   * Entries are wrappers that get cleared, because a Map's old hash tables stay in V8's old generation and retain their
+   * values.
+   */
   readonly #byLane = new Map<object, { kept: KeptConversation | undefined; readonly claim: Claim }>();
 
   constructor(maxBytes: number, memory: BodyMemory) {

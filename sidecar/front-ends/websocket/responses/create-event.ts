@@ -20,7 +20,7 @@ export class CreateEvent {
   /** The conversation that `whole` starts with. */
   readonly #earlier: KeptConversation | undefined;
 
-  /** `earlier` is the conversation that the event continues. It is left out if `whole` would exceed `maxBytes`. */
+  /** `earlier` is the conversation that the event continues. It is omitted if `whole` would exceed `maxBytes`. */
   constructor(given: EventFields, earlier: KeptConversation | undefined, maxBytes: number) {
     const isList = given.span('input') === undefined || itemsOf(given) !== undefined;
     const whole =
@@ -38,8 +38,9 @@ export class CreateEvent {
   }
 
   /**
-   * The message for the upstream, and its model. `decided` is `whole`, or what the sidecar has made of it. The history
-   * is left out again if the upstream has it. That is not so for a follow-up: it keeps only its latest response.
+   * Returns the upstream message and its model. `decided` is `whole`, possibly edited by the sidecar. The history is
+   * omitted if the upstream already has it. A follow-up always includes it, because the upstream keeps only its latest
+   * response.
    */
   toSent(decided: Buffer, isFollowUp: boolean): { readonly message: Buffer; readonly model: string } {
     const given = this.#given;
@@ -57,7 +58,7 @@ export class CreateEvent {
   }
 }
 
-/** The items of the input with their commas. Undefined if it is neither a list nor a text. */
+/** Returns the comma-separated input items, or undefined if the input is neither an array nor a string. */
 function itemsOf(event: EventFields): Buffer | undefined {
   const input = event.value('input');
   if (input[0] === QUOTE)
@@ -65,14 +66,14 @@ function itemsOf(event: EventFields): Buffer | undefined {
   return listItems(input);
 }
 
-/** What is between the brackets of a JSON list. Undefined for any other value. */
+/** Returns the contents of a JSON array without its brackets, or undefined for any other value. */
 export function listItems(value: Buffer): Buffer | undefined {
   if (value[0] !== OPEN_ARRAY) return undefined;
   const items = value.subarray(1, -1);
   return items.some((byte) => byte > 0x20) ? items : NO_BYTES;
 }
 
-/** Undefined unless `items` starts with `first`. */
+/** Returns the items after the prefix `first`, or undefined if `items` does not start with it. */
 function itemsAfter(first: Buffer, items: Buffer): Buffer | undefined {
   if (first.length === 0) return items;
   return first.equals(items.subarray(0, first.length)) ? items.subarray(first.length + 1) : undefined;
@@ -84,7 +85,7 @@ function joinItems(lists: readonly (Buffer | undefined)[]): Buffer {
   return Buffer.concat(parts.slice(1));
 }
 
-/** Replaces the previous response and the input. All other bytes stay. */
+/** Replaces the previous response and the input. All other bytes are preserved. */
 function withInput(
   event: EventFields,
   previous: string,

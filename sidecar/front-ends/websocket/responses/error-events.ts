@@ -7,11 +7,11 @@ import type { Fields } from '../../../transport/http1/fields.ts';
 import type { EventFields } from '../event-fields.ts';
 
 /**
- * Renders a denial. Codex reads `headers` beside the error, and the SDKs declare them within it.
+ * Renders a denial. Codex reads `headers` next to the error, and the SDKs declare them within it.
  *
  * Codex (seen with 0.177) needs two other forms. It gives up after an error with 429, but waits after a response that
- * has failed with the same error. It repeats a call twelve times after 403, and not at all after 400,
- * whose whole event it prints.
+ * has failed with the same error. It retries a call twelve times after 403, and not at all after 400, whose whole event
+ * it prints.
  */
 export function toErrorEvent({ status, headers: given, body }: HttpResponse, userAgent = ''): string {
   const headers = Object.fromEntries(given);

@@ -1,4 +1,4 @@
-// The call of one `response.create`: sends it when it is allowed, passes its events on, and notes its output.
+// The call of one `response.create`: sends it when it is allowed, forwards its events, and records its output.
 
 import { crc32 } from 'node:zlib';
 import { LAST_TYPE } from '../../../protocol/openai/responses/tools/rewriter.ts';
@@ -14,10 +14,10 @@ import { readErrorEvent } from './error-events.ts';
 import { ERROR_TYPE } from './lane-turns.ts';
 
 const ITEM_DONE = 'response.output_item.done';
-/** The last events of a response from which the agent can continue. */
+/** Terminal events after which the agent can continue from the response. */
 const CONTINUABLE = /^response\.(?:completed|incomplete|done)$/;
 
-/** An error within an answer may be followed by `response.failed`, which has the usage. It is awaited for this long. */
+/** How long to wait after a mid-response error for `response.failed`, which carries the usage. */
 const AFTER_ERROR_MS = 500;
 
 /** The lane of a call. */
@@ -36,10 +36,13 @@ export class LaneCall {
   readonly #event: CreateEvent;
   readonly #lane: CallLane;
   readonly #call: SocketCall;
-  /** The items that the agent has received. Undefined if they do not tell what the upstream's conversation holds. */
+  /** The items that the agent has received. Undefined if they no longer reflect the upstream's conversation. */
   #output: Buffer[] | undefined = [];
   #outputBytes = 0;
-  /** Checksums of the output from the upstream and of that for the agent. They differ if a tool call was withheld. */
+  /**
+   * Checksums of the output received from the upstream and the output sent to the agent. They differ if a tool call was
+   * withheld.
+   */
   #receivedSum = 0;
   #deliveredSum = 0;
   #sends = 0;
@@ -67,12 +70,14 @@ export class LaneCall {
     this.#call.start(endpoint, this.#event.whole);
   }
 
-  /** The agent has changed the running response, so its history cannot be told from its events. */
+  /**
+   * Call when the agent modifies the running response, since the history can then no longer be rebuilt from its events.
+   */
   forgetOutput(): void {
     this.#output = undefined;
   }
 
-  /** Takes an event of the running call from the upstream. */
+  /** Handles an upstream event for the running call. */
   receive(type: string, event: Buffer): void {
     if (ERROR_TYPE.test(type)) {
       this.#receiveError(event);
@@ -84,7 +89,7 @@ export class LaneCall {
     this.#call.receive(toFrames([event]), isLast);
   }
 
-  /** Takes events of the type `TEXT_DELTA`. */
+  /** Handles `TEXT_DELTA` events. */
   receiveText(events: readonly Buffer[]): void {
     this.#call.receive(toFrames(events), false);
   }

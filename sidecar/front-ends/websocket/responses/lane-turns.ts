@@ -1,11 +1,11 @@
-// Tells the events of a lane's turn from late ones: what the upstream sends for a response that has ended.
+// Distinguishes the events of a lane's current turn from late events for a response that has already ended.
 
 import { LAST_TYPE } from '../../../protocol/openai/responses/tools/rewriter.ts';
 import { EventFields, responseIdOf, TEXT_DELTA } from '../event-fields.ts';
 
 export const ERROR_TYPE = /^(?:response\.)?error$/;
 
-/** Events that cannot be the first of a response whose server announces it. */
+/** Events that cannot start a response on a server that sends `response.created`. */
 const NEVER_FIRST = /\.(?:added|delta|done)$/;
 
 const MAX_IDS = 16;
@@ -13,19 +13,22 @@ const MAX_IDS = 16;
 export class LaneTurns {
   /** The ids of the latest responses, newest first. */
   #ids: readonly string[] = [];
-  /** The upstream has named the response to the latest request. */
+  /** Whether the upstream has sent a response id for the latest request. */
   #isNamed = false;
-  /** The latest response began with `response.created`. */
+  /** Whether the latest response began with `response.created`. */
   #wasAnnounced = false;
-  /** The `sequence_number` that would follow the latest last event. */
+  /** The `sequence_number` that would follow the most recent terminal event. */
   #nextNumber = Number.NaN;
 
-  /** A request goes to the upstream. */
+  /** Call before sending a request upstream. */
   begin(): void {
     this.#isNamed = false;
   }
 
-  /** Called for each event of an answer, in order. Within a response only those that could end it are read. */
+  /**
+   * Whether an event belongs to a finished response. Call it for each response event, in order. Mid-response, only
+   * possible terminal events are parsed.
+   */
   isLate(type: string, bytes: Buffer, isRunning: boolean): boolean {
     const isWithin = isRunning && this.#isNamed;
     if (isWithin && (type === TEXT_DELTA || !(LAST_TYPE.test(type) || ERROR_TYPE.test(type)))) return false;

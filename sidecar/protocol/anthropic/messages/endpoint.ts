@@ -14,7 +14,7 @@ import { MessageUsage } from './message-usage.ts';
 import { parseInSteps } from './request.ts';
 import { tools } from './tools/dialect.ts';
 
-/** The `TurnDialect` of the messages API: how to read its history. */
+/** The `TurnDialect` that reads the conversation history for the Messages API. */
 export const turns: TurnDialect = {
   piecesOf: ({ role, content }) => {
     const blocks = typeof content === 'string' ? [{ type: 'text', text: content }] : mapsOf(content);
@@ -26,7 +26,7 @@ export const turns: TurnDialect = {
       : blocks.map((block) => ofCaller(block, role === 'user'));
   },
   note: { kind: 'added', toItem: (content) => ({ role: 'user', content }) },
-  // A provider tool that waits for results accepts nothing else.
+  // While a provider tool is waiting for results, the API accepts no other content.
   barsNote: ({ messages }) => {
     const blocks = blocksOf(messages);
     const answered = new Set(blocks.flatMap((block) => block.tool_use_id ?? []));
@@ -40,7 +40,7 @@ export const turns: TurnDialect = {
 /** A `fallback` block has a `trigger`. */
 const BLOCK = { trigger: 'detail' } as const;
 
-/** A plain response. */
+/** A non-streaming response. */
 export const MESSAGE_ANSWER = shapeOf({
   id: 'id',
   usage: 'usage',
@@ -59,15 +59,15 @@ const EVENT = {
   error: 'error',
 } as const;
 
-/** The events with a piece of text or of thinking. */
+/** The text and thinking delta events. */
 export const texts = new TextEvents(
   String.raw`\{"type":"content_block_delta",${label('index')},"delta":\{"type":"(?:text_delta","text|thinking_delta","thinking)":${TEXT}\} *\}`,
 );
 
 /**
  * `message_start` reports the input and one output token. Each `message_delta` reports the totals so far. So a stream
- * that is cut before its `message_delta` reports the true input, but far too little output. Settlement then takes the
- * larger of that and the estimate from `outputBytes`.
+ * that is truncated before its `message_delta` reports the true input, but far too little output. Settlement then takes
+ * the larger of that and the estimate from `outputBytes`.
  */
 const STREAM: StreamShape = {
   event: shapeOf(EVENT),
@@ -94,7 +94,7 @@ function ofCaller(block: JsonObject, isOfUser: boolean): ConversationPiece {
     : { kind: 'message', content: block, isOfUser };
 }
 
-/** A reader for one answer, plain or streamed. */
+/** Creates a usage reader for one response, streamed or not. */
 function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   const report = new MessageUsage();
   return createEitherReader(asked, head, (isStream) =>

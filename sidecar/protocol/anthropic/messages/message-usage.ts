@@ -1,4 +1,4 @@
-// Reads the usage of the messages API, from a plain answer or from two kinds of stream event.
+// Reads the usage of the Messages API, from a non-streaming response or from two kinds of stream event.
 
 import type { Usage } from '../../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
@@ -31,30 +31,30 @@ type ReportedFields = { [Name in (typeof COUNTS)[number]]?: number | undefined }
   [Name in (typeof WORDS)[number]]?: string | undefined;
 };
 
-/** Far more than a request can have. It bounds what a faulty stream makes the sidecar keep. */
+/** Far more than a request can have. It bounds the memory used for a faulty stream. */
 const MAX_HANDOVERS = 64;
 
 /** An entry of `usage.iterations`. */
 type Iteration = { readonly type: string | undefined; readonly usage: Usage };
 
-/** What an answer says about its prompts, besides its top-level counts. */
+/** The per-attempt details of a response, in addition to its top-level counts. */
 type Attempts = {
   readonly iterations: readonly Iteration[];
-  /** For each model that handed over, in their order: whether it refused in a free category. */
+  /** For each model that triggered a fallback, in order: whether its refusal was in an unbilled category. */
   readonly freeHandovers: readonly boolean[];
-  /** The last model refused in a free category. */
+  /** Whether the last model's refusal was in an unbilled category. */
   readonly isFreeStop: boolean;
 };
 
 const REFUSAL_KEYS = new JsonKeyTable(['type', 'category']);
 
-/** `undefined` is a model's refusal without a category. One that is not known here counts as billed. */
+/** Refusal categories that are not billed. `undefined` means no category. Unknown categories count as billed. */
 const FREE: ReadonlySet<string | undefined> = new Set(['cyber', 'cryptanalysis', 'general_harms', undefined]);
 
 /** Types of iterations that are billed, and never included in the top-level counts. */
 const BILLED_BESIDE: ReadonlySet<string | undefined> = new Set(['compaction', 'advisor_message']);
 
-/** The usage reported for one message, by a plain answer or by consecutive stream events. */
+/** The usage reported for one message, by a non-streaming response or by consecutive stream events. */
 export class MessageUsage implements UsageCollector, Attempts {
   iterations: readonly Iteration[] = [];
   readonly freeHandovers: boolean[] = [];
@@ -98,7 +98,7 @@ export class MessageUsage implements UsageCollector, Attempts {
     return () => {
       this.known = merge(this.known ?? {}, reported);
       this.iterations = iterations ?? this.iterations;
-      // A cost at the start lacks the output. It would be all that a cut stream is charged.
+      // Ignore the initial cost: it excludes the output, so a truncated stream would be undercharged.
       if (!isStart) this.cost = cost ?? this.cost;
     };
   }
@@ -175,7 +175,7 @@ function toUsage(reported: ReportedFields): Usage {
   };
 }
 
-// Which of the prompts of one message Anthropic bills. With `fallbacks`, several models may attempt a message. A
+// Determines which attempts at a message Anthropic bills. With `fallbacks`, several models may attempt a message. A
 // model's refusal reports its tokens whether or not it is billed. It is free only before any output, and only in some
 // categories (`build-with-claude/refusals-and-fallback/pricing` and `server-side-fallback/pricing` in Claude's docs).
 
@@ -194,7 +194,7 @@ function readIsFreeRefusal(scan: JsonScan): boolean {
  */
 function billedUsage(message: Usage, { iterations, freeHandovers, isFreeStop }: Attempts): Usage {
   if (iterations.length === 0 && !isFreeStop) return message;
-  // After a handover, the top-level counts of a stream mix those of the first and the last model.
+  // After a fallback, the top-level counts of a stream mix those of the first and the last model.
   const fallback = iterations.findLast(({ type }) => type === 'fallback_message')?.usage;
   const last = fallback ?? message;
   const beside = iterations.flatMap(({ type, usage }) => (BILLED_BESIDE.has(type) ? [usage] : []));

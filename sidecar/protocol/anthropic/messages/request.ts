@@ -54,7 +54,7 @@ const THREAD_FIELDS = new JsonKeyTable(['previous_message_id']);
 const CONTEXT_FIELDS = new JsonKeyTable(['edits']);
 
 /**
- * Parses a messages request. The user and the session come from `metadata.user_id`. The body needs no edit, because
+ * Parses a Messages request. The user and the session come from `metadata.user_id`. The body needs no edit, because
  * this API always reports usage.
  */
 export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
@@ -69,7 +69,7 @@ class MessagesRequest implements RequestReader<Field> {
   private stream = false;
   private readonly cap: OutputFields;
   private isUnbounded = false;
-  /** Models that have no fallback reject a list of them. */
+  /** Whether the request lists fallbacks, which models without fallback support reject. */
   private listsFallbacks = false;
   private previousAnswer: string | undefined = undefined;
   private speed: string | undefined = undefined;
@@ -171,7 +171,7 @@ class MessagesRequest implements RequestReader<Field> {
     this.listsFallbacks = isList;
   }
 
-  /** Compaction makes the model read the conversation once more, and write a summary in addition to the answer. */
+  /** Compaction makes the model read the conversation once more, and write a summary in addition to the response. */
   private *readEdits(): Steps {
     const { scan } = this;
     if (scan.peek() !== OPEN_ARRAY) {

@@ -1,4 +1,4 @@
-// The types of tools and of content blocks in the messages API.
+// The types of tools and of content blocks in the Messages API.
 
 import { textOf } from '../../json/json.ts';
 import { type Classifier, toClassifier } from '../../tool-calls/tool-types.ts';
@@ -14,7 +14,7 @@ export function withoutVersion(type: unknown): string {
   return textOf(type).replace(/_\d{8}$/, '');
 }
 
-/** All versions of a tool have the same runner. */
+/** Classifies who runs a tool, which is the same for all its versions. */
 export const runnerOfTool: Classifier = (type) => runnerOfFamily(withoutVersion(type));
 
 export const runnerOfBlock: Classifier = toClassifier({

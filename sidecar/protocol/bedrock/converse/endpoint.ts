@@ -21,13 +21,13 @@ import { turns } from './turns.ts';
 
 const TOOLS = inFrames(tools, 'typed');
 
-/** The endpoint of one model, as a stream or not. */
+/** Returns the streaming or non-streaming endpoint for a model. */
 export function converse(model: string, stream: boolean): Endpoint {
   const called = { model, stream, form: 'converse' } as const;
   return { ...jsonParsers((scan) => parseInSteps(scan, called)), createUsageReader, tools: TOOLS, turns };
 }
 
-/** A plain answer, the `metadata` event, and a delta that is too long to buffer. */
+/** The shape of a non-streaming response, the `metadata` event, and a delta that is too long to buffer. */
 const ANSWER = shapeOf({
   output: 'text',
   delta: shapeOf({ text: 'text', toolUse: 'text', reasoningContent: shapeOf({ text: 'text' }) }),
@@ -37,7 +37,7 @@ const ANSWER = shapeOf({
   trace: shapeOf({ promptRouter: shapeOf({ invokedModelId: 'model' }) }),
 });
 
-/** A reader for one answer, plain or streamed. */
+/** Creates a usage reader for one response, streamed or not. */
 function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   return readerFor(
     head,

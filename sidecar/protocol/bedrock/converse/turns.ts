@@ -1,4 +1,4 @@
-// The `TurnDialect` of converse: how to read its history.
+// The `TurnDialect` for the Converse API: how to read its history.
 
 import { isMap, type JsonObject, listOf, mapsOf, textOf } from '../../json/json.ts';
 import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';

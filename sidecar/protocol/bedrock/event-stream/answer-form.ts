@@ -1,9 +1,12 @@
-// Tells an event stream from a plain answer.
+// Distinguishes an event stream from a non-streaming response.
 
 import type { AnswerHead, Asked } from '../../protocol.ts';
 import { EVENT_STREAM_TYPE } from './frame.ts';
 
-/** SDKs expect what they asked for, so a gateway may leave the content type out. Errors are always plain. */
+/**
+ * Whether a response is an event stream. SDKs assume the format that they requested, so a gateway may omit the content
+ * type. Errors are never streamed.
+ */
 export function isInFrames({ stream }: Asked, { status, contentType }: AnswerHead): boolean {
   return contentType.startsWith(EVENT_STREAM_TYPE) || (stream && status < 300);
 }

@@ -14,9 +14,9 @@ export function decodeChunk(bytes: Buffer, start: number, end: number): Buffer {
   return Buffer.from(bytes.toString('latin1', from, quote < 0 ? end : Math.min(quote, end)), 'base64');
 }
 
-/** Like `decodeChunk`, for a payload in pieces. The first piece has the key. */
+/** Like `decodeChunk`, for a payload that arrives in fragments. The first fragment must contain the key. */
 export function createChunkDecoder(take: (decoded: Buffer) => void): (piece: Buffer) => void {
-  /** The characters that do not yet make three bytes; undefined before the first piece. */
+  /** Leftover characters of an incomplete base64 group; undefined before the first fragment. */
   let carried: string | undefined;
   let isOver = false;
   return (piece) => {
@@ -33,7 +33,7 @@ export function createChunkDecoder(take: (decoded: Buffer) => void): (piece: Buf
   };
 }
 
-/** The payload for an event of the model. */
+/** Encodes a model event as a frame payload. */
 export function encodeChunk(json: string): string {
   return `{"bytes":"${Buffer.from(json).toString('base64')}"}`;
 }

@@ -1,16 +1,16 @@
-// Follows the lengths of frames through a stream that arrives in pieces. It buffers nothing but a prelude.
+// Tracks frame boundaries across the chunks of a stream. It buffers only the prelude.
 
 import { frameBytesAt, PRELUDE_BYTES } from './frame.ts';
 
 export class FrameCursor {
-  /** The stream has bytes that are no frame. No frame ends after them. */
+  /** Whether the stream contained an invalid frame. No further boundaries are reported after that. */
   isLost = false;
   readonly #prelude = Buffer.alloc(PRELUDE_BYTES);
   #seenBytes = 0;
   /** The length of the current frame; 0 until its prelude is complete. */
   #frameBytes = 0;
 
-  /** Every frame so far is complete. */
+  /** Whether every frame so far is complete. */
   get isBetweenFrames(): boolean {
     return this.#seenBytes === 0;
   }

@@ -1,25 +1,25 @@
-// Reads an Amazon event stream while it arrives: its usage, the size of its text, and how it ends.
+// Reads an Amazon event stream as it arrives: its usage, the size of its text, and how it ends.
 
 import type { Usage } from '../../../../core/call/usage.ts';
 import type { AnswerEnd, UsageReader } from '../../protocol.ts';
 import { CHECKSUM_BYTES, eventTypeOf, FAILURE, PRELUDE_BYTES, payloadAt } from './frame.ts';
 import { FrameCursor } from './frame-cursor.ts';
 
-/** A longer frame that arrives in pieces is not buffered. */
+/** Maximum size of a fragmented frame that is buffered. */
 const MAX_KEPT_BYTES = 65_536;
 const EMPTY = Buffer.alloc(0);
 
 /** Reads the payloads of one API's events. Never throws. */
 export interface PayloadReader extends Pick<UsageReader, 'usage' | 'outputBytes'> {
-  /** The event with the final usage has been read. */
+  /** Whether the event with the final usage has been read. */
   readonly isWhole: boolean;
   /** Reads the payload `bytes[start, end)`. */
   read(type: string, bytes: Buffer, start: number, end: number): void;
-  /** Starts a payload that is too long to buffer. Returns the function that takes its pieces, and the checksum. */
+  /** Starts a payload that is too long to buffer. Returns the function that receives its fragments and the checksum. */
   readLong(type: string): (piece: Buffer) => void;
 }
 
-/** Every byte passes unchanged. */
+/** Reads usage from frames, and passes all bytes through unchanged. */
 export class FrameReader implements UsageReader {
   isBlank = true;
   readonly #payloads: PayloadReader;
@@ -29,7 +29,7 @@ export class FrameReader implements UsageReader {
   #kept = EMPTY;
   #keptBytes = 0;
   #long: ((piece: Buffer) => void) | undefined;
-  /** The headers of the last frame, and its type. Nearly every frame has the same as the one before. */
+  /** The headers of the last frame, and its type. Nearly every frame repeats the previous frame's headers. */
   #headers = EMPTY;
   #type = '';
 
@@ -64,7 +64,7 @@ export class FrameReader implements UsageReader {
   }
 
   end(): Buffer {
-    // Usage before the last event is only the initial one.
+    // Usage reported before the final event is only the initial count.
     this.#hasFailed ||= this.usage() !== undefined;
     return EMPTY;
   }

@@ -13,26 +13,26 @@ export const CHECKSUM_BYTES = 4;
 /** A payload has at most 24 MiB, and the headers at most 128 KiB. */
 const MAX_FRAME_BYTES = PRELUDE_BYTES + 128 * 1_024 + 24 * 1_024 * 1_024 + CHECKSUM_BYTES;
 
-/** In place of an event type: the frame is an exception or an error, which ends the stream. */
+/** A pseudo event type for an exception or error frame, which ends the stream. */
 export const FAILURE = '!';
 
 const STRING = 7;
-/** The size of a header's value, by its type. -1: the value starts with its length, in two bytes. */
+/** The size of a header's value, by its type. -1 means that the value starts with its length, in two bytes. */
 const VALUE_BYTES = [0, 0, 1, 2, 4, 8, -1, -1, 8, 16];
 
-/** The length of the frame whose whole prelude is at `at`; 0 if no frame can start so. */
+/** The length of the frame whose complete prelude is at `at`; 0 if the prelude is invalid. */
 export function frameBytesAt(bytes: Buffer, at: number): number {
   const frameBytes = bytes.readUInt32BE(at);
   const isValid = frameBytes <= MAX_FRAME_BYTES && payloadAt(bytes, at) - at + CHECKSUM_BYTES <= frameBytes;
   return isValid ? frameBytes : 0;
 }
 
-/** The offset of the payload of the frame whose whole prelude is at `at`. */
+/** The offset of the payload of the frame whose complete prelude is at `at`. */
 export function payloadAt(bytes: Buffer, at: number): number {
   return at + PRELUDE_BYTES + bytes.readUInt32BE(at + 4);
 }
 
-/** The event type in the headers of a frame, or `FAILURE`; '' if they name none. Never throws. */
+/** The event type in the headers of a frame, or `FAILURE`; '' if there is none. Never throws. */
 export function eventTypeOf(headers: Buffer): string {
   let [type, isEvent] = ['', true];
   for (let at = 0; at < headers.length; ) {
@@ -46,7 +46,7 @@ export function eventTypeOf(headers: Buffer): string {
   return isEvent ? type : FAILURE;
 }
 
-/** The end of the value whose type is at `typeAt`; that of all headers if it is unknown. */
+/** Returns the end offset of the value whose type is at `typeAt`, or the end of the headers if the type is unknown. */
 function valueEnd(headers: Buffer, typeAt: number): number {
   const size = VALUE_BYTES[headers[typeAt] ?? VALUE_BYTES.length];
   if (size === undefined || (size < 0 && typeAt + 3 > headers.length)) return headers.length;

@@ -14,7 +14,7 @@ import { FrameCursor } from './frame-cursor.ts';
  */
 type Packing = 'typed' | 'chunks';
 
-/** The same dialect, for streams that come in frames. */
+/** Adapts a dialect to Amazon event stream framing. */
 export function inFrames(dialect: ToolDialect, packing: Packing): FramedDialect {
   return { ...dialect, createBinaryFraming: () => new Frames(packing) };
 }
@@ -28,7 +28,7 @@ class Frames implements EventFraming {
     this.#packing = packing;
   }
 
-  /** Clients skip an event of a type that they do not know. */
+  /** Clients ignore events of unknown types. */
   get keepAlive(): string {
     this.#keepAlive ??= toFrame('event', 'keepAlive', '{}').toString('latin1');
     return this.#keepAlive;

@@ -38,7 +38,7 @@ export class JsonPayloads {
     if (found !== undefined) this.#take(found.words, found.textBytes);
   }
 
-  /** Like `parse`, for an event in pieces. Returns the function that takes them. */
+  /** Like `parse`, for a fragmented event. Returns the function that receives the fragments. */
   parseLong(shape: AnswerShape): (piece: Buffer) => void {
     const reader = new AnswerReader(shape, this.#report);
     return (piece) => {

@@ -1,4 +1,4 @@
-// The `Endpoint` for invoke and invoke-with-response-stream, whose bodies are those of the model's maker.
+// The `Endpoint` for invoke and invoke-with-response-stream, whose bodies use the model vendor's native format.
 
 import type { Steps } from '../../../../lib/runtime/slices.ts';
 import { messages } from '../../anthropic/messages/endpoint.ts';
@@ -17,16 +17,19 @@ import { type CalledModel, parseInSteps } from '../request.ts';
 import { createUsageReader } from './usage.ts';
 
 const OF_ANTHROPIC = { ...messages, tools: inFrames(messagesTools, 'chunks') };
-/** Amazon's Nova models have the messages and events of converse. */
+/** Amazon's Nova models use the Converse message and event format. */
 const OF_AMAZON = { turns, tools: inFrames(converseTools, 'chunks') };
-/** The other makers whose models call tools follow OpenAI's chat completions. */
+/** The other vendors whose models call tools follow OpenAI's chat completions. */
 const OF_OTHERS = { ...chat, tools: inFrames(chatTools, 'chunks') };
 
-/** The endpoint of one model, as a stream or not. A model that an ARN hides is expected to be Anthropic's. */
+/**
+ * Returns the streaming or non-streaming endpoint for a model. A model behind an opaque ARN is assumed to be
+ * Anthropic's.
+ */
 export function invoke(model: string, stream: boolean): Endpoint {
   const maker = makerOf(model);
   const form = model.includes('embed') ? 'embedding' : 'native';
-  // Cohere's models call tools in a form of their own.
+  // Cohere's models use their own tool call format.
   const called: CalledModel = { model, stream, form, hidesCalls: maker === undefined || maker === 'cohere' };
   const parse = (scan: JsonScan): Steps<ParsedRequest> =>
     maker === 'anthropic' || (maker === undefined && scan.bytes.includes('"anthropic_version"'))
@@ -40,7 +43,7 @@ export function invoke(model: string, stream: boolean): Endpoint {
   };
 }
 
-/** The path says which model is called and whether it streams, whatever the body says. */
+/** The path determines the model and whether it streams, regardless of the body. */
 function* parseOfAnthropic(scan: JsonScan, { model, stream }: CalledModel): Steps<ParsedRequest> {
   const parsed = yield* parseMessages(scan);
   if (parsed.kind === 'invalid') return parsed;

@@ -1,6 +1,6 @@
-// Reads the usage from the answers of invoke and invoke-with-response-stream. Bedrock counts tokens for every family of
-// models: in headers of a plain answer, and in the last chunk of a stream. Anthropic's own `usage` says more (the
-// lifetime of cache writes, compaction), so it is preferred.
+// Reads the usage from the responses of invoke and invoke-with-response-stream. Bedrock counts tokens for every family
+// of models: in the headers of a non-streaming response, and in the last chunk of a stream. Anthropic's own `usage` has
+// more detail (the lifetime of cache writes, compaction), so it is preferred.
 
 import type { Usage } from '../../../../core/call/usage.ts';
 import { type Fields, fieldValue, NO_FIELDS } from '../../../transport/http1/fields.ts';
@@ -21,7 +21,7 @@ import { BedrockUsage, toUsage } from '../token-usage.ts';
 const METRICS = 'amazon-bedrock-invocationMetrics';
 const REPORTS = [new KeySearch('usage'), new KeySearch(METRICS)];
 
-/** Where the families that have no `delta` put their text: Meta, Titan, Cohere, Mistral. */
+/** The text fields of model families without `delta`: Meta, Titan, Cohere and Mistral. */
 const TEXTS = { generation: 'text', outputText: 'text', text: 'text', outputs: 'text' } as const;
 
 const MESSAGE = { usage: 'usage', model: 'model' } as const;
@@ -48,7 +48,7 @@ const ANSWER = shapeOf({
 const EVENT = shapeOf(OF_EVENT);
 const LONG_EVENT = shapeOf({ ...OF_EVENT, delta: 'text', contentBlockDelta: 'text', choices: 'text' });
 
-/** A reader for one answer, plain or streamed. */
+/** Creates a usage reader for one response, streamed or not. */
 export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   const report = new InvokeUsage(head.fields ?? NO_FIELDS);
   return readerFor(

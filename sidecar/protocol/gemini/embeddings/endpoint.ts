@@ -16,19 +16,19 @@ const ANSWER = shapeOf({
   error: 'error',
 });
 
-/** The endpoint that embeds one text. */
+/** The endpoint that embeds a single input. */
 export function embedContent(model: string): Endpoint {
   return { ...jsonParsers((scan) => parseInSteps(scan, model)), createUsageReader };
 }
 
-/** The endpoint that embeds a batch of texts. */
+/** The endpoint that embeds a batch of inputs. */
 export function embedContents(model: string): Endpoint {
   return { ...jsonParsers((scan) => parseBatchInSteps(scan, model)), createUsageReader };
 }
 
-// Reads the usage from the answers of embedContent and batchEmbedContents. Older models report none.
+// Reads the usage from the responses of embedContent and batchEmbedContents. Older models report none.
 
-/** A reader for one answer, which is never a stream. */
+/** Creates a usage reader for one response, which is never streamed. */
 function createUsageReader(_asked: Asked, head: AnswerHead): UsageReader {
   return readerFor(head, new AnswerReader(ANSWER, new TokenUsage('')), false);
 }

@@ -12,14 +12,14 @@ import { parseBody, type RequestReader } from '../../read-request/request-reader
 const OPEN_ARRAY = 0x5b;
 
 const CONTENT = new JsonKeyTable(['content']);
-/** Each item of `requests` is a body of embedContent. */
+/** Each item of `requests` is an embedContent request body. */
 const REQUESTS = new JsonKeyTable(['requests']);
 /** On Vertex AI, each item of `instances` has a `content` too. */
 const INSTANCES = new JsonKeyTable(['instances']);
 
 type Field = 'content' | 'requests' | 'instances';
 
-/** Parses a request to embed one text. It has no output, so its cap is 0. */
+/** Parses a request to embed a single input. It has no output, so its cap is 0. */
 export function parseInSteps(scan: JsonScan, model: string): Steps<ParsedRequest> {
   return parseBody(scan, CONTENT, new EmbeddingRequest(scan, model));
 }

@@ -14,7 +14,7 @@ import { parseInSteps } from './request.ts';
 import { tools } from './tools/dialect.ts';
 import { fieldOf } from './tools/spelling.ts';
 
-/** The `TurnDialect` of generateContent: how to read its history. */
+/** The `TurnDialect` that reads the conversation history for generateContent. */
 export const turns: TurnDialect = {
   piecesOf: ({ role, parts }) =>
     role === 'model'
@@ -32,14 +32,14 @@ const PARTS = shapeOf(
   'text',
 );
 
-/** It is read member by member, because with its sources it can be too long to buffer. */
+/** Grounding metadata is read field by field, because its sources can make it too long to buffer. */
 const GROUNDING = shapeOf({
   webSearchQueries: 'detail',
   imageSearchQueries: 'detail',
   groundingChunks: shapeOf({ web: 'detail', maps: 'detail', retrievedContext: 'detail' }),
 });
 
-/** The shape of an answer, and of each chunk of a stream. A chunk is an event or, without `alt=sse`, a list item. */
+/** The shape of a response, and of each chunk of a stream. A chunk is an event or, without `alt=sse`, a list item. */
 const ANSWER = shapeOf({
   candidates: shapeOf({
     content: shapeOf({ parts: PARTS }),
@@ -60,7 +60,7 @@ const STREAM: StreamShape = {
   repeatsText: false,
 };
 
-/** The endpoint of one model, as a stream or not. */
+/** Returns the streaming or non-streaming endpoint for a model. */
 export function generate(model: string, stream: boolean): Endpoint {
   return {
     ...jsonParsers((scan) => parseInSteps(scan, model, stream)),
@@ -80,14 +80,14 @@ function toCalls(part: JsonObject): ConversationPiece[] {
 function ofCaller(part: JsonObject): ConversationPiece {
   const result = fieldOf(part, 'functionResponse');
   if (!isMap(result)) return { kind: 'message', content: part.text ?? part, isOfUser: true };
-  // Clients wrap a tool's text in an object of one member, whose name they choose.
+  // Clients wrap a tool's text in a single-field object with an arbitrary key.
   const [text, ...more] = Object.values(mapOf(result.response));
   const isText = typeof text === 'string' && more.length === 0;
   const content = [isText ? text : JSON.stringify(result.response), result.parts ?? []];
   return { kind: 'result', id: '', content, isFailure: Boolean(mapOf(result.response).error) };
 }
 
-/** A reader for one answer of this model, plain or streamed. */
+/** Creates a usage reader for one response from this model, streamed or not. */
 export function createUsageReader(model: string, asked: Asked, head: AnswerHead): UsageReader {
   const report = new TokenUsage(model);
   return createEitherReader(asked, head, (isStream) =>

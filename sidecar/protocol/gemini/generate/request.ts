@@ -44,9 +44,9 @@ const CONFIG_FIELDS = new JsonKeyTable([
 ]);
 
 const MODEL_NAME = ['modelName', 'model_name'];
-/** In a `routingConfig` of Vertex AI. */
+/** The path to the model in a Vertex AI `routingConfig`. */
 const ROUTED_MODEL = modelPath(['manualMode', 'manual_mode'], MODEL_NAME);
-/** In its `retrieval` tool. */
+/** The path to the ranking model in Vertex AI's `retrieval` tool. */
 const RANKING_MODEL = modelPath(
   ['vertexRagStore', 'vertex_rag_store'],
   ['ragRetrievalConfig', 'rag_retrieval_config'],

@@ -1,4 +1,5 @@
-// The `Endpoint`s for POST /interactions and /decisions, which has a part of its format. Tool calls in their answers are not read.
+// The `Endpoint`s for POST /interactions and /decisions, which uses a subset of the same format. Tool calls in their
+// responses are not read.
 
 import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import type { Steps } from '../../../../lib/runtime/slices.ts';

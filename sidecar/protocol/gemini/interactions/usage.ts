@@ -1,4 +1,4 @@
-// Reads the usage from the answers of POST /interactions.
+// Reads the usage from the responses of POST /interactions.
 
 import { wholeInputTokens } from '../../../../core/call/counted-tokens.ts';
 import type { Usage } from '../../../../core/call/usage.ts';
@@ -65,7 +65,7 @@ const BILLED_STEP = /^(?!google_search_|google_maps_|function_)\w+_result$/;
 /** One usage object. `grounding` has the number of queries for each tool. */
 type Report = { readonly own: Usage; readonly tools: Usage; readonly grounding: ReadonlyMap<string, number> };
 
-/** A reader for one answer, plain or streamed. */
+/** Creates a usage reader for one response, streamed or not. */
 export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   const report = new InteractionUsage();
   return createEitherReader(asked, head, (isStream) =>
@@ -73,7 +73,7 @@ export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   );
 }
 
-/** The last report counts. */
+/** Collects interaction usage. The last report wins. */
 class InteractionUsage implements UsageCollector {
   #report: Report | undefined;
   #hasBilledStep = false;

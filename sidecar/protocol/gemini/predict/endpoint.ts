@@ -1,5 +1,5 @@
-// The `Endpoint`s for Imagen (predict) and Veo (predictLongRunning). The request fixes the price, so a call is charged
-// when the provider accepts it.
+// The `Endpoint`s for Imagen (predict) and Veo (predictLongRunning). The request determines the price, so a call is
+// charged when the provider accepts it.
 
 import type { Sold } from '../../../../core/call/usage.ts';
 import { exactly } from '../../../../core/prices/quote.ts';
@@ -10,7 +10,7 @@ import type { Endpoint } from '../../protocol.ts';
 const NAMES = ['instances', 'sampleCount', 'sampleImageSize', 'durationSeconds', 'resolution'] as const;
 type Fields = MediaFields<(typeof NAMES)[number]>;
 
-/** Without a count, Imagen draws four images. */
+/** The Imagen endpoint. The default is four images. */
 export function imagen(model: string): Endpoint {
   return predict(model, (fields) => ({
     unit: 'image',
@@ -19,7 +19,7 @@ export function imagen(model: string): Endpoint {
   }));
 }
 
-/** Without a duration, Veo films eight seconds. */
+/** The Veo endpoint. The default duration is eight seconds. */
 export function veo(model: string): Endpoint {
   return predict(model, (fields) => ({
     unit: 'videoSecond',

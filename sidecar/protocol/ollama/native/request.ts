@@ -34,7 +34,7 @@ type Field = (typeof FIELDS.names)[number];
 const CAP = 'num_predict';
 const OPTIONS = new JsonKeyTable([CAP]);
 
-/** Answers are streamed unless the request says otherwise. The output cap is `options.num_predict`. */
+/** Responses are streamed unless the request says otherwise. The output cap is `options.num_predict`. */
 export function parseInSteps(scan: JsonScan, hasOutput: boolean): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new NativeRequest(scan, hasOutput));
 }
@@ -46,7 +46,7 @@ class NativeRequest implements RequestReader<Field> {
   private readonly cap: OutputFields;
   private model = '';
   private stream = true;
-  /** Where `options` is, if it is not an object. */
+  /** The position of `options`, if it is not an object. */
   private otherOptions: Omit<Splice, 'inserted'> | undefined = undefined;
 
   constructor(scan: JsonScan, hasOutput: boolean) {

@@ -1,5 +1,5 @@
-// Reads an answer of Ollama's own API while it arrives: one JSON object, or one on each line. The counts are members of
-// the last object.
+// Reads a response from Ollama's native API as it arrives: one JSON object, or one on each line. The counts are members
+// of the last object.
 
 import type { Usage } from '../../../../core/call/usage.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
@@ -72,13 +72,13 @@ export class LinesReader implements UsageReader {
     return EMPTY;
   }
 
-  /** Takes a byte outside of strings. `next` is the offset after it. */
+  /** Consumes a byte outside of strings. `next` is the offset after it. */
   private take(byte: number, next: number): void {
     if (byte === QUOTE) {
       this.isInString = true;
       if (this.expectsKey) this.key.begin(next);
       else if (this.member === 'error') this.ending = 'failed';
-      // A count that is text must not pass as 0.
+      // A count given as a string must not be read as 0.
       else this.takeLiteral(byte);
     } else if (byte === COMMA) this.expectsKey = this.isInKnownObject;
     else if ((byte | BRACE_BIT) === OPEN_OBJECT) {
@@ -136,7 +136,7 @@ export class LinesReader implements UsageReader {
     this.depth = Math.max(0, this.depth - 1);
     if (this.depth > 0) return;
     const { input, output } = this;
-    // Ollama omits a count of 0. An answer that only loads a model has none, and used no tokens.
+    // Ollama omits a count of 0. A response that only loads a model has none, and used no tokens.
     const isReport = this.hasCounts || (this.isLast && this.outputBytes === 0 && this.member !== 'embedding');
     if (isReport && Number.isSafeInteger(input) && Number.isSafeInteger(output))
       this.reported = { inputTokens: input, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: output };

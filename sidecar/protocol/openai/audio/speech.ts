@@ -9,7 +9,7 @@ import { createAudioReader } from './usage.ts';
 const NAMES = ['model', 'input', 'instructions', 'speed', 'stream_format'] as const;
 type Name = (typeof NAMES)[number];
 
-/** Audio tokens for a byte of text. A minute of speech is about 1,250 tokens, and 900 bytes of English. */
+/** Audio tokens per byte of text. A minute of speech is about 1,250 tokens, and 900 bytes of English. */
 const SPOKEN_PER_BYTE = { expected: 1.4, most: 4 };
 const SLOWEST = 0.25;
 

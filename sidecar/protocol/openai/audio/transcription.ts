@@ -11,7 +11,7 @@ import { createAudioReader } from './usage.ts';
 const NAMES = ['model', 'file', 'prompt', 'response_format', 'stream'] as const;
 type Name = (typeof NAMES)[number];
 
-/** For a recording that cannot be measured: the usual bit rate, and the lowest of Opus. */
+/** Byte rates assumed for audio of unknown duration: a typical rate, and the Opus minimum. */
 const BYTES_PER_S = { usual: 16_000, least: 750 };
 /** A minute is about 1,000 tokens of audio, and 200 of English text. */
 const TOKENS_PER_S = { expected: { audio: 17, text: 4 }, most: { audio: 25, text: 15 } };
@@ -48,7 +48,7 @@ function audioEndpoint(reportsUsage: (format: string) => boolean): Endpoint {
   });
 }
 
-/** Started seconds are billed in full. */
+/** Partial seconds are rounded up. */
 function quoteOf(file: Buffer, promptBytes: number, isReported: boolean): Quote {
   const ms = audioMsOf(file);
   const secondsAt = (bytesPerS: number): number =>

@@ -1,4 +1,4 @@
-// Reads the usage from the answers of the audio API: tokens, or the seconds of a recording.
+// Reads the usage from the responses of the audio API: tokens, or the seconds of a recording.
 
 import type { Sold, Usage } from '../../../../core/call/usage.ts';
 import { NO_TOKENS } from '../../../../core/prices/quote.ts';
@@ -23,12 +23,12 @@ const STREAM: StreamShape = {
   repeatsText: false,
 };
 
-/** Mistral has the second name, beside its tokens. */
+/** Mistral reports `prompt_audio_seconds` alongside its tokens. */
 const SECONDS = new JsonKeyTable(['seconds', 'prompt_audio_seconds']);
-/** No file that an API takes is nearly as long. */
+/** Far longer than any recording that an API accepts. */
 const MAX_SECONDS = 10_000_000;
 
-/** Audio, plain text and subtitles report nothing. `spoken` is the side of the call that is audio. */
+/** Audio, plain text and subtitles report no usage. `spoken` is the side of the call that is audio. */
 export function createAudioReader(head: AnswerHead, spoken: 'inputTokens' | 'outputTokens'): UsageReader {
   const report = new LastUsage((scan) => readUsage(scan, spoken));
   const type = head.contentType.toLowerCase();

@@ -23,7 +23,7 @@ export const chat: Endpoint = { ...jsonParsers(parseInSteps), createUsageReader,
 const REPORT = { usage: 'usage', error: 'error' } as const;
 const OUTERMOST = { ...REPORT, model: 'model', service_tier: 'tier', timings: 'timings' } as const;
 
-/** A plain answer. */
+/** A non-streaming response. */
 export const CHAT_ANSWER: AnswerShape = {
   ...shapeOf({ ...OUTERMOST, choices: shapeOf(REPORT, 'text'), x_groq: shapeOf(REPORT) }),
   usual: shapeOf({ ...OUTERMOST, choices: 'text' }),
@@ -34,7 +34,7 @@ const CHUNK = { ...OUTERMOST, choices: shapeOf(REPORT), x_groq: shapeOf(REPORT) 
 /** The text fields of a delta. Images and audio are in other fields. */
 const DELTA = shapeOf({ content: 'text', reasoning: 'text', reasoning_content: 'text', tool_calls: 'text' });
 
-/** A delta with one text, and its choice. Tokens in `logprobs` may spell out a tool call, so they do not match. */
+/** A delta with one text field, and its choice. Tokens in `logprobs` may reveal a tool call, so they do not match. */
 const TEXT_DELTA = objectWith(
   `"(?:content|reasoning|reasoning_content)":${TEXT}`,
   '(?:"role":"assistant"|"(?:content|reasoning|reasoning_content|refusal|tool_calls)":null)',
@@ -44,7 +44,7 @@ const TEXT_CHOICE = objectWith(
   `(?:${label('index')}|"(?:logprobs|finish_reason)":null)`,
 );
 
-/** The chunks with a piece of text or of reasoning. */
+/** The chunks that carry a text or reasoning delta. */
 export const texts = new TextEvents(
   objectWith(
     String.raw`"choices":\[${TEXT_CHOICE}\]`,
@@ -63,8 +63,8 @@ const CHAT_STREAM: StreamShape = {
 };
 
 /**
- * A reader for one answer, plain or streamed. If the sidecar asked for the usage event, the reader removes it from the
- * stream. That is impossible in a compressed answer (see `EncodedReader`).
+ * Creates a usage reader for one response, streamed or not. If the sidecar asked for the usage event, the reader
+ * removes it from the stream. That is impossible in a compressed response (see `EncodedReader`).
  */
 function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   const { answers = 1 } = asked;
@@ -76,9 +76,10 @@ function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
 }
 
 /**
- * Collects the usage of an answer with several choices. Most servers report it for all choices together, once or
- * cumulatively. llama-server reports each choice by itself in a stream, and only the first one in a plain answer. Like
- * its own metrics, it counts the prompt for each choice. Its `timings` tell it apart, whatever the upstream is named.
+ * Collects the usage of a response with several choices. Most servers report it for all choices together, once or
+ * cumulatively. llama-server reports each choice separately in a stream, and only the first one in a non-streaming
+ * response. Like its own metrics, it counts the prompt for each choice. Its `timings` field identifies it, regardless
+ * of the upstream's name.
  */
 class ChoiceUsage implements UsageCollector {
   readonly #choices: number;
@@ -92,7 +93,7 @@ class ChoiceUsage implements UsageCollector {
     this.#choices = choices;
   }
 
-  /** A choice without a report is taken to have the average input of the others. */
+  /** A choice without a report is assumed to have the average input of the others. */
   get usage(): Usage | undefined {
     // More reports than choices can only be cumulative.
     if (this.#last === undefined || !this.#hasTimings || this.#reports > this.#choices) return this.#last;

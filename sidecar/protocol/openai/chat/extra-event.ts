@@ -10,7 +10,7 @@ import type { EventFilter } from '../../read-answer/stream-reader.ts';
 
 const LOWER_N = 0x6e;
 
-/** After the first two come the fields with a part of the answer, which a server sends whether asked for usage or not. */
+/** All but the first two fields carry response content, which a server sends whether or not usage was requested. */
 const FIELDS = new JsonKeyTable([
   'choices',
   'usage',
@@ -34,7 +34,7 @@ const OPEN_OBJECT = 0x7b;
 const CHOICES = new KeySearch('choices');
 const EMPTY = Buffer.alloc(0);
 
-/** The most bytes of an incomplete event that are buffered. */
+/** Maximum buffered size of an incomplete event. */
 const MAX_HELD_BYTES = MAX_EVENT_BYTES;
 
 /**
@@ -134,8 +134,8 @@ export class ExtraEventFilter implements EventFilter {
 // such as llama-server's `timings`. Clients that did not ask fail on such a chunk, because they read `choices[0]`.
 
 /**
- * True if `choices` is empty, `usage` is an object, and the chunk has no error, result of a filter or sources. False if
- * one of these fields occurs twice. The chunk's JSON is `bytes[start, end)`.
+ * True if `choices` is empty, `usage` is an object, and the chunk has no error, content filter results or sources.
+ * False if one of these fields occurs twice. The chunk's JSON is `bytes[start, end)`.
  */
 function isUsageChunk(bytes: Buffer, start: number, end: number): boolean {
   const scan = new JsonScan(bytes, start, end);

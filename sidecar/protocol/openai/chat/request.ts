@@ -62,9 +62,9 @@ const OPTION_KEYS = new JsonKeyTable(['include_usage']);
  * Parses a completions request, with messages or with prompts.
  *
  * The output cap is the largest of `max_tokens`, `max_completion_tokens` and llama-server's `n_predict`, because the
- * provider may obey any. It is multiplied by the largest of `n`, `best_of` and llama-server's `n_cmpl`, and by the number
- * of prompts. The user is `safety_identifier`, else `user`. The session is `prompt_cache_key`. For a stream that does not
- * ask for usage, `usageSplice` is the edit that adds the option.
+ * provider may honor any of them. It is multiplied by the largest of `n`, `best_of` and llama-server's `n_cmpl`, and by
+ * the number of prompts. The user is `safety_identifier`, else `user`. The session is `prompt_cache_key`. For a stream
+ * that does not ask for usage, `usageSplice` is the edit that adds the option.
  */
 export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new ChatRequest(scan));

@@ -1,4 +1,4 @@
-// The `TurnDialect` of chat completions: how to read their history.
+// The `TurnDialect` that reads the conversation history for chat completions.
 
 import { type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../json/json.ts';
 import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';

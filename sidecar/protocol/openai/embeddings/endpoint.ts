@@ -78,7 +78,7 @@ function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new EmbeddingsRequest(scan));
 }
 
-/** A reader for one answer, which is never a stream. */
+/** A reader for one response, which is never a stream. */
 function createUsageReader(_asked: Asked, head: AnswerHead): UsageReader {
   return readerFor(head, new AnswerReader(ANSWER, new LastUsage(readUsage)), false);
 }

@@ -28,7 +28,7 @@ type Name = (typeof NAMES)[number];
 /** An input image takes up to 1,536 tokens, and up to 6,240 more at high fidelity. */
 const PICTURE_TOKENS = { expected: 1_000, most: 8_000 };
 const PARTIAL_IMAGE_TOKENS = 100;
-/** Room for the text that some models write while they plan an image, and for the framing of the prompt. */
+/** Allowance for the text that some models write while they plan an image, and for the framing of the prompt. */
 const PLAN_TOKENS = 1_000;
 const FRAME_TOKENS = 100;
 const BYTES_PER_TOKEN = 4;
@@ -87,7 +87,10 @@ const FIRST_TOKENS: ReadonlyMap<string, number> = new Map([
 ]);
 const FIRST_HIGH_TOKENS = 6_240;
 
-/** Later models draw on a grid. A quality sets its cells along the longer side, and what they count for. */
+/**
+ * Later models generate on a grid. Each quality level sets the number of cells on the longer side, and a token
+ * multiplier.
+ */
 type Grid = readonly [cells: number, factor: number];
 const FINEST: Grid = [96, 1];
 const SECOND_MODEL = /^gpt-image-2(?:-\d|$)/;
@@ -95,7 +98,7 @@ const SECOND_GRIDS: ReadonlyMap<string, Grid> = new Map([
   ['low', [16, 1]],
   ['medium', [48, 1]],
 ]);
-/** The factors are those of 2.6; in 2.5 they are 1. */
+/** The factors are for version 2.6; in 2.5 they are 1. */
 const LATER_GRIDS: ReadonlyMap<string, Grid> = new Map([
   ['low', [16, 4.2]],
   ['medium', [24, 3.3]],
@@ -106,7 +109,7 @@ const KNOWN_MODELS = /^gpt-image-2(?:\.[56])?(?:-|$)/;
 
 type Size = readonly [width: number, height: number];
 const USUAL: Size = [1_024, 1_024];
-/** The most pixels that the API draws, in the shape that takes the most tokens. */
+/** The largest image that the API generates, in the aspect ratio that uses the most tokens. */
 const LARGEST: Size = [2_880, 2_880];
 
 function read(fields: MediaFields<Name>): MediaRequest | undefined {
@@ -191,7 +194,7 @@ function gridTokens([cells, factor]: Grid, [width, height]: Size): number {
   return Math.ceil(factor * Math.ceil((cells * across * (2_000_000 + width * height)) / 4_000_000));
 }
 
-/** A reader for one answer, plain or streamed. */
+/** Creates a usage reader for one response, streamed or not. */
 function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   const report = new ImageUsage();
   return createEitherReader(asked, head, (isStream) =>

@@ -1,4 +1,4 @@
-// Reads the usage of a model that draws, in the images API and in the tool of a response.
+// Reads image generation usage, from the Images API and from the Responses image tool.
 
 import type { Usage } from '../../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
@@ -7,7 +7,7 @@ import type { JsonScan } from '../../json/json-scan.ts';
 import { MAX_WORD_BYTES } from '../../read-answer/answer-shape.ts';
 import { readTokenUsage } from '../token-usage.ts';
 
-/** Like `readTokenUsage`. If the report has no details of its output, all output is image. */
+/** Like `readTokenUsage`. If the report has no details of its output, all output counts as image tokens. */
 export function readImageUsage(scan: JsonScan): Usage | undefined {
   const usage = readTokenUsage(scan);
   if (usage === undefined || usage.media?.image?.outputTokens) return usage;

@@ -21,7 +21,7 @@ import { readTokenUsage } from '../token-usage.ts';
 import { parseInSteps } from './request.ts';
 import { tools } from './tools/dialect.ts';
 
-/** The `TurnDialect` of the responses API: how to read its history. */
+/** The `TurnDialect` that reads the conversation history for the Responses API. */
 export const turns: TurnDialect = {
   piecesOf: (item) => ((item.type ?? item.role) === undefined ? [] : [toPiece(item)]),
   note: { kind: 'added', toItem: (content) => ({ role: 'user', content }) },
@@ -44,7 +44,7 @@ function toPiece(item: JsonObject): ConversationPiece {
   return { kind: 'message', content: content ?? item, isOfUser: role === 'user' };
 }
 
-/** A reader for one answer, plain or streamed. */
+/** Creates a usage reader for one response, streamed or not. */
 function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   const report = new ResponseUsage();
   return createEitherReader(asked, head, (isStream) =>
@@ -107,7 +107,7 @@ export class ResponseUsage implements UsageCollector {
   }
 }
 
-/** Far more than a response has. It bounds what a faulty stream makes the sidecar keep. */
+/** Far more than a response has. It bounds the memory used for a faulty stream. */
 const MAX_SVGS = 256;
 
 /** Adds the tokens of other models, which are priced separately. */
@@ -145,7 +145,7 @@ const countAction: SearchCount = (type, searches) => {
 };
 const ITEM = { type: countItem, action: shapeOf({ type: countAction }), svg_usage: 'detail' } as const;
 
-/** A plain answer. */
+/** A non-streaming response. */
 export const RESPONSE_ANSWER = shapeOf({
   ...STATE,
   output: shapeOf({ ...ITEM, action: { ...ITEM.action, isText: true } }, 'text'),
@@ -157,7 +157,7 @@ const EVENT = { type: 'type', response: RESPONSE } as const;
 const TEXT_TYPE = String.raw`"type":"response\.(?:output_text|reasoning_text|reasoning_summary_text)\.delta"`;
 const LABEL = label('sequence_number|item_id|(?:output|content|summary)_index|logprobs|obfuscation');
 
-/** The events with a piece of text or of reasoning. */
+/** The text and reasoning delta events. */
 export const texts = new TextEvents(objectWith(`${TEXT_TYPE},(?:${LABEL},)*"delta":${TEXT}`, LABEL));
 
 /**

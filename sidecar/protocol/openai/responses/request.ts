@@ -22,7 +22,7 @@ const FIELDS = new JsonKeyTable([
   'stream',
   'background',
   'max_output_tokens',
-  // llama-server takes these from a chat completion, and prefers them.
+  // llama-server also accepts these chat completion fields, and gives them precedence.
   'max_completion_tokens',
   'n_predict',
   'n',
@@ -39,17 +39,17 @@ const FIELDS = new JsonKeyTable([
 ]);
 type Field = (typeof FIELDS.names)[number];
 
-/** The API accepts no smaller cap. */
+/** The minimum output cap that the API accepts. */
 const LEAST_CAP = 16;
 
-/** A longer tool is not parsed to see who runs it, and counts as the provider's. */
+/** A larger tool definition is not parsed, and is assumed to be a provider tool. */
 const MAX_TOOL_BYTES = 64 * 1_024;
 
 const OPEN_OBJECT = 0x7b;
 const KEYS = new JsonKeyTable(['id']);
 
 /**
- * Parses a responses request. The user is `safety_identifier`, else `user`. The session is `prompt_cache_key`, else the
+ * Parses a Responses request. The user is `safety_identifier`, else `user`. The session is `prompt_cache_key`, else the
  * conversation. The body needs no edit, because this API always reports usage.
  *
  * `features.references` counts input that is not in the body: a conversation, an earlier response, a stored prompt, a
@@ -142,7 +142,7 @@ class ResponsesRequest implements RequestReader<Field> {
     const { models, hasHelper, imageModel } = this.input.otherModels;
     this.cap.closingBrace = closingBrace;
     const call = toModelCall({
-      // A stored prompt may name the model, which is then known only from the answer.
+      // A stored prompt may name the model, which is then known only from the response.
       model: this.model === '' && this.hasStoredPrompt ? UNREADABLE_MODEL : this.model,
       // Ollama reads 0 as no cap, and OpenAI rejects it.
       maxOutputTokens: tokens ? Math.min(tokens * answers, Number.MAX_SAFE_INTEGER) : undefined,

@@ -1,4 +1,4 @@
-// The types of tools and of output items in the responses API, whose realtime variant has some of them.
+// Tool and output item types in the Responses API. The Realtime API uses a subset.
 
 import { type JsonObject, mapOf, textOf } from '../../json/json.ts';
 import { type Classifier, toClassifier } from '../../tool-calls/tool-types.ts';
@@ -33,7 +33,10 @@ export function isAgentTool(tool: JsonObject): boolean {
   return runner === 'either' ? tool.execution === 'client' : runner === 'agent';
 }
 
-/** Whether this item asks the agent to run something. If it does not say who runs it, a `call_id` awaits a result. */
+/**
+ * Whether this item asks the agent to run something. If it does not say who runs it, a `call_id` implies that the agent
+ * must return a result.
+ */
 export function isCall(item: JsonObject): boolean {
   const runner = runnerOfItem(item.type);
   if (runner === 'agent' || item.type === 'shell_call') return !isHosted(item);

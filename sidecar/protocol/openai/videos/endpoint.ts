@@ -1,4 +1,5 @@
-// The `Endpoint` for POST /videos. The request fixes the price, so a video is charged when the provider accepts it.
+// The `Endpoint` for POST /videos. The request determines the price, so a video is charged when the provider accepts
+// it.
 
 import { exactly } from '../../../../core/prices/quote.ts';
 import { mediaEndpoint, NO_REPORT } from '../../media/media-endpoint.ts';

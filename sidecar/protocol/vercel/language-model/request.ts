@@ -27,7 +27,7 @@ const ADVISOR = toMarker(/advisor_\d/);
 /** How deep in `prompt` a file has its `data`: in a message's content, and in the content of a tool result. */
 const FILE_DEPTHS = [4, 7];
 
-/** The headers have the model, and say whether the response is streamed. */
+/** Parses a request. `model` and `stream` come from its headers. */
 export function parseRequest(scan: JsonScan, model: string, stream: boolean): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new LanguageModelRequest(scan, model, stream));
 }

@@ -26,7 +26,7 @@ const ANSWER = shapeOf({
 
 const COUNT = new JsonKeyTable(['token_count', 'tokensDetails']);
 
-/** A reader for one answer, which is never a stream. */
+/** A reader for one response, which is never a stream. */
 function createUsageReader(_asked: Asked, head: AnswerHead): UsageReader {
   return readerFor(head, new AnswerReader(ANSWER, new SummedUsage()), false);
 }

@@ -1,4 +1,4 @@
-// The `ToolDialect` of the messages API.
+// The `ToolDialect` of the Messages API.
 
 import { isMap, mapOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
@@ -10,8 +10,9 @@ import { MessageRewriter } from './rewriter.ts';
 export const tools: ToolDialect = {
   ...history,
   name: 'anthropic/messages',
-  // The ends of "tool_use" and "partial_json". With one prefix, the search is faster than for the whole words.
-  // "input" finds a call of an unknown type, and "incomplete" the end of a provider's call that does not count.
+  // Matches the suffixes of "tool_use" and "partial_json", whose shared first characters make the search faster than
+  // for the full words. "input" finds calls of unknown types, and "incomplete" finds the end of a provider call that is
+  // not counted.
   marker: toMarker(/l_(?:use|json)"|"in(?:put"|complete": ?true)/),
   keepAlive: 'event: ping\ndata: {"type":"ping"}\n\n',
   namesEvents: true,

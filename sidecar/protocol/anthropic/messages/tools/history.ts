@@ -27,7 +27,7 @@ export const history: ToolHistory = {
     const lastRole = (): unknown => mapOf(listOf(request.get('messages')).at(-1)).role;
     const isTurnOpen = isResumption(request) && lastRole() === 'assistant';
     restoreMessages(request, withheld, FORMS);
-    // A resumption must end with the content so far. The results follow in the request after the turn.
+    // A resumed request must end with the content so far. The results follow in the request after the turn.
     if (isTurnOpen && lastRole() === 'user')
       request.set('messages', listOf(request.get('messages')).slice(0, -1));
   },
@@ -35,7 +35,7 @@ export const history: ToolHistory = {
   isResumption,
   askAgain(request, { id, parts, container }, results) {
     if (container) request.set('container', { ...mapOf(request.get('container')), id: container });
-    // A forced tool would be chosen again.
+    // A forced tool choice would make the model call the same tool again.
     const choice = mapOf(request.get('tool_choice'));
     if (choice.type === 'tool' || choice.type === 'any')
       request.set('tool_choice', { ...choice, type: 'auto', name: undefined });

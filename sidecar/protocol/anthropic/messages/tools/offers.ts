@@ -1,4 +1,4 @@
-// Filters the tools and MCP servers that a messages request offers.
+// Filters the tools and MCP servers that a Messages request offers.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
@@ -44,7 +44,7 @@ function offerOf(tool: JsonObject): Offer {
   return { names: namesOfProviderTool(name), isRunByProvider: true, unknownType: runner ? undefined : type };
 }
 
-/** What a tool, a server's tool set and a reference to either have in common. */
+/** The identifier shared by a tool or a server's toolset, and by references to it. */
 function idOf({ name, tool_name, server_name, mcp_server_name }: JsonObject): string {
   const server = textOf(server_name ?? mcp_server_name);
   return server === '' ? textOf(tool_name ?? name) : `server ${server}`;

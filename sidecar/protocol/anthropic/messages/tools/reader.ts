@@ -57,9 +57,9 @@ export class MessageReader extends BlockReader {
   }
 
   /**
-   * An incomplete block is not part of the message, and a resumption sends it again from its start. Such a call becomes a
-   * stray, and counts only once it is complete. It must not pass: the SDK would join it with whatever block comes next,
-   * even with the notice of its denial.
+   * An incomplete block is not part of the message, and a resumed response sends it again from its start. Such a call
+   * is marked as stray, and counts only once it is complete. It must not be forwarded: the SDK would join it with
+   * whatever block comes next, even with the notice of its denial.
    */
   #discard(index: unknown, event: JsonObject): ToolCall[] {
     const part = this.at(index) ?? {};

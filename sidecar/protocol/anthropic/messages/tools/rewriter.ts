@@ -4,7 +4,7 @@ import { type JsonObject, mapOf, mapsOf, numberOf } from '../../../json/json.ts'
 import { PieceRewriter, type Texts } from '../../../tool-calls/call-rewriter.ts';
 
 export class MessageRewriter extends PieceRewriter {
-  /** The content blocks of plain answers. */
+  /** The content blocks of non-streaming responses. */
   readonly #content: JsonObject[] = [];
   /** The usage in a later message_start, an event that the agent does not get. */
   #startUsage: JsonObject = {};

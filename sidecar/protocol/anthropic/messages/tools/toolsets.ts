@@ -12,8 +12,8 @@ export function familyOf(type: unknown): string | undefined {
 }
 
 /**
- * Adds the family to the call of an action. Its arguments get the `action`, as those of the older tool `computer` have
- * it, so one rule covers both. The actions of a family form a sequence: the SDK, too, skips the rest after a failure.
+ * Adds the toolset family to an action call. `action` is added to its arguments, as in the older `computer` tool, so
+ * that one rule covers both. A family's actions form a sequence: the SDK also skips the rest after a failure.
  */
 export function toActionCall(call: ToolCall, family: string): ToolCall {
   const action = textOf(call.part.name);
@@ -32,7 +32,7 @@ export function narrowActions(
   keeps: OfferFilter,
 ): JsonObject | undefined {
   const actions = TOOLSET_ACTIONS.get(textOf(toolset.type));
-  // The API rejects the name of an action that a version lacks. The calls of such a version are still decided.
+  // The API rejects action names that a version does not support. Calls for an unknown version are still decided.
   if (actions === undefined) return toolset;
   const configs = mapOf(toolset.configs);
   const enabled = Object.keys(actions).filter((action) => mapOf(configs[action]).enabled ?? actions[action]);

@@ -1,4 +1,4 @@
-// The `ToolDialect` of converse. The part of a call is its block, with the `id` by which withheld calls are told apart.
+// The `ToolDialect` for Converse. A call's `part` is its content block, plus an `id` that identifies withheld calls.
 
 import { isMap, mapOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
@@ -11,7 +11,7 @@ export const tools: ToolDialect = {
   ...history,
   name: 'bedrock/converse',
   marker: toMarker(/(?:Use|Call)"/),
-  // Its streams are never server-sent events.
+  // Converse streams do not use server-sent events.
   keepAlive: '',
   namesEvents: false,
   createReader: (providerCalls) => new ConverseReader(providerCalls),

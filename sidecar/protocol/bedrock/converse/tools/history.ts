@@ -1,4 +1,4 @@
-// Restores withheld calls and their error results in the messages of a converse request.
+// Restores withheld calls and their error results in the messages of a Converse request.
 
 import { isMap, type JsonObject, mapOf, textOf } from '../../../json/json.ts';
 import { addExchange, type MessageForms, restoreMessages } from '../../../tool-calls/restored-messages.ts';
@@ -20,12 +20,12 @@ export const history: ToolHistory = {
   toStored: (call, { parts }) =>
     parts.some(signatureOf) ? call : { ...call, toolUse: { ...mapOf(call.toolUse), input: {} } },
   restore(request, withheld) {
-    // Bedrock rejects a history with calls in a request without tools.
+    // Bedrock rejects tool calls in the history if the request defines no tools.
     if (isMap(request.get('toolConfig'))) restoreMessages(request, withheld, FORMS);
   },
   askAgain(request, { parts }, results) {
     const { toolChoice, ...unforced } = mapOf(request.get('toolConfig'));
-    // A forced tool would be chosen again.
+    // A forced tool choice would make the model call the same tool again.
     if (toolChoice !== undefined && mapOf(toolChoice).auto === undefined) request.set('toolConfig', unforced);
     addExchange(request, parts.map(toBlock), results);
   },

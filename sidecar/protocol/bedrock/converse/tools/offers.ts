@@ -1,4 +1,4 @@
-// Filters the tools that a converse request offers.
+// Filters the tools that a Converse request offers.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
@@ -8,7 +8,7 @@ import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { runnerOfTool } from './tool-types.ts';
 
-/** Bedrock rejects a history with calls in a request without tools. */
+/** A placeholder tool, because Bedrock rejects tool calls in the history if the request defines no tools. */
 const STAND_IN = {
   toolSpec: {
     name: 'no_tools_available',
@@ -52,7 +52,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   return isMap(choice.any);
 }
 
-/** The list also holds cache points. */
+/** Whether an entry in the tool list is a tool rather than a cache point. */
 function isTool({ toolSpec, systemTool }: JsonObject): boolean {
   return isMap(systemTool ?? toolSpec);
 }

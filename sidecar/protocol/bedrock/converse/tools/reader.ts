@@ -1,4 +1,4 @@
-// Finds the tool calls in an answer of converse: `toolUse` blocks, which are complete at their contentBlockStop.
+// Finds the tool calls in a Converse response: `toolUse` blocks, which are complete at their contentBlockStop.
 
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { BlockReader } from '../../../tool-calls/block-reader.ts';
@@ -7,7 +7,7 @@ import type { ModelAnswer, ToolCall } from '../../../tool-calls/tool-dialect.ts'
 import { runnerOfBlock } from './tool-types.ts';
 
 export class ConverseReader extends BlockReader {
-  /** The answer has a block that is not assembled, such as an image or the result of a provider's tool. */
+  /** Whether the response has a block that is not assembled, such as an image or the result of a provider's tool. */
   #lacksPart = false;
 
   override get answer(): ModelAnswer {
@@ -45,7 +45,7 @@ export class ConverseReader extends BlockReader {
     const { text, toolUse, reasoningContent, citation } = delta;
     if (toolUse !== undefined) return this.addInput(index, textOf(mapOf(toolUse).input), event);
     if (this.claim(index, event)) return [];
-    // Text and reasoning have no event that starts them.
+    // Text and reasoning blocks have no start event.
     const known = this.at(index);
     const part = known && !known.toolUse ? known : {};
     if (typeof text === 'string') part.text = textOf(part.text) + text;
@@ -57,7 +57,7 @@ export class ConverseReader extends BlockReader {
   }
 }
 
-/** The blocks of a plain answer; none for an event of a stream. */
+/** Returns the content blocks of a non-streaming response, or none for a stream event. */
 export function blocksOfAnswer({ output }: JsonObject): JsonObject[] {
   return mapsOf(mapOf(mapOf(output).message).content);
 }
@@ -76,7 +76,7 @@ function addReasoning(known: JsonObject, { text, signature, redactedContent }: J
   return { reasoningText: { text: textOf(before.text) + textOf(text), signature: signed || undefined } };
 }
 
-/** A streamed text with citations is a block of another kind in a request. */
+/** Converts streamed text with citations to the block type that requests use for it. */
 function withCitations(part: JsonObject): JsonObject {
   const { text, citations } = part;
   return citations === undefined ? part : { citationsContent: { content: [{ text }], citations } };

@@ -1,4 +1,4 @@
-// Rewrites an answer of converse, replacing each withheld call with a text block.
+// Rewrites a Converse response, replacing each withheld call with a text block.
 
 import { isMap, type JsonObject, mapOf, numberOf } from '../../../json/json.ts';
 import { PieceRewriter, type Texts, withTexts } from '../../../tool-calls/call-rewriter.ts';
@@ -7,7 +7,7 @@ import { blocksOfAnswer } from './reader.ts';
 const BLOCK_EVENTS = ['contentBlockStart', 'contentBlockDelta', 'contentBlockStop'];
 
 export class ConverseRewriter extends PieceRewriter {
-  /** The blocks of plain answers. */
+  /** The content blocks of non-streaming responses. */
   readonly #blocks: JsonObject[] = [];
 
   protected rewriteEvent(event: JsonObject, texts: Texts): JsonObject[] {
@@ -39,7 +39,7 @@ export class ConverseRewriter extends PieceRewriter {
       return [contentBlockIndex === given ? event : { [type]: { ...payload, contentBlockIndex } }];
     }
     if (type !== 'contentBlockStart') return [];
-    // A text block has no event that starts it.
+    // A text block has no start event.
     return this.numbers
       .ofNotice(given, text !== '')
       .flatMap((contentBlockIndex) => [

@@ -1,4 +1,4 @@
-// The members of a tool and of a content block in converse, which take the place of types.
+// Classifies Converse tools and content blocks, which are identified by member name instead of a type field.
 
 import { type Classifier, toClassifier } from '../../../tool-calls/tool-types.ts';
 

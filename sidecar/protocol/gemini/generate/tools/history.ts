@@ -8,7 +8,7 @@ import type { ToolHistory, WithheldCall, WithheldCalls } from '../../../tool-cal
 import { callingOf, setCalling } from './offers.ts';
 import { fieldOf } from './spelling.ts';
 
-/** A history may have a call in the pieces in which it was streamed. The first has its name. */
+/** The history may contain a call as its streamed fragments. The first fragment has the name. */
 const FORMS = {
   isCall: (part: JsonObject) => 'name' in mapOf(fieldOf(part, 'functionCall')),
   signatureOf: () => '',
@@ -29,12 +29,12 @@ export const history: ToolHistory = {
     restoreTurns(request, 'contents', (turn) => restoreTurn(turn, withheld), addResults),
   askAgain(request, { parts }, results) {
     const given = request.get('contents');
-    // A single content needs no list and no role.
+    // A single content object may be sent without an array or a role.
     const contents = (isMap(given) ? [given] : listOf(given)).map((content) =>
       mapOf(content).role ? content : { ...mapOf(content), role: 'user' },
     );
     request.set('contents', [...contents, { role: 'model', parts }, { role: 'user', parts: results }]);
-    // A forced tool would be chosen again.
+    // A forced tool choice would make the model call the same tool again.
     const { mode, allowedFunctionNames } = callingOf(request);
     if (mode === 'ANY') setCalling(request, { mode: allowedFunctionNames ? 'VALIDATED' : 'AUTO' });
   },
@@ -59,7 +59,8 @@ function partsOf(turn: readonly JsonObject[]): JsonObject[] {
 }
 
 /**
- * Only the first call of an answer has a signature. If that call cannot be restored, the next one gets the placeholder.
+ * Only the first call of a response has a signature. If that call cannot be restored, the next one gets the
+ * placeholder.
  */
 function withSignature(turn: readonly JsonObject[], { hasUnmarked }: WithheldCalls): readonly JsonObject[] {
   const parts = partsOf(turn);

@@ -10,7 +10,7 @@ import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { fieldOf, nameIn, toSnakeCase } from './spelling.ts';
 import { runnerOfTool } from './tool-types.ts';
 
-/** The functionCallingConfig of a request, with the fields that tool rules edit in one spelling. */
+/** Returns the request's functionCallingConfig, with normalized names for the fields that tool rules edit. */
 export function callingOf(request: RequestDocument): JsonObject {
   const calling = mapOf(fieldOf(mapOf(request.get(nameIn(request, 'toolConfig'))), 'functionCallingConfig'));
   return {
@@ -21,7 +21,7 @@ export function callingOf(request: RequestDocument): JsonObject {
   };
 }
 
-/** Changes these fields of the functionCallingConfig. Undefined removes it. */
+/** Changes these fields of the functionCallingConfig. Pass undefined to remove the config. */
 export function setCalling(request: RequestDocument, fields: JsonObject | undefined): void {
   const name = nameIn(request, 'toolConfig');
   const functionCallingConfig = fields && { ...callingOf(request), ...fields };

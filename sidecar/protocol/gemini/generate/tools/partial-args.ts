@@ -1,19 +1,19 @@
-// Joins the pieces of a call that Vertex AI streams. Its arguments come as values at JSON paths (RFC 9535).
+// Reassembles the fragments of a call that Vertex AI streams. Its arguments come as values at JSON paths (RFC 9535).
 
 import { isMap, type JsonObject, mapOf, mapsOf, parseExactly, textOf } from '../../../json/json.ts';
 
 const STEP = /\.([^.[]+)|\[(\d+)\]|\['([^'\\]*)'\]|\["([^"\\]*)"\]/gy;
 
 /**
- * The part that a plain answer would have. It is ambiguous if a path cannot be followed or gets a second value, because
- * clients then differ in the result: @google/genai leaves the joining to the agent.
+ * Builds the part that a non-streaming response would contain. The result is ambiguous if a path is invalid or assigned
+ * twice, because clients handle that differently: @google/genai leaves reassembly to the agent.
  */
 export function joinPieces(pieces: readonly JsonObject[]): { part: JsonObject; isAmbiguous: boolean } {
   const calls = pieces.map(({ functionCall }) => mapOf(functionCall));
   const { partialArgs, willContinue, ...first } = calls[0] ?? {};
   if (!willContinue && !partialArgs) return { part: pieces[0] ?? {}, isAmbiguous: false };
   const whole = calls.map(({ args }) => mapOf(args)).filter((args) => Object.keys(args).length > 0);
-  // A copy, because the pieces may yet go to the agent.
+  // Copy the arguments, because the fragments may still be forwarded to the agent.
   const args = parseExactly(JSON.stringify(whole.at(-1) ?? {}));
   const unfinished = new Set<unknown>();
   let isAmbiguous = whole.length > 1;
@@ -25,7 +25,7 @@ export function joinPieces(pieces: readonly JsonObject[]): { part: JsonObject; i
   return { part: { ...fields, functionCall: { ...first, args } }, isAmbiguous };
 }
 
-/** `continues` is true if the string at this path has announced another piece. */
+/** `continues` is true if the string at this path was marked as continuing in the next fragment. */
 function addValue(args: unknown, arg: JsonObject, continues: boolean): boolean {
   const value =
     arg.stringValue ?? arg.numberValue ?? arg.boolValue ?? ('nullValue' in arg ? null : undefined);
@@ -46,14 +46,14 @@ function enter(parent: unknown, key: string | number, nextKey: unknown): unknown
   return parent[key];
 }
 
-/** None if the path does not name a single value. */
+/** Splits a JSON path into keys. Returns none unless the path selects a single value. */
 function keysOf(path: string): (string | number)[] {
   const steps = [...path.slice(1).matchAll(STEP)];
   if (path !== `$${steps.map(([step]) => step).join('')}`) return [];
   return steps.map(([, name, index, single, double]) => name ?? single ?? double ?? Number(index));
 }
 
-/** A list grows by one item at a time, so that an index cannot claim memory. */
+/** An array may grow by only one item at a time, so that a huge index cannot exhaust memory. */
 function fits(parent: unknown, key: string | number): parent is Record<string | number, unknown> {
   if (typeof key === 'number') return Array.isArray(parent) && key <= parent.length;
   return isMap(parent) && Object.isExtensible(parent) && key !== '__proto__';

@@ -1,4 +1,4 @@
-// Finds the tool calls in a Gemini answer: parts with a functionCall, which Vertex AI may send in pieces.
+// Finds the tool calls in a Gemini response: parts with a functionCall, which Vertex AI may send in pieces.
 
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
 import { assign, CallReader, toToolCall, type UnfinishedCall } from '../../../tool-calls/call-reader.ts';
@@ -47,7 +47,10 @@ export class ContentReader extends CallReader {
     return [];
   }
 
-  /** A piece continues the open calls whose id and name it does not contradict. Otherwise its name starts a call. */
+  /**
+   * A fragment continues the open calls whose id and name are compatible with it. Otherwise, a named fragment starts a
+   * new call.
+   */
   #takePiece(index: number, piece: JsonObject, { id, name, args, willContinue }: JsonObject): ToolCall[] {
     const fits = (known: JsonObject): boolean =>
       (!id || id === known.id) && (!name || (name === known.name && (Boolean(id) || !args)));

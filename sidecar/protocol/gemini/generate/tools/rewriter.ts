@@ -1,12 +1,12 @@
-// Rewrites a Gemini answer, replacing each withheld call with a text part.
+// Rewrites a Gemini response, replacing each withheld call with a text part.
 
 import { type JsonObject, mapOf, mapsOf } from '../../../json/json.ts';
 import { PieceRewriter, type Texts, withTexts } from '../../../tool-calls/call-rewriter.ts';
 import { partsOf } from './reader.ts';
 
-/** An answer closes with the event that has the finishReason. */
+/** A response ends with the event that has the finishReason. */
 export class ContentRewriter extends PieceRewriter {
-  /** The candidates of the previous answer's closing events. Their parts and sources go with the next event. */
+  /** The candidates of the previous response's closing events. Their parts and sources go with the next event. */
   #carried: JsonObject[] = [];
 
   protected rewriteEvent(given: JsonObject, texts: Texts): JsonObject[] {

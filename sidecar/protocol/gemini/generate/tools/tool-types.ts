@@ -1,4 +1,4 @@
-// The fields of a tool set and of a part in the Gemini API, which take the place of types.
+// Classifies Gemini tool sets and parts, which are identified by field name instead of a type field.
 
 import { textOf } from '../../../json/json.ts';
 import { type Classifier, toClassifier } from '../../../tool-calls/tool-types.ts';

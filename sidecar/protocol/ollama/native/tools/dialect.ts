@@ -1,4 +1,5 @@
-// The `ToolDialect` of Ollama's own chat. Its requests have the form of chat completions, with arguments as objects.
+// The `ToolDialect` of Ollama's native chat API. Its requests have the form of chat completions, with arguments as
+// objects.
 
 import { mapOf } from '../../../json/json.ts';
 import { history } from '../../../openai/chat/tools/history.ts';
@@ -12,7 +13,7 @@ export const tools: ToolDialect = {
   ...history,
   name: 'ollama/chat',
   marker: toMarker(new RegExp(`tool_calls"|${SILENT_TOKENS.source}`)),
-  // Clients parse each line, also an empty one. A space becomes part of the next.
+  // Clients parse every line, including empty ones. A space just becomes part of the next line.
   keepAlive: ' ',
   namesEvents: false,
   hasJsonLines: true,

@@ -1,4 +1,4 @@
-// Finds the tool calls in an answer of Ollama's own chat. Each is complete in one line.
+// Finds the tool calls in a response from Ollama's native chat API. Each is complete in one line.
 
 import { type JsonObject, mapOf, mapsOf } from '../../../json/json.ts';
 import { addMessage, thinkingLengthsOf } from '../../../openai/chat/tools/deltas.ts';
@@ -6,7 +6,7 @@ import { hasSilentTokens } from '../../../openai/chat/tools/logprobs.ts';
 import { CallReader, toToolCall, type UnfinishedCall } from '../../../tool-calls/call-reader.ts';
 import type { ModelAnswer, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 
-/** The parts of the assembled answer are the message without its calls, and then each call. */
+/** The parts of the assembled response are the message without its calls, and then each call. */
 export class NativeChatReader extends CallReader {
   readonly #message: Record<string, unknown> = { role: 'assistant', content: '' };
   #awaitsCall = false;

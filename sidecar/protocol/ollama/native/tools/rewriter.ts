@@ -1,15 +1,15 @@
-// Rewrites an answer of Ollama's own chat, adding a notice to the content for each withheld call.
+// Rewrites a response from Ollama's native chat API, adding a notice to the content for each withheld call.
 
 import { isMap, type JsonObject, mapOf, mapsOf } from '../../../json/json.ts';
 import { addMessage, merge } from '../../../openai/chat/tools/deltas.ts';
 import { hasSilentTokens } from '../../../openai/chat/tools/logprobs.ts';
 import { PieceRewriter, type Texts } from '../../../tool-calls/call-rewriter.ts';
 
-/** An answer closes with the line that has `done`. */
+/** A response ends with the line that has `done`. */
 export class NativeChatRewriter extends PieceRewriter {
-  /** The message in the previous answer's closing line. It is sent with the next line. */
+  /** The message in the previous response's closing line. It is sent with the next line. */
   #carried: Record<string, unknown> | undefined;
-  /** They follow all text of their answer, so that they show where it ends. */
+  /** Notices follow all the text of their response, so that they mark where it ends. */
   #notices = '';
 
   protected rewriteEvent(given: JsonObject, texts: Texts): JsonObject[] {

@@ -1,4 +1,4 @@
-// Joins the deltas of a chat message, or of a call, into what a plain answer would have.
+// Merges the deltas of a chat message, or of a call, into its non-streaming form.
 
 import { isMap, type JsonObject, listOf, mapOf, textOf } from '../../../json/json.ts';
 
@@ -25,7 +25,10 @@ export function thinkingLengthsOf(message: JsonObject): Record<string, number> {
   );
 }
 
-/** Adds a further answer, or a line of Ollama. Text, thinking and lists go on, and any other field is replaced. */
+/**
+ * Appends another response, or an Ollama stream line. Text, thinking and lists are concatenated; other fields are
+ * replaced.
+ */
 export function addMessage(whole: Record<string, unknown>, message: JsonObject): void {
   for (const field in message)
     if (
@@ -38,7 +41,7 @@ export function addMessage(whole: Record<string, unknown>, message: JsonObject):
   merge(whole, message, CALL_FIELDS);
 }
 
-/** Adds a delta to `whole`. Changes nothing that belongs to an event. */
+/** Merges a delta into `whole` without mutating the event. */
 export function merge(
   whole: Record<string, unknown>,
   delta: JsonObject,
@@ -49,7 +52,7 @@ export function merge(
       whole[field] = joined(field, whole[field], delta[field]);
 }
 
-/** A list whose streamed pieces are joined. */
+/** Returns the list with its streamed fragments merged. */
 export function joinedItems(items: readonly unknown[]): readonly unknown[] {
   return items.reduce<readonly unknown[]>((list, item) => appended(list, [item]), []);
 }

@@ -9,7 +9,7 @@ import { LEGACY } from './reader.ts';
 
 const FORMS = { isCall: (part: JsonObject) => isMap(part.function ?? part.custom), signatureOf: () => '' };
 
-/** The fields that give a message or a delta exactly these calls. */
+/** Returns the fields that set the tool calls of a message or delta. */
 export function toCallFields(calls: readonly JsonObject[]): JsonObject {
   const current = calls.filter(({ type }) => type !== LEGACY);
   return {
@@ -35,7 +35,7 @@ export const history: ToolHistory = {
       turn[0]?.role === 'assistant'
         ? turn.flatMap((each) => restoreMessage(each, withheld))
         : [{ messages: turn }];
-    // Without ids, as at Ollama, only the order pairs results with calls.
+    // Without ids, as with Ollama, results are matched to calls by order.
     restoreTurns(request, 'messages', restore, (turn, owed) =>
       withResults(turn, owed, ({ role }) => role === 'tool'),
     );
@@ -49,7 +49,7 @@ export const history: ToolHistory = {
       ...toCallFields(calls),
     };
     request.set('messages', [...listOf(request.get('messages')), answer, ...results]);
-    // A forced tool would be chosen again.
+    // A forced tool choice would make the model call the same tool again.
     const choice = mapOf(request.get('tool_choice'));
     const allowed = isMap(choice.allowed_tools) && {
       ...choice,
@@ -60,7 +60,7 @@ export const history: ToolHistory = {
   },
 };
 
-/** The answers in a message of the model. */
+/** Splits an assistant message into its original responses. */
 function restoreMessage(message: JsonObject, withheld: WithheldCalls): RestoredTurn[] {
   const { content, tool_calls, function_call } = message;
   const given = [
@@ -83,7 +83,7 @@ function restoreMessage(message: JsonObject, withheld: WithheldCalls): RestoredT
   });
 }
 
-/** Takes the thinking of its first answer out of a message. The cache mark stays with the rest. */
+/** Removes the first response's thinking from a merged message. The cache marker stays with the remainder. */
 function takeShare(rest: Record<string, unknown>, lengths: WithheldCall['thinkingLengths'] = {}): JsonObject {
   const share: Record<string, unknown> = { ...rest, cache_control: undefined };
   for (const [field, length] of Object.entries(lengths)) {

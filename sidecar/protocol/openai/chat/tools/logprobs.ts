@@ -1,8 +1,8 @@
-// The tokens in `logprobs` spell out a tool call too. Ollama streams them before the call, in events without text.
+// The tokens in `logprobs` also reveal a tool call. Ollama streams them before the call, in events without text.
 
 import { type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 
-/** Matches such an event of Ollama. It begins with a rare word, which a search finds faster than quotes. */
+/** Matches these Ollama events. The pattern starts with a rare word, which is faster to search for than a quote. */
 export const SILENT_TOKENS = /logprobs":[[{](?<=""\},"\w+":\w+,"logprobs":.)/;
 
 /** Whether `logprobs` has tokens that are not the text of this message or delta. */

@@ -24,7 +24,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   return narrowTools(request, narrow, ['tool_choice', 'parallel_tool_calls']) && choice === 'required';
 }
 
-/** Shows the tools that a request offers outside of `tools`. */
+/** Passes the tools that a request offers outside of `tools` to the filter. */
 function showOtherOffers(request: RequestDocument, keeps: OfferFilter): void {
   // The models that accept this field always search.
   if (isMap(request.get('web_search_options')))

@@ -22,16 +22,16 @@ export const LEGACY = 'function_call';
 
 const WHOLE: ReadonlySet<unknown> = new Set(['tool_calls', 'function_call', 'stop']);
 
-/** The parts of the assembled answer are the message without its calls, and then each call. */
+/** The parts of the assembled response are the message without its calls, and then each call. */
 export class ChatReader extends CallReader {
-  /** All calls of a choice are unfinished until its end, and no piece is kept. */
+  /** All calls in a choice stay unfinished until the choice ends, and no fragments are retained. */
   protected override readonly maxUnfinished = MAX_CALLS;
   readonly #message: Record<string, unknown> = { role: 'assistant' };
   #hasChoices = false;
   #finishReason: unknown;
   /**
    * Some servers send a finish_reason before the arguments are complete. The calls are then complete only at the end of
-   * the answer.
+   * the response.
    */
   #finishesEarly = false;
   #awaitsCall = false;
@@ -95,7 +95,7 @@ export class ChatReader extends CallReader {
   }
 
   /**
-   * An id counts for more than an index, unless the delta names a tool. A delta with neither continues the last call
+   * An id takes precedence over an index, unless the delta names a tool. A delta with neither continues the last call
    * without an index, else the last call.
    */
   #openCallOf(choice: number, key: unknown, delta: JsonObject): UnfinishedCall | undefined {
@@ -107,7 +107,7 @@ export class ChatReader extends CallReader {
   }
 }
 
-/** Such a call has no name where Flyball reads one, so it becomes a stray. */
+/** A call of an unknown type has no name in the expected field, so it is treated as stray. */
 function isUnknownCall({ type, function: given }: JsonObject): boolean {
   return textOf(type) !== '' && runnerOfCall(type) === undefined && !isMap(given);
 }
@@ -123,8 +123,8 @@ export function mayContinue({ part, args }: ToolCall): boolean {
 }
 
 /**
- * Whether a choice is from a plain answer. Some servers add an empty delta to a plain answer, and the message so far to
- * a delta.
+ * Whether a choice is from a non-streaming response. Some servers add an empty delta to a non-streaming response, and
+ * the message so far to a delta.
  */
 export function isPlain({ object }: JsonObject, { message, delta }: JsonObject): boolean {
   if (!isMap(message) || !isMap(delta)) return isMap(message);
@@ -148,7 +148,7 @@ function beginsAnother(call: JsonObject, delta: JsonObject): boolean {
   return beginsArguments && Boolean(known.arguments) && toArguments(known.arguments) !== undefined;
 }
 
-/** Arguments whose labels lead to no call with a name. */
+/** Whether these are arguments whose id and index match no named call. */
 function isStray(part: JsonObject): boolean {
   return !mapOf(part.function ?? part.custom).name;
 }

@@ -11,12 +11,12 @@ import { isPlain, mayContinue } from './reader.ts';
 export class ChatRewriter extends CallRewriter {
   /** The number of calls that the agent has received, by choice. */
   readonly #callCounts = new Map<number, number>();
-  /** The joined message of plain answers, by choice. */
+  /** The joined message of non-streaming responses, by choice. */
   readonly #messages = new Map<number, Record<string, unknown>>();
 
   constructor(id: string, callsBefore: number, details = 0) {
     super(id);
-    // The indexes of `reasoning_details` go on across answers, because clients join the items by them.
+    // The indexes of `reasoning_details` continue across responses, because clients join the items by them.
     this.numbers.of(details - 1);
     this.#callCounts.set(0, callsBefore);
   }
@@ -101,7 +101,7 @@ export class ChatRewriter extends CallRewriter {
     return rest.length > 0 || (choices.length === 0 && !isUsage) ? [this.#toChunk(event, rest)] : [];
   }
 
-  /** Clients concatenate a repeated role like text, so only the first answer sends it. */
+  /** Clients concatenate a repeated role like text, so only the first response sends it. */
   #restOf(delta: JsonObject): JsonObject {
     const renumbered = (item: JsonObject) =>
       typeof item.index === 'number' ? { ...item, index: this.numbers.of(item.index) } : item;
@@ -120,8 +120,8 @@ function withoutTokens(choice: JsonObject, message: unknown, notices: Notices): 
 }
 
 /**
- * Broken arguments may have the pieces that a withheld call lacks, if the server labels both calls alike. They stay
- * broken, so that the agent does not run the tool without them.
+ * If the server gives two calls the same id and index, malformed arguments may contain fragments of a withheld call.
+ * They are kept malformed, so that the agent does not run the tool without them.
  */
 function toOwn(call: ToolCall, notices: Notices): JsonObject {
   const { part, args } = call;

@@ -6,17 +6,20 @@ import { type ToolCall, UnreadableAnswer } from '../../../tool-calls/tool-dialec
 import { isCall } from '../tool-types.ts';
 
 type CallItem = {
-  /** JSON text, or a value. */
+  /** Returns the arguments, as JSON text or as a parsed value. */
   argumentsOf(item: JsonObject): unknown;
   /** The fields of an error result, besides call_id and the usual type. */
   toFailure(error: string): JsonObject;
-  /** The API defines no error result. `toFailure` is then used only where a stored conversation requires a result. */
+  /**
+   * Set if the API defines no error result. `toFailure` is then used only where a stored conversation requires a
+   * result.
+   */
   readonly lacksErrorResult?: true;
   /** Empty fields that replace the arguments; absent if the API accepts no call without real ones. */
   readonly blank?: JsonObject;
 };
 
-/** One transparent pixel: the result of a computer call can only be a picture. */
+/** One transparent pixel: the result of a computer call can only be an image. */
 const NO_SCREEN =
   'data:image/png;base64,iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAQAAAC1HAwCAAAAC0lEQVR42mNkYAAAAAYAAjCB0C8AAAAASUVORK5CYII=';
 
@@ -82,7 +85,7 @@ const UNKNOWN_CALL: CallItem = {
   lacksErrorResult: true,
 };
 
-/** The arguments of a call that has them beside its labels. */
+/** Extracts the arguments of a call that has them as top-level fields, next to its metadata. */
 function ownFieldsOf({ type, id, call_id, status, execution, caller, ...fields }: JsonObject): JsonObject {
   return fields;
 }
@@ -91,7 +94,7 @@ function formOf({ type }: JsonObject): CallItem {
   return CALL_ITEMS.get(type) ?? UNKNOWN_CALL;
 }
 
-/** More than any model writes in one answer. */
+/** More than any model writes in one response. */
 const MAX_PROGRAM_LENGTH = 1_000_000;
 
 export function toCall(part: JsonObject, index: number): ToolCall {

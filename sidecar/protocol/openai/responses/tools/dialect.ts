@@ -1,4 +1,4 @@
-// The `ToolDialect` of the responses API.
+// The `ToolDialect` of the Responses API.
 
 import { mapOf, textOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';

@@ -1,4 +1,4 @@
-// Restores withheld calls and their error results in the input of a responses request.
+// Restores withheld calls and their error results in the input of a Responses request.
 
 import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { hasNotice, NOTICE_MARKER, splitAtNotices } from '../../../tool-calls/notice.ts';
@@ -34,7 +34,7 @@ export const history: ToolHistory = {
     if (results.length > 0) request.set('input', [...results, ...inputOf(request)]);
   },
   askAgain(request, { parts }, results) {
-    // A forced tool would be chosen again.
+    // A forced tool choice would make the model call the same tool again.
     const choice = mapOf(request.get('tool_choice'));
     if (request.get('tool_choice') !== 'auto')
       request.set('tool_choice', choice.type === 'allowed_tools' ? { ...choice, mode: 'auto' } : undefined);
@@ -76,7 +76,7 @@ function restoreItem(item: JsonObject, withheld: WithheldCalls): Piece[] {
     return [{ part: item }, ...withheld.behind(signatureOf(item)).map((call) => ({ part: call.part, call }))];
   return pieces.map((piece, at) => {
     if (typeof piece !== 'string') return { part: piece.part, call: piece };
-    // If a client has merged messages, the id is that of the first.
+    // If a client has merged messages, the id belongs to the first one.
     const keepsId = at === 0 && id !== '' && !isOurs;
     const content = [{ type: 'output_text', text: piece, annotations: [] }];
     return {
@@ -85,7 +85,7 @@ function restoreItem(item: JsonObject, withheld: WithheldCalls): Piece[] {
   });
 }
 
-/** A function call with an id requires the reasoning of its answer. Some clients drop that, so remove the id then. */
+/** A function call with an id requires the reasoning of its response. Some clients drop that, so remove the id then. */
 function fitCall(call: JsonObject, input: readonly JsonObject[]): JsonObject {
   const isOutput = (item: JsonObject): boolean =>
     isCall(item) || item.role === 'assistant' || item.type === 'item_reference';

@@ -1,4 +1,4 @@
-// Filters the tools that a responses request offers.
+// Filters the tools that a Responses request offers.
 
 import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { FREEFORM_SCHEMA, type Narrow, narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
@@ -35,9 +35,9 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   return false;
 }
 
-/** Narrows the tools that items of the input add. */
+/** Filters the tools that input items add. */
 function narrowInput(request: RequestDocument, narrow: Narrow): void {
-  // Splitting a long history into its items takes time.
+  // Avoid the cost of splitting a long history into items.
   if (!request.includes('"additional_tools"') && !request.includes('"tool_search_output"')) return;
   const narrowItem = (item: unknown): unknown => {
     if (!isMap(item)) return [item];
@@ -50,7 +50,10 @@ function narrowInput(request: RequestDocument, narrow: Narrow): void {
   if (Array.isArray(input)) request.set('input', input.flatMap(narrowItem));
 }
 
-/** The API refuses deferred tools without a search, and its own search without them. See `narrowTools` for the result. */
+/**
+ * The API rejects deferred tools without a tool search, and a hosted tool search without deferred tools. See
+ * `narrowTools` for the result.
+ */
 function fitSearch(request: RequestDocument): boolean {
   const tools = mapsOf(request.get('tools'));
   const defers = (tool: JsonObject): boolean =>
@@ -64,7 +67,7 @@ function fitSearch(request: RequestDocument): boolean {
   ]);
 }
 
-/** A choice does not say who runs its tool. */
+/** `tool_choice` does not specify who runs the tool. */
 function offerOfChoice(choice: JsonObject, request: RequestDocument): Offer {
   const { execution } = mapsOf(request.get('tools')).find(({ type }) => type === choice.type) ?? {};
   return { ...offerOf({ execution, ...choice }), unknownType: undefined };

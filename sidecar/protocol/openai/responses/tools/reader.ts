@@ -11,12 +11,12 @@ import { repeatedItems } from './same-items.ts';
 const ARGUMENTS_EVENT = /^response\.(function_call_arguments|custom_tool_call_input)\./;
 const TEXT_EVENT = /^response\.(output_text|content_part|reasoning|refusal)/;
 
-/** Whether a response may have more to come. */
+/** Whether a response may still be in progress. */
 function isRunning({ status }: JsonObject): boolean {
   return status === 'queued' || status === 'in_progress';
 }
 
-/** The part of an unfinished call has only an id while nothing but arguments has arrived. */
+/** Until something other than arguments arrives, the part of an unfinished call contains only an id. */
 export class ResponseReader extends CallReader {
   readonly #closedIds = new Set<unknown>();
 
@@ -33,7 +33,7 @@ export class ResponseReader extends CallReader {
     return [];
   }
 
-  /** Arguments without a call, and a repeated start of a finished one, are strays. */
+  /** Arguments without a call, and a repeated start of a finished call, are reported as stray calls. */
   override end(): ToolCall[] {
     return this.unfinished().flatMap(({ part, index, pieces }): ToolCall[] =>
       isCall(part) && !this.#closedIds.has(part.call_id ?? part.id)
@@ -59,13 +59,16 @@ export class ResponseReader extends CallReader {
     return [];
   }
 
-  /** The calls that may own arguments whose labels are new: the open ones with no other index, else one yet to come. */
+  /**
+   * The calls that may own arguments with an unseen id and index: open calls with no conflicting index, or else a call
+   * that has not started yet.
+   */
   #mayOwn(id: unknown, index: unknown): UnfinishedCall[] {
     const calls = this.unfinished().filter((call) => index === undefined || call.index === undefined);
     return calls.length > 0 ? calls : [this.open(index, { id })];
   }
 
-  /** The open call that this item continues. Some servers give it other ids each time. */
+  /** The open call that this item continues. Some servers give it a different id in each event. */
   #begunAs(item: JsonObject, index: unknown): UnfinishedCall | undefined {
     const alike = this.unfinished().filter((call) => (call.part.name || item.name) === item.name);
     return (
@@ -117,7 +120,7 @@ export class ResponseReader extends CallReader {
   }
 }
 
-/** The calls that share the most labels with an event. llama-server has no index, and a `call_id` as the `item_id`. */
+/** The calls that best match an event's id and index. llama-server has no index, and a `call_id` as the `item_id`. */
 function bestFits(
   calls: readonly UnfinishedCall[],
   { id, call_id }: JsonObject,

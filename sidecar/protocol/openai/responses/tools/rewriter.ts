@@ -13,9 +13,12 @@ import { repeatedItems } from './same-items.ts';
 export const LAST_TYPE = /^response\.(?:completed|incomplete|failed|done|cancelled)$/;
 
 export class ResponseRewriter extends CallRewriter {
-  /** What stands for each call of the current answer in its output: a notice or nothing. Undefined if it is allowed. */
+  /**
+   * The replacement for each call in the current response's output: a notice, or nothing. Undefined for an allowed
+   * call.
+   */
   readonly #shown = new Map<JsonObject, JsonObject[] | undefined>();
-  /** The output of earlier answers. */
+  /** The output of earlier responses. */
   readonly #output: JsonObject[] = [];
   #sequence: number | undefined;
 

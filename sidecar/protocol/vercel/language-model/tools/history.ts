@@ -23,7 +23,7 @@ export const history: ToolHistory = {
   toStored: (call, { parts }) => (parts.some(anySignatureOf) ? call : { ...call, input: {} }),
   restore: (request, withheld) => restoreMessages(request, withheld, FORMS),
   askAgain(request, { parts }, results) {
-    // A forced tool would be chosen again.
+    // A forced tool choice would make the model call the same tool again.
     const { type } = mapOf(request.get('toolChoice'));
     if (type === 'tool' || type === 'required') request.set('toolChoice', { type: 'auto' });
     addExchange(request, parts, results, FORMS.layout);
@@ -34,7 +34,7 @@ function signatureOf(part: JsonObject): string {
   return part.type === 'reasoning' ? anySignatureOf(part) : '';
 }
 
-/** Each maker has its signature below its own key. Google also signs calls. */
+/** Each vendor stores its signature under its own key. Google also signs tool calls. */
 function anySignatureOf({ providerOptions }: JsonObject): string {
   return Object.values(mapOf(providerOptions))
     .map(mapOf)

@@ -14,7 +14,7 @@ const REPEATED: ReadonlySet<unknown> = new Set(['text', 'reasoning', 'file', 're
 
 /** Assembles the parts in the form that a prompt needs. */
 export class PartReader extends CallReader {
-  /** The texts that have not ended, by type and id. */
+  /** The unfinished text parts, by type and id. */
   readonly #texts = new Map<string, Record<string, unknown>>();
 
   read(event: JsonObject): ToolCall[] {

@@ -7,7 +7,7 @@ import { PieceRewriter, type Texts } from '../../../tool-calls/call-rewriter.ts'
 const OPENING: ReadonlySet<unknown> = new Set(['stream-start', 'response-metadata']);
 
 export class PartRewriter extends PieceRewriter {
-  /** The parts of plain responses. */
+  /** The parts of non-streaming responses. */
   readonly #content: JsonObject[] = [];
   #notices = 0;
 

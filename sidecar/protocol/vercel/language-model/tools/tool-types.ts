@@ -11,12 +11,12 @@ const runnerOfKind = toClassifier({
     deepseek_fetch deepseek_search exa_search parallel_search perplexity_search tako_search`,
 });
 
-/** The id of a provider-defined tool without its maker and its version: `bash` for `anthropic.bash_20250124`. */
+/** The id of a provider-defined tool without its vendor and its version: `bash` for `anthropic.bash_20250124`. */
 export function kindOf(id: unknown): string {
   return textOf(id).replace(/^[^.]*\.|_\d{8}$/g, '');
 }
 
-/** Takes the id of a provider-defined tool. */
+/** Classifies a provider-defined tool by its id. */
 export const runnerOfTool: Classifier = (id) => runnerOfKind(kindOf(id));
 
 export const runnerOfPart: Classifier = toClassifier({
