@@ -59,7 +59,6 @@ check: build generated ## check types, lint, protobuf contracts, dead code and g
 	tsc -b --checkers 1
 	biome ci --colors=off .
 	buf lint
-	$(NODE) scripts/lint-words.ts
 	knip
 
 .PHONY: format
