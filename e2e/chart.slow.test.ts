@@ -96,11 +96,11 @@ describe('the chart', () => {
     expect(await flyball.kubectl(...run)).toContain('created');
   });
 
-  it("can be rolled back to the previous version", async () => {
+  it('can be rolled back to the previous version', async () => {
     await expectHarmless(() => withMoreRights(() => helm('governance', 'rollback', 'limits', '1', ...WAIT)));
   }, 180_000);
 
-  it("enforces existing policies after a reinstall under another name", async () => {
+  it('enforces existing policies after a reinstall under another name', async () => {
     await expect(helm('safe', 'install', 'safe', CHART, '--dry-run=server')).rejects.toThrow(
       /invalid ownership metadata/,
     );
@@ -117,7 +117,7 @@ describe('the chart', () => {
       .toMatchObject({ status: 'True', observedGeneration: 2 });
   }, 480_000);
 
-  it("runs three replicas of each component with values-ha.yaml and survives losing an etcd member", async () => {
+  it('runs three replicas of each component with values-ha.yaml and survives losing an etcd member', async () => {
     await expect(helm('safe', 'upgrade', 'safe', CHART, '--reset-values')).rejects.toThrow(
       /etcd has 3 member/,
     );
@@ -125,7 +125,7 @@ describe('the chart', () => {
     expect(await helm('safe', 'test', 'safe')).toContain('Phase:          Succeeded');
   }, 180_000);
 
-  it("leaves only policies and volumes after an uninstall", async () => {
+  it('leaves only policies and volumes after an uninstall', async () => {
     await helm('safe', 'uninstall', 'safe', '--wait');
     const kept = [
       'CustomResourceDefinition/clusterratelimitpolicies.flyball.dev',

@@ -49,7 +49,7 @@ describe('kubectl flyball', { timeout: 600_000 }, () => {
     });
   });
 
-  it("shows the limits that apply to a pod and explains a decision", async () => {
+  it('shows the limits that apply to a pod and explains a decision', async () => {
     expect(await plugin('explain', 'deployment/code-review', '-n', 'agents')).toMatch(
       /^agents\/code-review\/calls /m,
     );
@@ -62,12 +62,12 @@ describe('kubectl flyball', { timeout: 600_000 }, () => {
     );
   });
 
-  it("verifies the integrity of the policy audit log", async () => {
+  it('verifies the integrity of the policy audit log', async () => {
     expect(await plugin('audit', 'verify')).toMatch(/^unbroken: \d+ entr/);
     expect(await plugin('audit', 'list')).toContain('RateLimitPolicy/agents/code-review');
   });
 
-  it("saves a backup, optionally as a single file", async () => {
+  it('saves a backup, optionally as a single file', async () => {
     const file = join(folder, 'kubectl-flyball');
     await writePlugin(file);
     const save = ['-c', '"$0" backup save "$1"', file, join(folder, 'flyball.backup')];
@@ -85,7 +85,7 @@ describe('kubectl flyball', { timeout: 600_000 }, () => {
     expect(injected).toContain('https://flyball.flyball.svc:15590');
   });
 
-  it("upgrades a sidecar without interrupting its agent", async () => {
+  it('upgrades a sidecar without interrupting its agent', async () => {
     await flyball.apply('old-sidecar.yaml');
     await flyball.kubectl('wait', '--for=condition=Ready', 'pod/old', '-n', 'agents', '--timeout=5m');
     expect(await plugin('upgrade', '-A', '--dry-run')).toBe(`agents/old: example.com/agent:1 -> ${IMAGE}\n`);
@@ -141,18 +141,18 @@ describe('the doctor', { timeout: 600_000 }, () => {
   });
 
   // This test runs early, so that the minute passes while other problems are set up.
-  it("does not report a sidecar as missing right after it freezes", async () => {
+  it('does not report a sidecar as missing right after it freezes', async () => {
     await freezeSidecar();
     expect((await doctor.examine()).found.map(({ check }) => check)).not.toContain(FROZEN);
   });
 
-  it("reports all simultaneous errors", async () => {
+  it('reports all simultaneous errors', async () => {
     await makeMistakes();
     await Promise.all(Object.entries(TOGETHER).map(([check, where]) => doctor.named(check, where)));
     expect((await doctor.examine()).code).toBe(1);
   });
 
-  it("offers fixes for an unrenewed certificate and a duplicate installation", async () => {
+  it('offers fixes for an unrenewed certificate and a duplicate installation', async () => {
     // The fake operator there reads its certificate from this Secret.
     await flyball.cluster.run('kubectl', ['apply', '-f', '-'], await certificateLasting(100 * HOUR_MS));
     await doctor.runFix('certificate-ends');
@@ -236,7 +236,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
     await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=5m');
   });
 
-  it("reports a stopped etcd as the only root cause, and its fix clears the resulting errors", async () => {
+  it('reports a stopped etcd as the only root cause, and its fix clears the resulting errors', async () => {
     await flyball.kubectl('scale', 'statefulset/flyball-etcd', '-n', 'flyball', '--replicas=0');
     const effects = ['operator-not-ready', 'webhook-unreachable'];
     await Promise.all(['etcd-unwell', ...effects].map((check) => doctor.named(check)));

@@ -82,7 +82,7 @@ describe('a user of a cluster', () => {
       .toMatchObject({ message: expect.stringContaining('3/3 sidecars') });
   }, 120_000);
 
-  it("gets one limit across all pods that is almost fully used and never exceeded", async () => {
+  it('gets one limit across all pods that is almost fully used and never exceeded', async () => {
     const seen = await new AgentsUnderLimit(flyball).undisturbed();
     expect(seen).toMatchObject({ over: 0 });
     expect(seen.usedPercent).toBeGreaterThan(90);
@@ -131,7 +131,7 @@ describe('a user of a cluster', () => {
       .toContain('maria resumed namespace agents, tool pay');
   }, 150_000);
 
-  it("is asked for approval when a budget is exhausted, and approving releases the call", async () => {
+  it('is asked for approval when a budget is exhausted, and approving releases the call', async () => {
     await flyball.apply('ask.yaml');
     await flyball.waitFor('Enforced=True');
     const pod = await findNewestPod();
@@ -149,7 +149,7 @@ describe('a user of a cluster', () => {
     expect(await flyball.kubectl('flyball', 'budget', 'history')).toContain(`approval-${id}`);
   }, 120_000);
 
-  it("creates a link that shows agent spending in the web UI", async () => {
+  it('creates a link that shows agent spending in the web UI', async () => {
     const link = (await flyball.kubectl('flyball', 'page', '-n', 'agents')).trim();
     const inAgent = ['exec', await findNewestPod(), '-n', 'agents', '-c', 'agent', '--'];
     const open = async (): Promise<unknown> =>
@@ -159,7 +159,7 @@ describe('a user of a cluster', () => {
       .toEqual({ page: 200, stranger: 401, namespaces: ['agents'], hasSpent: true });
   }, 150_000);
 
-  it("keeps a pod ready when its sidecar restarts while the control plane is down", async () => {
+  it('keeps a pod ready when its sidecar restarts while the control plane is down', async () => {
     await flyball.kubectl('scale', 'deployment/flyball', '-n', 'flyball', '--replicas=0');
     await flyball.kubectl('wait', 'pod', '-n', 'flyball', '-l', OPERATOR, '--for=delete', '--timeout=60s');
     const pod = await findNewestPod();

@@ -126,7 +126,7 @@ describe('an installation from rendered manifests', () => {
     await callAs('flyball');
   }, 240_000);
 
-  it("recreates Secrets and CA bundles when its role is replaced, and reports it", async () => {
+  it('recreates Secrets and CA bundles when its role is replaced, and reports it', async () => {
     const before = await ownedBy(await roleUid());
     expect(before).toHaveLength(4);
     const etcdSecret = (path: string): Promise<string> =>
@@ -151,7 +151,7 @@ describe('an installation from rendered manifests', () => {
     expect(await restarts()).toBe(before);
   }, 420_000);
 
-  it("rolls back a sidecar whose new image cannot be pulled", async () => {
+  it('rolls back a sidecar whose new image cannot be pulled', async () => {
     await expect(flyball.kubectl('flyball', 'upgrade', '-n', 'agents')).rejects.toThrow(
       new RegExp(`127.0.0.1:1/flyball:next cannot be pulled .* runs ${IMAGE} again`),
     );

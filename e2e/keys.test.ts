@@ -194,7 +194,7 @@ describe('protocols in pods', { timeout: STEP_MS }, () => {
   });
 });
 
-it("captured calls to a hard-coded URL are counted and denied, even after a sidecar restart", async () => {
+it('captured calls to a hard-coded URL are counted and denied, even after a sidecar restart', async () => {
   const inCaptured = (...words: readonly string[]) => flyball.kubectl('-n', 'captured', ...words);
   const address = await flyball.kubectl(
     'get',
@@ -239,7 +239,7 @@ describe('a private CA', () => {
   );
 
   it(
-    "causes a 502 with a working fix when the sidecar cannot read it",
+    'causes a 502 with a working fix when the sidecar cannot read it',
     async () => {
       expect(await call(await reviewer(), 'openai')).toMatch(
         /502 The certificate .* flyball\.dev\/upstream-ca/,
@@ -279,7 +279,7 @@ describe('the key in the sidecar', () => {
   );
 
   it(
-    "a Secret created later is picked up, including for the Anthropic and Gemini SDKs",
+    'a Secret created later is picked up, including for the Anthropic and Gemini SDKs',
     async () => {
       await expect.poll(() => callAfterRenewal('early', 'anthropic'), PATIENCE).toBe('served');
       expect(await call('early', 'gemini')).toBe('served');
@@ -301,7 +301,7 @@ describe('the key in the sidecar', () => {
   );
 
   it(
-    "the documented egress policy allows only the configured provider",
+    'the documented egress policy allows only the configured provider',
     async () => {
       const pod = await reviewer();
       const script = `
@@ -330,7 +330,7 @@ describe('the key in the sidecar', () => {
 
 describe('other settings of a sidecar', () => {
   it(
-    "chart prices reach a running sidecar, and a policy can be generated from its decision log",
+    'chart prices reach a running sidecar, and a policy can be generated from its decision log',
     async () => {
       await flyball.follow('docs/kubernetes/install.md#the-decision-log');
       const pod = await reviewer();

@@ -104,7 +104,7 @@ describe('the certificates', { timeout: 600_000 }, () => {
       .map((pem) => new X509Certificate(pem).fingerprint256);
   }
 
-  it("each have an expiry metric", async () => {
+  it('each have an expiry metric', async () => {
     const pod = await inFlyball('get', 'pods', '-l', 'app.kubernetes.io/component=operator', '-o', 'name');
     const scrape =
       'fetch("http://127.0.0.1:15592/metrics").then((response) => response.text()).then(console.log)';
@@ -130,7 +130,7 @@ describe('the certificates', { timeout: 600_000 }, () => {
     });
   });
 
-  it("can be rotated as documented without restarting agents or losing enforcement", async () => {
+  it('can be rotated as documented without restarting agents or losing enforcement', async () => {
     await agents.recover(120_000);
     const leaked = await readTrusted();
     const seen = await agents.during(async () => {

@@ -86,7 +86,7 @@ describe('agents under the NetworkPolicy of the manual', () => {
     expect(seen.usedPercent).toBeGreaterThan(90);
   }, 300_000);
 
-  it("are listed with their pods, policy and last call", async () => {
+  it('are listed with their pods, policy and last call', async () => {
     const listed = await flyball.kubectl('flyball', 'agents', '-n', 'agents');
     expect(listed).toMatch(/^code-review +3 +deployment\/code-review +code-review +\d+ s ago$/m);
   }, 60_000);

@@ -64,7 +64,7 @@ describe(`while the control plane is gone for ${OUTAGE_S} s`, { timeout: (OUTAGE
   let injected: string;
   let versionBefore: string;
 
-  it("agents behind a Service use their limit before the outage", async () => {
+  it('agents behind a Service use their limit before the outage', async () => {
     await inAgents('delete', 'statefulset,daemonset,job', '--all');
     await inAgents('delete', 'pod', 'scratch');
     await inAgents('expose', 'deployment/code-review', '--port=8080');
@@ -91,7 +91,7 @@ describe(`while the control plane is gone for ${OUTAGE_S} s`, { timeout: (OUTAGE
     await expect.poll(listPods, PATIENTLY).toContain('scratch 1/2');
   });
 
-  it("no Service loses an endpoint, and the new pod becomes ready after recovery", async () => {
+  it('no Service loses an endpoint, and the new pod becomes ready after recovery', async () => {
     await flyball.kubectl('scale', ...CONTROL_PLANE, '-n', 'flyball', '--replicas=1');
     await expect.poll(listPods, PATIENTLY).toContain('scratch 2/2');
     await flyball.waitFor('Enforced=True');

@@ -73,7 +73,7 @@ describe('a cluster with agents, a database and other services', () => {
     expect(await shell('kubectl flyball doctor || true')).not.toMatch(/pod\/(?:db|web)|restart/);
   }, 400_000);
 
-  it("counts each new pod once although the webhook is called twice", async () => {
+  it('counts each new pod once although the webhook is called twice', async () => {
     const scrape = `for pod in $(kubectl get pods -n flyball -l app.kubernetes.io/component=operator -o name); do
       kubectl get --raw "/api/v1/namespaces/flyball/pods/\${pod#pod/}:15592/proxy/metrics"; done`;
     const counted = [
@@ -149,7 +149,7 @@ describe('a cluster with agents, a database and other services', () => {
     expect(await database()).toBe(before);
   }, 400_000);
 
-  it("treats a second uninstall as a no-op, with or without policies", async () => {
+  it('treats a second uninstall as a no-op, with or without policies', async () => {
     expect(await flyball.kubectl('flyball', 'uninstall')).toContain('Nothing is left to do');
     await flyball.follow('docs/kubernetes/install.md#remove-policies-and-volumes');
     expect(await flyball.kubectl('flyball', 'uninstall')).toContain('Nothing is left to do');

@@ -69,8 +69,10 @@ async function runUnlimited(name: string, labels = ''): Promise<void> {
   await expect.poll(async () => (await flyball.meter()).accounts[name]?.calls, SOON).toBeGreaterThan(30);
 }
 
-describe("a True status confirmed in the last minute matches the measured traffic", { timeout: 400_000 }, () => {
-  it("in steady state, and shows the most utilized limit", async () => {
+describe('a True status confirmed in the last minute matches the measured traffic', {
+  timeout: 400_000,
+}, () => {
+  it('in steady state, and shows the most utilized limit', async () => {
     await judged('code-review');
     await expect
       .poll(() => Number(mapOf(samples.statusOf('code-review').fullestLimit).usedPercent), SOON)

@@ -63,7 +63,7 @@ async function callFrom(pod: string): Promise<{ readonly status: number; readonl
   return JSON.parse(await inAgents('exec', pod, '-c', 'agent', '--', 'node', '-e', CALL));
 }
 
-describe("the troubleshooting guide finds the cause when", { timeout: 900_000 }, () => {
+describe('the troubleshooting guide finds the cause when', { timeout: 900_000 }, () => {
   it('helm install hangs', async () => {
     const withoutDefault = `
       kubectl get storageclass -o name | xargs -r -I{} kubectl annotate {} storageclass.kubernetes.io/is-default-class-

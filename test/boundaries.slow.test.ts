@@ -67,17 +67,17 @@ function complaints(breaches: readonly Breach[], tool: readonly string[]): strin
 const TSC = [join(ROOT, 'node_modules/typescript/bin/tsc'), '-b'];
 const BIOME = [join(ROOT, 'node_modules/@biomejs/biome/bin/biome'), 'lint', '--reporter=github'];
 
-describe("compiler boundary checks", () => {
-  it("accept the current source tree", () => {
+describe('compiler boundary checks', () => {
+  it('accept the current source tree', () => {
     expect(complaints([], [...TSC, 'core'])).toBe('');
   });
 
-  it.each(TYPE_BREACHES)("reject in %s: %s", (...breach) => {
+  it.each(TYPE_BREACHES)('reject in %s: %s', (...breach) => {
     expect(complaints([breach], [...TSC, breach[0]])).toMatch(breach[3]);
   });
 });
 
-describe("linter boundary checks", () => {
+describe('linter boundary checks', () => {
   const allowed: Breach = ['core/policy', 'a library', LINT_BREACHES[0]?.[2] ?? '', ''];
   let lines: readonly string[];
   // Check all violations in one run, because each run reads the entire tree.
@@ -88,11 +88,11 @@ describe("linter boundary checks", () => {
   const linesOn = (breach: Breach): string =>
     lines.filter((line) => line.includes(fileOf(breach))).join('\n');
 
-  it.each(LINT_BREACHES)("reject in %s: %s", (...breach) => {
+  it.each(LINT_BREACHES)('reject in %s: %s', (...breach) => {
     expect(linesOn(breach)).toMatch(breach[3]);
   });
 
-  it("allow libraries in core/policy", () => {
+  it('allow libraries in core/policy', () => {
     expect(linesOn(allowed)).toBe('');
   });
 });

@@ -11,7 +11,7 @@ const SOURCES = globSync('{core,lib,web,sidecar,operator,cli}/**/*.{ts,tsx}', {
   cwd: ROOT,
 });
 
-it("the proxy, call lifecycle and upstream code reference no tool protocol", () => {
+it('the proxy, call lifecycle and upstream code reference no tool protocol', () => {
   const neutral = SOURCES.filter((file) => /^sidecar\/(?:front-ends\/http|call|upstream)\//.test(file));
   expect(neutral).toContain('sidecar/front-ends/http/exchange.ts');
   expect(neutral.filter((file) => /mcp|a2a/i.test(file + read(file)))).toEqual([]);

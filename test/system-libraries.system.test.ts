@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { describeSystemLibraries, findSystemLibraries } from '../scripts/image/system-libraries.ts';
 import { folderOf } from './temporary-folder.ts';
 
-it("lists the distribution, and the package, licence and hash of each library that Node uses", () => {
+it('lists the distribution, and the package, licence and hash of each library that Node uses', () => {
   const libraries = findSystemLibraries();
   const paths = libraries.map(({ path }) => path);
   expect(paths).toContainEqual(expect.stringContaining('/libc.so'));
@@ -19,7 +19,7 @@ it("lists the distribution, and the package, licence and hash of each library th
   ]);
 });
 
-it("lists an unpackaged library by file name, without guessing a licence", () => {
+it('lists an unpackaged library by file name, without guessing a licence', () => {
   const file = folderOf({ 'libown.so': '' }).pathOf('libown.so');
   const [library, ...others] = describeSystemLibraries([{ path: '/lib/libown.so', file }]);
   expect([library?.purl, library?.licenses, others]).toEqual(['pkg:generic/libown.so', undefined, []]);

@@ -53,7 +53,7 @@ export function describeBypasses(installation: () => Installation): void {
     await joinMesh();
   }, 900_000);
 
-  it("does not report enforcement when an agent makes 116 calls under a limit of 5 a minute", async () => {
+  it('does not report enforcement when an agent makes 116 calls under a limit of 5 a minute', async () => {
     await expect.poll(() => callsOf('key-of-code-review'), PATIENCE).toBeGreaterThanOrEqual(116);
     await expect
       .poll(() => flyball.conditionOf('Enforced'), PATIENCE)

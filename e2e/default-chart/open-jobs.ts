@@ -36,7 +36,7 @@ export function describeOpenJobs(installation: () => Installation): void {
 
   afterAll(() => installation().kubectl('delete', 'namespace', 'research'), 300_000);
 
-  it("is listed as an estimate, then charged its actual cost once the next pod fetches it", async () => {
+  it('is listed as an estimate, then charged its actual cost once the next pod fetches it', async () => {
     const flyball = installation();
     await flyball.apply('jobs.yaml');
     await kubectl('rollout', 'status', 'deployment/researcher', '--timeout=3m');

@@ -37,7 +37,7 @@ export function describeQuotas(installation: () => Installation): void {
   }, 600_000);
 
   describe('a namespace with a quota', { timeout: 600_000 }, () => {
-    it("is reported by the doctor, with a working fix, before a pod is rejected", async () => {
+    it('is reported by the doctor, with a working fix, before a pod is rejected', async () => {
       await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
       const doctor = new Doctor(flyball.cluster);
       await doctor.fix('quota-without-room', { at: 'resourcequota agents/compute' });
@@ -74,7 +74,7 @@ export function describeQuotas(installation: () => Installation): void {
     it.each([
       ['sidecar', ['-n', 'tight', 'deployment/small', '-c', 'flyball']],
       ['operator', ['-n', 'flyball', 'deployment/flyball']],
-    ])("log JSON lines: %s", async (process, words) => {
+    ])('log JSON lines: %s', async (process, words) => {
       const lines = (await flyball.kubectl('logs', ...words)).trimEnd().split('\n');
       expect(lines.filter((line) => !/^\{.*"timestamp":"\d{4}-[\d-]+T[\d:.]+Z"/.test(line))).toEqual([]);
       expect(lines.map((line) => JSON.parse(line))).toContainEqual(

@@ -129,7 +129,7 @@ function rollBack(): Promise<string> {
   return flyball.cluster.run('helm', ['rollback', 'flyball', '--namespace', 'flyball', '--wait']);
 }
 
-describe("budget accounting under faults", { timeout: 600_000 }, () => {
+describe('budget accounting under faults', { timeout: 600_000 }, () => {
   it.each<readonly [name: string, operation: () => Promise<unknown>]>([
     ['no operation', () => Promise.resolve()],
     ['drain of the node with etcd, an operator and an agent', drain],

@@ -50,7 +50,7 @@ async function trusted(): Promise<number> {
 }
 
 describe('when another CA signs the certificates of the control plane', () => {
-  it("agents are barely affected and the limit is not exceeded", async () => {
+  it('agents are barely affected and the limit is not exceeded', async () => {
     expect(await trusted()).toBe(2);
     const seen = await agents.during(() =>
       expect.poll(trusted, { timeout: 6 * MINUTE_MS, interval: 1_000 }).toBe(1),

@@ -36,7 +36,7 @@ const SIDECAR = '[m]ain.js serve';
 
 type FaultCase = readonly [what: string, happening: () => Promise<unknown>];
 
-describe("the limit is enforced and agents keep running when", () => {
+describe('the limit is enforced and agents keep running when', () => {
   it.each<FaultCase>([
     ['the replica that publishes is killed', () => kill('KILL', OPERATOR, 1)],
     ['all replicas are killed', () => kill('KILL', OPERATOR)],
@@ -111,7 +111,7 @@ describe("the limit is enforced and agents keep running when", () => {
 });
 
 describe('the status of a policy', () => {
-  it("reports a sidecar that does not apply a new version", async () => {
+  it('reports a sidecar that does not apply a new version', async () => {
     // The frozen sidecar must be one that this policy selects.
     await flyball.kubectl('delete', 'namespace', 'bank');
     await flyball.kubectl('scale', 'deployment/code-review', '-n', 'agents', '--replicas=3');

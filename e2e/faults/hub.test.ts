@@ -158,7 +158,7 @@ async function kill({ installation }: Site, component: 'operator' | 'hub'): Prom
   await expect.poll(() => field('ready'), PATIENCE).toMatch(/^true( true)*$/);
 }
 
-it("a partitioned cluster reports the partition and spends its lease while the other continues", async () => {
+it('a partitioned cluster reports the partition and spends its lease while the other continues', async () => {
   const readOutage = async () =>
     Math.max(...(await scrape(us, 'operator', 'flyball_control_hub_outage_seconds')));
   const doctor = new Doctor(us.installation.cluster);
@@ -186,7 +186,7 @@ it("both clusters continue after one cluster's operators are killed", async () =
   await expectResearchToGoOn();
 }, 300_000);
 
-it("both clusters continue after the hub is killed and restarted", async () => {
+it('both clusters continue after the hub is killed and restarted', async () => {
   await kill(eu, 'hub');
   await expectResearchToGoOn();
 }, 300_000);

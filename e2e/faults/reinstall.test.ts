@@ -62,7 +62,7 @@ async function untilObeyed(round: number): Promise<void> {
     .toMatchObject({ status: 'True', observedGeneration: Number(generation) });
 }
 
-describe("reinstalling the chart denies no calls on old or new sidecars", () => {
+describe('reinstalling the chart denies no calls on old or new sidecars', () => {
   const reported = new Set<string>();
   it.each(ROUNDS)('round %i', async (round) => {
     await helm('uninstall', 'flyball');

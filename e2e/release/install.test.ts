@@ -87,7 +87,7 @@ it('three commands install it, with both images from the registry', { timeout: 3
   );
 });
 
-it("the folder from `helm pull` works with commands that refer to helm/flyball", {
+it('the folder from `helm pull` works with commands that refer to helm/flyball', {
   timeout: 360_000,
 }, async () => {
   // The node has the image now. With Always, a sidecar needs the password as on any other node.

@@ -37,11 +37,11 @@ describe('memory after the warm-up', () => {
   const judge = (at: (part: number) => Memory) =>
     judgeMemory(Array.from({ length: 20 }, (_, part) => at(part)));
 
-  it("may fluctuate", () => {
+  it('may fluctuate', () => {
     expect(judge((part) => ({ live: part === 19 ? 60 : 30, resident: 150 + (part % 2) * 50 }))).toEqual([]);
   });
 
-  it("must not keep growing, on or off the heap", () => {
+  it('must not keep growing, on or off the heap', () => {
     expect(judge((part) => ({ live: 30 + part, resident: 150 + 5 * part }))).toEqual([
       'live memory has grown from 32 MiB after the warm-up to 47 MiB',
       'resident memory has grown from 160 MiB after the warm-up to 235 MiB',

@@ -19,7 +19,7 @@ describe("the doctor's chart metadata", () => {
   // No hooks run on install.
   const chart = () => render().filter(({ metadata }) => metadata.annotations?.['helm.sh/hook'] === undefined);
 
-  it("matches the minimum Kubernetes version", () => {
+  it('matches the minimum Kubernetes version', () => {
     const checksOf = (version: string) =>
       runChecks(BEFORE_INSTALL_CHECKS, {
         release: 'a',
@@ -34,7 +34,7 @@ describe("the doctor's chart metadata", () => {
     expect(checksOf(`v1.${MIN_MINOR}.0`)).toEqual([]);
   });
 
-  it("lists every resource type and the names of cluster-scoped objects", () => {
+  it('lists every resource type and the names of cluster-scoped objects', () => {
     const objects = chart();
     const typeOf = ({ kind, apiVersion }: (typeof objects)[number]): string =>
       [`${kind.toLowerCase().replace(/y$/, 'ie')}s`, ...apiVersion.split('/').slice(0, -1)].join('.');
@@ -131,7 +131,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
   }, 600_000);
   afterAll(() => server?.stop());
 
-  it("reports a missing default StorageClass until one exists", async () => {
+  it('reports a missing default StorageClass until one exists', async () => {
     await create(
       '{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: disks}, provisioner: example.com/disks}',
     );
@@ -143,7 +143,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     );
   });
 
-  it("reports missing permissions without follow-on errors", async () => {
+  it('reports missing permissions without follow-on errors', async () => {
     const flags = `--kubeconfig ${home.pathOf('ann')}`;
     await shell(`cp "$KUBECONFIG" ${home.pathOf('ann')}; kubectl config set users.admin.act-as ann ${flags}`);
     await expect(shell(`${INSTALL} ${flags}`)).rejects.toThrow('forbidden');
@@ -154,7 +154,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     });
   });
 
-  it("reports what a namespace admin cannot read and skips checks that need optional permissions", async () => {
+  it('reports what a namespace admin cannot read and skips checks that need optional permissions', async () => {
     const doctor = `kubectl flyball doctor --kubeconfig ${home.pathOf('bob')} 2>&1 || echo "exit $?"`;
     await shell(`cp "$KUBECONFIG" ${home.pathOf('bob')}
       kubectl config set users.admin.act-as bob --kubeconfig ${home.pathOf('bob')}
@@ -178,7 +178,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     expect(partial).not.toContain('Forbidden');
   });
 
-  it("reports a LimitRange that rejects its pods, and accepts Pod Security restricted", async () => {
+  it('reports a LimitRange that rejects its pods, and accepts Pod Security restricted', async () => {
     await shell(
       'kubectl create namespace small; kubectl label namespace small pod-security.kubernetes.io/enforce=restricted',
     );
@@ -217,7 +217,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     await tryOperator('tight');
   });
 
-  it("reports a terminating namespace", async () => {
+  it('reports a terminating namespace', async () => {
     await shell('kubectl create namespace ending; kubectl delete namespace ending --wait=false');
     const [finding] = await examine('-n ending');
     expect(finding).toMatchObject({ check: 'namespace-ending' });
@@ -234,7 +234,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     expect(await examine('-n ending')).toEqual([]);
   });
 
-  it("reports an installation under another name, and later its leftovers", async () => {
+  it('reports an installation under another name, and later its leftovers', async () => {
     await shell('helm install old helm/flyball --namespace old --create-namespace');
     const webhook = await shell('kubectl get mutatingwebhookconfiguration old -o json');
     await fix('already-installed');
@@ -248,7 +248,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     await shell(`${INSTALL}; helm uninstall flyball -n flyball`);
   });
 
-  it("warns about a leftover etcd volume and a NetworkPolicy, and exits with 0", async () => {
+  it('warns about a leftover etcd volume and a NetworkPolicy, and exits with 0', async () => {
     const spec = '{accessModes: [ReadWriteOnce], resources: {requests: {storage: 8Gi}}}';
     await create(
       `{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data-flyball-etcd-0, namespace: flyball}, spec: ${spec}}`,
@@ -262,7 +262,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     await fix('volume-left');
   });
 
-  it("accepts a namespace only for the pre-install check", async () => {
+  it('accepts a namespace only for the pre-install check', async () => {
     await expect(shell('kubectl flyball doctor -n agents')).rejects.toMatchObject({
       code: 2,
       stderr: expect.stringContaining('is for --before-install'),

@@ -78,7 +78,7 @@ describe('the chart', () => {
     expect(() => render(url)).toThrow('hub.tlsSecret');
   });
 
-  it("opens the web UI port if it has an address, and renders without web UI values", () => {
+  it('opens the web UI port if it has an address, and renders without web UI values', () => {
     const partsOf = (value: string): readonly unknown[] => {
       const manifests = render('networkPolicy.enabled=true', value);
       expect(find(manifests, 'Service', 'limits').spec.ports).toContainEqual(
@@ -96,7 +96,7 @@ describe('the chart', () => {
     expect(() => render('page.url=flyball.example.com')).toThrow('page');
   });
 
-  it("passes the budget share size to the operators", () => {
+  it('passes the budget share size to the operators', () => {
     const envOf = (...values: string[]) => podsOf(render(...values)).get('limits')?.spec.containers[0]?.env;
     expect(envOf()).toContainEqual({ name: 'FLYBALL_BUDGET_SHARES', value: 'by-use' });
     expect(envOf('budgetShares=large')).toContainEqual({ name: 'FLYBALL_BUDGET_SHARES', value: 'large' });
@@ -119,7 +119,7 @@ describe('the chart', () => {
     }
   });
 
-  it("lets OpenShift assign user ids and allows its DNS servers", () => {
+  it('lets OpenShift assign user ids and allows its DNS servers', () => {
     const values = [...EVERYTHING, 'backup.schedule=@hourly', 'backup.claim=backups'].flatMap((value) => [
       '--set',
       value,
@@ -130,7 +130,7 @@ describe('the chart', () => {
       expect(metadata).toMatchObject({ annotations: { 'openshift.io/required-scc': 'restricted-v2' } });
   });
 
-  it("uses hostNetwork only for operators and needs no spare node to roll them", () => {
+  it('uses hostNetwork only for operators and needs no spare node to roll them', () => {
     const manifests = render('hostNetwork=true', ...EVERYTHING);
     const onHost = [...podsOf(manifests)].filter(([, { spec }]) => spec.hostNetwork);
     expect(onHost).toMatchObject([['limits', { spec: { dnsPolicy: 'ClusterFirstWithHostNet' } }]]);
@@ -174,7 +174,7 @@ describe('the chart', () => {
     }
   });
 
-  it("supports a custom webhook port, which the Service and NetworkPolicy reference by name", () => {
+  it('supports a custom webhook port, which the Service and NetworkPolicy reference by name', () => {
     const manifests = render('webhook.port=10250', 'networkPolicy.enabled=true');
     const { spec } = find(manifests, 'Deployment', 'limits').spec.template;
     expect(spec.containers[0].env).toContainEqual({ name: 'FLYBALL_WEBHOOK', value: '*:10250' });
@@ -186,7 +186,7 @@ describe('the chart', () => {
     expect(find(manifests, 'NetworkPolicy', 'limits').spec.ingress).toContainEqual(opened);
   });
 
-  it("uses the default webhook port when the values omit it", () => {
+  it('uses the default webhook port when the values omit it', () => {
     const operator = find(render('webhook.port=null'), 'Deployment', 'limits');
     expect(operator).toEqual(find(render(), 'Deployment', 'limits'));
     const { name, containerPort } = operator.spec.template.spec.containers[0].ports[2];
@@ -194,7 +194,7 @@ describe('the chart', () => {
   });
 
   // Kubernetes rejects changes to them: an upgrade would fail.
-  it("uses selector labels that are stable across versions and values", () => {
+  it('uses selector labels that are stable across versions and values', () => {
     for (const [kind, name, component] of [
       ['Deployment', 'limits', 'operator'],
       ['StatefulSet', 'limits-etcd', 'etcd'],
@@ -227,12 +227,12 @@ describe('the chart', () => {
     expect(rule.verbs).toEqual(expect.arrayContaining(['get', 'list', 'watch', 'create', 'patch', 'delete']));
   });
 
-  it("does not restart etcd for changes that only affect the control plane", () => {
+  it('does not restart etcd for changes that only affect the control plane', () => {
     const etcdOf = (...values: string[]): unknown => podsOf(render(...values)).get('limits-etcd');
     expect(etcdOf('image.tag=v2', 'replicas=3', 'resources.limits.memory=1Gi')).toEqual(etcdOf());
   });
 
-  it("replaces the etcd pod on upgrade only if its data is persistent", () => {
+  it('replaces the etcd pod on upgrade only if its data is persistent', () => {
     const strategyOf = (...values: string[]): unknown =>
       find(render(...values), 'StatefulSet', 'limits-etcd').spec.updateStrategy?.rollingUpdate.partition;
     expect([strategyOf(), strategyOf('etcd.persistence.enabled=false')]).toEqual([undefined, 1]);
@@ -250,7 +250,7 @@ describe('the chart', () => {
     expect(limitsOf('sidecar.cpuLimit=1')).toEqual(['1', { requests, limits: { ...limits, cpu: '1' } }]);
   });
 
-  it("points injected sidecars at the collector and lets operators reach it", () => {
+  it('points injected sidecars at the collector and lets operators reach it', () => {
     const exportedBy = (...values: string[]) => {
       const env = podsOf(render(...values)).get('limits')?.spec.containers[0]?.env as {
         name: string;
@@ -323,7 +323,7 @@ describe('the chart', () => {
     });
   });
 
-  it("allows the network traffic that its pods need", () => {
+  it('allows the network traffic that its pods need', () => {
     const egressPortsOf = (name: string, ...values: string[]): unknown[] =>
       find(render('networkPolicy.enabled=true', ...values), 'NetworkPolicy', name)
         .spec.egress.flatMap(({ ports }: { ports: { port: number }[] }) => ports)
@@ -359,7 +359,7 @@ describe('the chart', () => {
     expect(rule?.spec).toMatchObject({ groups: [{ rules }, { name: 'flyball-creep' }] });
   });
 
-  it("passes notice receivers in a Secret, allows egress to them, and links alerts to the runbook", () => {
+  it('passes notice receivers in a Secret, allows egress to them, and links alerts to the runbook', () => {
     const manifests = render(
       ...EVERYTHING,
       'notices.secret=hooks',
@@ -384,7 +384,7 @@ describe('the chart', () => {
     );
   });
 
-  it("queries only metrics that exist", () => {
+  it('queries only metrics that exist', () => {
     const page = readFileSync(new URL('../../docs/reference/metrics.md', import.meta.url), 'utf8');
     const known = [...page.matchAll(/^\| `(flyball_\w+)`/gm)].map(([, name]) => name);
     const files = ['alerts.yaml', 'dashboard.json'].map((name) =>

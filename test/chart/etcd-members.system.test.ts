@@ -19,7 +19,7 @@ import { find, render } from './chart.ts';
 const MEMBERS = [0, 1, 2];
 const KEY = Buffer.from('kept');
 
-describe("a member of a three-node etcd", { timeout: 240_000 }, () => {
+describe('a member of a three-node etcd', { timeout: 240_000 }, () => {
   const folder = createFolder();
   const running = new Map<number, ChildProcess>();
   const warnings: string[] = [];
@@ -87,14 +87,14 @@ describe("a member of a three-node etcd", { timeout: 240_000 }, () => {
     folder.remove();
   });
 
-  it("keeps its identity when it restarts with its data", async () => {
+  it('keeps its identity when it restarts with its data', async () => {
     const before = await read(1);
     await kill(1);
     await start(1);
     expect(await read(1)).toEqual(before);
   });
 
-  it("waits for its peers and rejoins as a new member after losing its data", async () => {
+  it('waits for its peers and rejoins as a new member after losing its data', async () => {
     const before = await read(1);
     await Promise.all(MEMBERS.map(kill));
     wipe(1);

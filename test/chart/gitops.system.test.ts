@@ -64,7 +64,7 @@ describe('the webhooks of the chart under server-side apply', () => {
     expect(await bundles()).toEqual({ 'renamed.flyball.dev': CA_BUNDLE, 'pods.flyball.dev': CA_BUNDLE });
   });
 
-  it("can be dropped and renamed after a replica starts if an older version applied the caBundle", async () => {
+  it('can be dropped and renamed after a replica starts if an older version applied the caBundle', async () => {
     await install();
     const webhooks = today.webhooks.map(({ name }: { name: string }) => ({
       name,

@@ -107,7 +107,7 @@ afterAll(async () => {
   folder?.remove();
 });
 
-describe("an enforcing namespace", () => {
+describe('an enforcing namespace', () => {
   // The API server takes a moment to enforce a new rule.
   beforeAll(async () => {
     await until(
@@ -257,7 +257,7 @@ describe("an enforcing namespace", () => {
     expect((await create(pod)).body.message).toBeUndefined();
   });
 
-  it("allows pod updates but rejects replacing the sidecar", async () => {
+  it('allows pod updates but rejects replacing the sidecar', async () => {
     expect(await create(injected(podOf()), '')).toMatchObject({ status: 201 });
     const patch = (path: string, body: unknown): Promise<ApiAnswer> =>
       server.call({
@@ -296,7 +296,7 @@ describe('the control plane', () => {
   });
   afterAll(() => client?.close());
 
-  it("has the permissions that it checks at startup, and reports missing ones", async () => {
+  it('has the permissions that it checks at startup, and reports missing ones', async () => {
     await checkRights(client, installed);
     await expect(checkRights(client, { ...installed, ownEtcd: 'other' })).rejects.toThrow(
       'the service account may not get secrets/other, update secrets/other, patch secrets/other, delete secrets/other',
@@ -304,7 +304,7 @@ describe('the control plane', () => {
   });
 
   // Kubernetes garbage-collects objects whose owner was deleted.
-  it("leaves no objects behind when its role is deleted", async () => {
+  it('leaves no objects behind when its role is deleted', async () => {
     const clock = createClock();
     const certificates = await Certificates.open({ client, clock, ...installed, names: ['a'] });
     await new EtcdCertificates({ client, ...installed, name: installed.ownEtcd }).renew(clock.wallMs());
@@ -337,7 +337,7 @@ describe('the control plane', () => {
     ['no', 'patch ratelimitpolicies.flyball.dev -n agents'],
     ['no', 'patch mutatingwebhookconfigurations/other'],
     ['no', 'patch clusterroles/limits'],
-  ])("has only the permissions that it needs: %s, %s", (answer, question) => {
+  ])('has only the permissions that it needs: %s, %s', (answer, question) => {
     const account = 'system:serviceaccount:governance:limits';
     const ask = (): string => {
       try {

@@ -102,7 +102,7 @@ function install(values: object, given: typeof ANNOTATIONS) {
 }
 
 describe('in a cluster', () => {
-  it("each sidecar setting is configurable as documented or explicitly exempt", () => {
+  it('each sidecar setting is configurable as documented or explicitly exempt', () => {
     const pricesUrl = 'https://mirror.example/data.json';
     const { sidecar, sent, fetched } = install(
       { ...VALUES, sidecar: { ...VALUES.sidecar, pricesUrl } },
@@ -142,7 +142,7 @@ describe('in a cluster', () => {
     expect(parseClusterSettings(sent)).toMatchObject({ unpricedModels: 'deny', userAudience: 'agents' });
   });
 
-  it("values from an older chart without these settings change nothing", () => {
+  it('values from an older chart without these settings change nothing', () => {
     const absent = Object.fromEntries(Object.keys(CLUSTER_SETTINGS).map((name) => [name, null]));
     expect(parseClusterSettings(install({ sidecar: absent }, {}).sent)).toEqual(parseClusterSettings(''));
     expect(parseClusterSettings(install({}, {}).sent)).toEqual(parseClusterSettings(''));
@@ -159,7 +159,7 @@ describe('in a cluster', () => {
     ]).toEqual([undefined, undefined, 'hooks', undefined]);
   });
 
-  it("workflow runs share one agent name unless the chart restores legacy names", () => {
+  it('workflow runs share one agent name unless the chart restores legacy names', () => {
     const agentOf = (sidecar: object) => read(SIDECAR_SETTINGS, install({ sidecar }, {}).sidecar).agent;
     expect([agentOf({}), agentOf({ agentNames: null }), agentOf({ agentNames: 'per-run' })]).toEqual([
       'report',
@@ -168,7 +168,7 @@ describe('in a cluster', () => {
     ]);
   });
 
-  it("helm rejects prices that would prevent a process from starting", () => {
+  it('helm rejects prices that would prevent a process from starting', () => {
     expect(() => renderWith({ sidecar: { prices: ' '.repeat(2 ** 17) } })).toThrow('exceed 127 KiB');
   });
 });

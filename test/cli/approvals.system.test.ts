@@ -10,7 +10,7 @@ import { createKubectl } from './kubectl.ts';
 
 const PLUGIN = fileURLToPath(new URL('../../bin/kubectl-flyball', import.meta.url));
 
-it("run prints how to approve a request, and approving requires its confirmation code", async () => {
+it('run prints how to approve a request, and approving requires its confirmation code', async () => {
   const folder = createFolder({ 'p.yaml': payments() });
   onTestFinished(folder.remove);
   const env = { XDG_STATE_HOME: folder.path };
@@ -39,7 +39,7 @@ it("run prints how to approve a request, and approving requires its confirmation
   expect(out + history.out).not.toContain('secret');
 });
 
-it("an approval request rings the bell but prints nothing over a full-screen command", async () => {
+it('an approval request rings the bell but prints nothing over a full-screen command', async () => {
   const folder = createFolder({ 'p.yaml': payments() });
   onTestFinished(folder.remove);
   const bank = await startRecorder((response) => response.end());
@@ -59,7 +59,7 @@ it("an approval request rings the bell but prints nothing over a full-screen com
   );
 });
 
-it("flyball --control and kubectl flyball can decide approval requests on a control plane", async () => {
+it('flyball --control and kubectl flyball can decide approval requests on a control plane', async () => {
   const { sidecars, replicas, person } = await startFleet(
     payments(['{name: a, unit: Concurrency, per: [pod], max: 9}']),
   );

@@ -59,7 +59,7 @@ describe('the bundle', () => {
     expect(files.filter((file) => !isAscii(readFileSync(new URL(file, folder))))).toEqual([]);
   });
 
-  it("starts with flags that let V8 accept the prebuilt code cache", async () => {
+  it('starts with flags that let V8 accept the prebuilt code cache', async () => {
     // The help loads every command.
     expect(await flyball(['--help'], { env: preloading(LISTER) })).toMatchObject({ code: 0, err: '' });
   });
@@ -107,8 +107,8 @@ const OF_NODE_AT_REST =
   http module net os path perf_hooks querystring stream stream/promises string_decoder timers url util util/types v8
   vm`.split(/\s+/);
 
-describe("an idle sidecar", () => {
-  it("loads no packages and stays within its code size limit, even after a policy change", async () => {
+describe('an idle sidecar', () => {
+  it('loads no packages and stays within its code size limit, even after a policy change', async () => {
     const policies = createFolder({ 'policy.yaml': limitOf('models: [a]') });
     const running = await startRun(policies);
     policies.write('policy.yaml', limitOf('models: [b]'));
@@ -121,12 +121,12 @@ describe("an idle sidecar", () => {
     expect(bytes).toBeLessThanOrEqual(MAX_BYTES_AT_REST);
   });
 
-  it("loads only the expression library when a policy has an expression", async () => {
+  it('loads only the expression library when a policy has an expression', async () => {
     const running = await startRun(createFolder({ 'policy.yaml': limitOf(`when: 'call.user == "a"'`) }));
     expect((await loadedBy(running)).packages).toEqual(['@marcbachmann/cel-js']);
   });
 
-  it("parses policies in-process if it cannot spawn Node", async () => {
+  it('parses policies in-process if it cannot spawn Node', async () => {
     const policies = createFolder({ 'policy.yaml': limitOf('models: [a]') });
     const running = await startRun(policies, `process.execPath = '${policies.pathOf('gone')}';`);
     expect((await loadedBy(running)).packages).toContain('yaml');
@@ -162,7 +162,7 @@ describe('a sidecar whose installation is', () => {
     expect(await running.said('revision 1 stays')).toMatch(/^flyball: .* process started: restart it$/m);
   });
 
-  it("replaced falls back to HTTP for its first WebSocket and keeps running", async () => {
+  it('replaced falls back to HTTP for its first WebSocket and keeps running', async () => {
     const { copy, url } = await startCopy(['--upstream', `openai=${DEAD_UPSTREAM}`]);
     copy.write(join('dist/bundle', BUILD_ID_FILE), 'other');
     expect(await refusalOf({ url })).toMatchObject({

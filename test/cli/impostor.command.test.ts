@@ -87,7 +87,7 @@ afterEach(() => {
   server.closeAllConnections();
 });
 
-describe("a response from a program impersonating a sidecar", () => {
+describe('a response from a program impersonating a sidecar', () => {
   it.each([
     ['top', ['top', '--once'], '--url'],
     ['explain', ['explain', ID], '--url'],

@@ -22,7 +22,7 @@ it('without a terminal it writes the defaults', async () => {
   expect(await readPolicyFiles(path)).toMatchObject(policyWith(5e6, 60, []));
 });
 
-it("prompts on a terminal for values not set by flags, and again after invalid input", async () => {
+it('prompts on a terminal for values not set by flags, and again after invalid input', async () => {
   const path = temporaryFolder();
   const words = ['-qec', `'${FLYBALL}' init '${path}' --calls-per-minute 7`, '/dev/null'];
   const { out } = await flyball(words, { file: 'script', input: 'lots\n$2.50\nno, delete_*\n' });
@@ -49,7 +49,7 @@ it.each(['limits.json', 'limits.YAML'])('the name %s is not treated as a directo
   expect(existsSync(path)).toBe(false);
 });
 
-it("reports an invalid flag and writes nothing", async () => {
+it('reports an invalid flag and writes nothing', async () => {
   const folder = folderOf();
   const end = await invoke(init, [folder.path, '--calls-per-minute', '10K']);
   expect(end).toMatchObject({ code: 2, err: expect.stringMatching(/--calls-per-minute: .*10k/) });

@@ -71,7 +71,7 @@ describe('kubectl flyball', () => {
     );
   });
 
-  it("reads the audit log from an operator and verifies an export offline", async () => {
+  it('reads the audit log from an operator and verifies an export offline', async () => {
     expect((await run('audit', 'list')).out).toMatch(/tester {2}added {2}RateLimitPolicy\/default\/test$/m);
     const sound = await run('audit', 'verify');
     expect(sound).toMatchObject({ code: 0, out: expect.stringMatching(/^unbroken: 1 entry;/) });
@@ -102,7 +102,7 @@ describe('kubectl flyball', () => {
     expect(all.out).toMatch(/^namespace,agent,calls,.*\r\n(team-[ab],agent,1,.*\r\n){2}$/);
   });
 
-  it("stops its port-forward when terminated", async () => {
+  it('stops its port-forward when terminated', async () => {
     // Ignore the port-forward of an earlier command.
     rmSync(kubectl.pathOf('forwarding'), { force: true });
     const { process: flyball, finished } = start(['top', '--json']);
@@ -127,7 +127,7 @@ describe('kubectl flyball', () => {
     [['explain', 'pod', '-A'], 2, 'works on one namespace'],
     [['docter'], 2, 'did you mean doctor?'],
     [['upgrade', '--namspace', 'x'], 2, 'did you mean --namespace?'],
-  ])("reports an error for %j", async (words, code, said) => {
+  ])('reports an error for %j', async (words, code, said) => {
     const { err, ...finished } = await run(...words);
     expect([finished.code, err]).toEqual([code, expect.stringContaining(said)]);
     expect(err).toMatch(/^kubectl flyball/);

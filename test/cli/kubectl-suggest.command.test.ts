@@ -32,7 +32,7 @@ async function suggest(pods: Record<string, boolean>, logs: Record<string, strin
   return { ...finished, folder };
 }
 
-it("matches flyball suggest on the logs of all pods and lists skipped pods", async () => {
+it('matches flyball suggest on the logs of all pods and lists skipped pods', async () => {
   const lines = logOf(createTraffic(1, 1).slice(0, 200)).split(/(?<=\n)/);
   const logs = { 'a.log': `listening\n${lines.slice(0, 100).join('')}`, 'b.log': lines.slice(100).join('') };
   const { code, out, err, folder } = await suggest({ a: true, b: true, gone: true, silent: false }, logs);
@@ -49,7 +49,7 @@ it.each([
     'no pods of agents log their decisions; give their template the annotation flyball.dev/decision-log',
   ],
   [{ a: true }, 'the pods of agents have logged no allowed call'],
-])("explains why there is nothing to suggest for pods %j", async (pods, sentence) => {
+])('explains why there is nothing to suggest for pods %j', async (pods, sentence) => {
   const { code, out, err } = await suggest(pods, { 'a.log': 'listening\n' });
   expect([err, out]).toEqual([expect.stringContaining(`kubectl flyball suggest: ${sentence}`), '']);
   expect(code).not.toBe(0);

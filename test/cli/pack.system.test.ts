@@ -61,7 +61,7 @@ describe.each([
   const bin = (name: string): string => project.pathOf(`${programs}/${name}`);
   const packaged = (path: string): string => project.pathOf(`${packages}/flyball/${path}`);
 
-  it("downloads Node at most once and reports it only on standard error", async () => {
+  it('downloads Node at most once and reports it only on standard error', async () => {
     const check = () => flyball(['check', project.pathOf('policy.yaml')], { file: bin('flyball') });
     const [first, second] = [await check(), await check()];
     expect(first.err.includes('installing its own Node')).toBe(install === fromFile);

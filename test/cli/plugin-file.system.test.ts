@@ -24,7 +24,7 @@ describe('the file of the plugin', { timeout: 600_000 }, () => {
     expect(sources.filter((source) => ofOperator.test(source))).toEqual([]);
   });
 
-  it("runs standalone from PATH, without Node or the checkout", async () => {
+  it('runs standalone from PATH, without Node or the checkout', async () => {
     const folder = createFolder();
     onTestFinished(() => folder.remove());
     symlinkSync(join(findPrograms(), 'kubectl'), folder.pathOf('kubectl'));

@@ -52,7 +52,7 @@ describe.each(CLIENTS)('%s', (client) => {
   const run = (sidecar: Pick<Governed, 'url'>, calls: readonly DriverCall[]) =>
     resultsOf(begin(sidecar, calls));
 
-  it("throws each non-retryable denial class after one attempt, with a message for the model", async () => {
+  it('throws each non-retryable denial class after one attempt, with a message for the model', async () => {
     const governed = await govern(
       [
         '{name: hourly, match: {tools: [hourly]}, unit: ToolCalls, rates: [{limit: 1, window: 1h}]}',
@@ -86,7 +86,7 @@ describe.each(CLIENTS)('%s', (client) => {
     expect(denied.map(({ id }) => id)).toEqual(denials.map((each) => each.denied?.decisionId));
   });
 
-  it("retries a throttled call only after its wait", async () => {
+  it('retries a throttled call only after its wait', async () => {
     const governed = await govern([
       '{name: rate, unit: ToolCalls, rates: [{limit: 1, window: 1s}], onLimit: {action: Deny}}',
     ]);
@@ -113,7 +113,7 @@ describe.each(CLIENTS)('%s', (client) => {
     ]);
   });
 
-  it("waits for approval and shows the arguments to the approver", async () => {
+  it('waits for approval and shows the arguments to the approver', async () => {
     const asking = await startAsking({ policies: payments() });
     const results = run(asking, [{ tool: 'make_payment', args: { amount: 500 }, timeoutMs: 600_000 }]);
     expect((await asking.person.answerNext(true)).shown).toBe('{"amount":500}');
@@ -168,7 +168,7 @@ describe.each(CLIENTS)('%s', (client) => {
     expect(await readUsed(governed)).toMatchObject({ slot: 0, calls: 1 });
   });
 
-  it("returns the result if the sidecar exits mid-call, denies the next call, then reconnects", async () => {
+  it('returns the result if the sidecar exits mid-call, denies the next call, then reconnects', async () => {
     const first = await start({ settings: { grace: 0 } });
     const running = begin(first, [
       { tool: 'work', does: 'block' },
@@ -187,7 +187,7 @@ describe.each(CLIENTS)('%s', (client) => {
     ]);
   });
 
-  it("runs nothing without a sidecar, unless none is configured and FLYBALL_OPTIONAL is set", async () => {
+  it('runs nothing without a sidecar, unless none is configured and FLYBALL_OPTIONAL is set', async () => {
     const { provider } = await start({});
     const reasons = await Promise.all(
       [{}, { FLYBALL_OPTIONAL: 'true' }, { FLYBALL_OPTIONAL: 'true', FLYBALL_URL: provider.url }].map(
@@ -224,7 +224,7 @@ it.each([
   await untilNothingOpen(sidecar);
 });
 
-it("each client throws UNAVAILABLE with the wait time if that exceeds the timeout", async () => {
+it('each client throws UNAVAILABLE with the wait time if that exceeds the timeout', async () => {
   const control = { addresses: [DEAD_UPSTREAM.host], isEncrypted: false };
   const { url } = await start({ policies: undefined, settings: { control } });
   const denied = { class: 'UNAVAILABLE', reason: 'POLICIES_MISSING', retryAfterMs: expect.any(Number) };
@@ -234,7 +234,7 @@ it("each client throws UNAVAILABLE with the wait time if that exceeds the timeou
   }
 });
 
-it("TypeScript: an open reservation does not keep the process alive", async () => {
+it('TypeScript: an open reservation does not keep the process alive', async () => {
   const governed = await start({});
   const { finished } = project.start('TypeScript', [{ tool: 'work', does: 'hang' }], {
     FLYBALL_URL: governed.url,
@@ -255,7 +255,7 @@ it('TypeScript: onDenied handles only its own denial', async () => {
   expect(out).toBe('FORBIDDEN\nDeniedError\n');
 });
 
-it("TypeScript: a wrapped function keeps its type signature", async () => {
+it('TypeScript: a wrapped function keeps its type signature', async () => {
   project.folder.write(
     'typed.ts',
     `import { limited } from '@flyball/client';
@@ -308,7 +308,7 @@ describe('docs/guides/your-own-code.md#limit-a-function', () => {
       project.folder.write(name, text);
   });
 
-  it("the first example prints the documented output under `flyball run`", async () => {
+  it('the first example prints the documented output under `flyball run`', async () => {
     const { out } = await project.shell(scriptOf('docs/guides/your-own-code.md#wrap-a-function'), {
       FLYBALL_PORT: '0',
       FLYBALL_HEALTH_PORT: '0',

@@ -11,7 +11,7 @@ describe('the transcript', () => {
     expectGolden(import.meta.url, `transcripts/${name}`, replay(text));
   });
 
-  it("contains decisions", () => {
+  it('contains decisions', () => {
     expect(readdirSync(FOLDER).length).toBeGreaterThanOrEqual(8);
     expect(replay('limits\n  all Requests 1/1000ms\n\ncall a 0\n\ncall b 0')).toContain('b refused');
   });

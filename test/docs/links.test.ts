@@ -43,7 +43,7 @@ it('each relative link leads to a file, and each anchor to a heading', () => {
   expect(broken).toEqual([]);
 });
 
-it("every manual link in the product resolves", () => {
+it('every manual link in the product resolves', () => {
   const links = PRODUCT.flatMap((file) =>
     [...readFileSync(join(ROOT, file), 'utf8').matchAll(MANUAL_PATH)].map(([written, path = '', anchor]) => ({
       written: `${file}: ${written}`,

@@ -42,7 +42,7 @@ describe('the table of SDKs', () => {
     expect(covered).toEqual(expect.arrayContaining([...DENY_CLASSES]));
   });
 
-  it("shows where streamed and non-streamed calls differ", () => {
+  it('shows where streamed and non-streamed calls differ', () => {
     const plain = { requests: 2, waited: 'as announced', status: 200, ends: 'served', reached: 1 };
     const stream = { requests: 1, waited: '', status: 429, ends: 'RateLimitError', reached: 0 };
     const text = renderSdks({

@@ -38,7 +38,7 @@ async function run(agent: string, env: Readonly<Record<string, string>>): Promis
   return JSON.parse(lines.at(-1) ?? '');
 }
 
-test.each(AGENTS)("%s exits on its own and reports the usage that it was billed", async (agent) => {
+test.each(AGENTS)('%s exits on its own and reports the usage that it was billed', async (agent) => {
   provider = await createProvider();
   const belief = await run(agent, { AGENT_CALLS: '40', AGENT_SECONDS: '50' });
   await provider.meter.idle();
@@ -51,10 +51,7 @@ test.each([
   { agent: 'researcher', count: { AGENT_STEPS: '3' } },
   { agent: 'reviewer', count: { AGENT_STEPS: '3' } },
   { agent: 'runaway', count: { AGENT_CALLS: '3' } },
-])("the environment sets the call rate, input size and output size of $agent", async ({
-  agent,
-  count,
-}) => {
+])('the environment sets the call rate, input size and output size of $agent', async ({ agent, count }) => {
   provider = await createProvider();
   const few = await run(agent, { ...count, AGENT_PROMPT_WORDS: '1', AGENT_MAX_TOKENS: '2' });
   expect(few).toMatchObject({ ok: 3, outputTokens: 6 });
@@ -62,7 +59,9 @@ test.each([
   expect(many.inputTokens).toBeGreaterThan(few.inputTokens + 3 * 1000);
 });
 
-test.each(AGENTS)("%s counts denials separately from failures and still exits successfully", async (agent) => {
+test.each(
+  AGENTS,
+)('%s counts denials separately from failures and still exits successfully', async (agent) => {
   provider = await createProvider({
     behaviour: ({ arrival }) => ({
       status: { 2: 429, 3: 500 }[arrival.number] ?? 200,
@@ -73,7 +72,7 @@ test.each(AGENTS)("%s counts denials separately from failures and still exits su
   expect(belief).toMatchObject({ ok: 2, refused: 1, failed: 1 });
 });
 
-test("the runaway makes concurrent calls, and its deadline aborts held calls", async () => {
+test('the runaway makes concurrent calls, and its deadline aborts held calls', async () => {
   provider = await createProvider({ behaviour: { thinkMs: 600_000 } });
   const belief = await run('runaway', { AGENT_SECONDS: '5', AGENT_LOOPS: '3' });
   await provider.meter.idle();

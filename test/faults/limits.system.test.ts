@@ -49,7 +49,7 @@ const isAdmitted = (sidecar: Sidecar, tool: string): Promise<unknown> =>
     ({ status }) => status === 200,
   );
 
-it("a limit is fully used but not exceeded when one of four sidecars has 90 percent of the demand", async () => {
+it('a limit is fully used but not exceeded when one of four sidecars has 90 percent of the demand', async () => {
   await findOwner(cluster);
   await Promise.all(cluster.sidecars.map((sidecar) => isAdmitted(sidecar, 'count-first')));
   await askAtOnce(cluster.sidecars, 'rate-quiet', RATE.burst);
@@ -70,7 +70,7 @@ it("a limit is fully used but not exceeded when one of four sidecars has 90 perc
   expect(excessOf(cluster.arrivedAt('rate-quiet'), RATE)).toBe(0);
 });
 
-it("a limit lowered under load takes effect quickly, and the old one applies until then", async () => {
+it('a limit lowered under load takes effect quickly, and the old one applies until then', async () => {
   await askAtOnce(cluster.sidecars, 'rate-lowered', RATE.burst);
   const stopLoad = startLoad(cluster.sidecars, 'rate-lowered');
   const lowered = { burst: 5, perSecond: 5 };

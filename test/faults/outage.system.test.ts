@@ -38,7 +38,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.close());
 
 it(
-  "a one-minute outage denies no lightly limited calls, keeps sidecars ready and keeps serving a full limit",
+  'a one-minute outage denies no lightly limited calls, keeps sidecars ready and keeps serving a full limit',
   async () => {
     const { sidecars, replicas, etcd } = cluster;
     await findOwner(cluster);

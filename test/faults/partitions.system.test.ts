@@ -53,7 +53,7 @@ it('limits are enforced while etcd loses its leader', async () => {
   await leader.restart();
 });
 
-it("no units are granted twice while etcd stalls", async () => {
+it('no units are granted twice while etcd stalls', async () => {
   const strike = async () => {
     for (const member of cluster.etcd) member.pause();
     await pause(CLAIM_MS);

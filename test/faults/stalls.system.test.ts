@@ -28,12 +28,12 @@ async function stall({ running }: Node, ms: number): Promise<void> {
 it.each([
   ['a while', CLAIM_MS],
   ['longer than every time-out', LONG_MS],
-])("an owner that stalls for %s is replaced and grants nothing when it resumes", async (_, ms) => {
+])('an owner that stalls for %s is replaced and grants nothing when it resumes', async (_, ms) => {
   const strike = ({ owner, goesOn: continues }: Parts) => Promise.all([stall(owner, ms), continues()]);
   await endure(cluster, `owner-${ms}`, strike, { recoveryMs: 5_000, isOwnerLost: true });
 });
 
-it("a sidecar that stalls beyond all timeouts does not use its earlier grants", async () => {
+it('a sidecar that stalls beyond all timeouts does not use its earlier grants', async () => {
   const strike = ({ busy }: Parts) => stall(busy, LONG_MS);
   await endure(cluster, 'sidecar', strike, { recoveryMs: 10_000, isOwnerLost: false });
 });

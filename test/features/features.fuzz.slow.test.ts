@@ -113,7 +113,9 @@ async function report(seed: number, first: Violation): Promise<string> {
   ].join('\n');
 }
 
-it("the sidecar keeps its guarantees under any combination of features", { timeout: TIMEOUT_MS }, async () => {
+it('the sidecar keeps its guarantees under any combination of features', {
+  timeout: TIMEOUT_MS,
+}, async () => {
   const tally: Record<string, number[]> = {};
   for (const seed of SEEDS) {
     const played = await run(drawScenario(seed)).catch((cause) => {
@@ -135,7 +137,7 @@ it.skipIf(SCENARIO).each(Object.entries(EXAMPLES))('the bill is covered if %s', 
   expect(judge(played), toLines(played.timeline)).toEqual([]);
 });
 
-it.skipIf(SCENARIO)("scenarios are deterministic", async () => {
+it.skipIf(SCENARIO)('scenarios are deterministic', async () => {
   for (let seed = 0; seed < 4; seed += 1) {
     const once = async () => toLines((await run(drawScenario(seed))).timeline);
     expect(await once()).toBe(await once());
@@ -166,7 +168,7 @@ function pathsIn(value: unknown, path = ''): string[] {
   ]);
 }
 
-it("every policy field is fuzzed or explicitly exempt", () => {
+it('every policy field is fuzzed or explicitly exempt', () => {
   const documents = Array.from({ length: 1_000 }, (_, seed) => toDocuments(drawScenario(seed).policies));
   const drawn = new Set(pathsIn(documents));
   const fields = Object.values(DESCRIPTIONS).flatMap((description) =>

@@ -22,7 +22,7 @@ const types = readdirSync(FOLDER)
     });
   });
 
-describe("the formal protocol models", () => {
+describe('the formal protocol models', () => {
   it('declare messages', () => expect(types.length).toBeGreaterThan(2));
 
   it.each(types)("use the contract's field names for $name ($model)", ({ name, fields }) => {
@@ -33,13 +33,13 @@ describe("the formal protocol models", () => {
   it.each([
     ['ask', { SESSIONS: 1 }],
     ['share', { EPOCHS: 1 }],
-  ])("satisfy their invariants in a small state space (%s)", async (model, bounds) => {
+  ])('satisfy their invariants in a small state space (%s)', async (model, bounds) => {
     const { states, counterexample } = await searchModel(`${FOLDER}${model}.pml`, bounds);
     expect(counterexample).toBeUndefined();
     expect(states).toBeGreaterThan(100_000);
   });
 
-  it("satisfy their invariants for an unseen key, unless all reserved units are saved as unused", async () => {
+  it('satisfy their invariants for an unseen key, unless all reserved units are saved as unused', async () => {
     const search = (FAULT: string) => searchModel(`${FOLDER}aside.pml`, { FAULT });
     expect((await search('0')).counterexample).toBeUndefined();
     expect((await search('SAVED_WHOLE')).counterexample?.at(-1)).toBe('broken: assert((meter>0))');

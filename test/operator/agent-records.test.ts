@@ -109,7 +109,7 @@ async function linesOf(namespace: string | undefined): Promise<string> {
   return agentLines(await listAgents(sources, namespace), namespace, NOW_MS).join('\n');
 }
 
-it("lists every agent, even between runs, and marks those that no policy selects", async () => {
+it('lists every agent, even between runs, and marks those that no policy selects', async () => {
   expect(`\n${await linesOf(undefined)}`).toMatchInlineSnapshot(`
     "
     agent      pods                   owner                             policies                       last call
@@ -131,7 +131,7 @@ it('a namespace shows only its own agents', async () => {
   expect(await linesOf('c')).toBe('no agents in the namespace c (-A shows all)');
 });
 
-it("the last call time is exact while the sidecar runs and is kept after it exits", async () => {
+it('the last call time is exact while the sidecar runs and is kept after it exits', async () => {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const replica = await world.start(policyOf(['{name: calls, per: [pod], unit: Concurrency, max: 9}']));

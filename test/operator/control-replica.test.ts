@@ -29,7 +29,7 @@ function connect(address: string): ControlClient {
 const POLICY = policyOf(['{name: calls, unit: Requests, rates: [{limit: 100, window: 1s}]}']);
 
 describe('a replica', () => {
-  it("sends a sidecar its name, the stops, the active policies and the shard owners", async () => {
+  it('sends a sidecar its name, the stops, the active policies and the shard owners', async () => {
     const { address, name } = await world.start(POLICY);
     const sidecar = connect(address);
     sidecar.hello();
@@ -46,7 +46,7 @@ describe('a replica', () => {
     expect(documents.map((document) => JSON.parse(document).metadata.name)).toEqual(['test']);
   });
 
-  it("sends no policies to an up-to-date sidecar, and all to one from another registry", async () => {
+  it('sends no policies to an up-to-date sidecar, and all to one from another registry', async () => {
     const { address } = await world.start(POLICY);
     const first = connect(address);
     first.hello();
@@ -60,7 +60,7 @@ describe('a replica', () => {
     expect(same.heard.map(({ case: kind }) => kind)).not.toContain('policies');
   });
 
-  it("tracks which policies sidecars enforce and which sidecars have left", async () => {
+  it('tracks which policies sidecars enforce and which sidecars have left', async () => {
     const replica = await world.start(POLICY);
     const sidecar = connect(replica.address);
     sidecar.hello({ name: 'pod-7' });
@@ -79,7 +79,7 @@ describe('a replica', () => {
     });
   });
 
-  it("does not report a sidecar as missing after a graceful shutdown, even if it sent no requests", async () => {
+  it('does not report a sidecar as missing after a graceful shutdown, even if it sent no requests', async () => {
     const replicas = [await world.start(POLICY), await world.start(POLICY)] as const;
     const views = () => Promise.all(replicas.map(({ view }) => view()));
     await until(views, ([view]) => new Set(view?.shards.map(({ owner }) => owner)).size === 2);
@@ -90,7 +90,7 @@ describe('a replica', () => {
     expect(left.flatMap(({ missing }) => missing)).toEqual([]);
   });
 
-  it("accepts no reports from a sidecar until it is registered in the store", async () => {
+  it('accepts no reports from a sidecar until it is registered in the store', async () => {
     const store = createMemoryStore(createClock(), world.keys);
     let register = (): void => undefined;
     const isAllowed = new Promise<void>((resolve) => {

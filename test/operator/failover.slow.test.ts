@@ -50,7 +50,7 @@ const refusals = async (calls: number, rule = RULE): Promise<number> => {
 };
 
 describe('a shard whose owner', () => {
-  it("shuts down gracefully moves to another replica with its exact usage", async () => {
+  it('shuts down gracefully moves to another replica with its exact usage', async () => {
     const { owner, other } = await startBoth();
     const askedMs = performance.now();
     expect(await refusals(4)).toBe(0);
@@ -61,7 +61,7 @@ describe('a shard whose owner', () => {
     expect(sidecar.owner).toBe(other.name);
   });
 
-  it("shuts down gracefully keeps the usage of per-minute limits too", async () => {
+  it('shuts down gracefully keeps the usage of per-minute limits too', async () => {
     const { owner } = await startBoth(
       policyOf(['{name: calls, unit: Requests, rates: [{limit: 10, window: 1m}]}']),
     );
@@ -74,7 +74,7 @@ describe('a shard whose owner', () => {
     expect(refused).toBeLessThanOrEqual(3);
   });
 
-  it("was the only replica gets a new owner that waits for outstanding reservations", async () => {
+  it('was the only replica gets a new owner that waits for outstanding reservations', async () => {
     const policy = policyOf(['{name: slots, unit: Concurrency, max: 1}']);
     const rule = 'RateLimitPolicy/default/test/slots/Concurrency//0';
     const first = await world.start(policy);
@@ -91,7 +91,7 @@ describe('a shard whose owner', () => {
     expect(await asked).toMatchObject({ kind: 'refused' });
   });
 
-  it("was the only replica gets a new owner that skips sidecars declared dead, even during startup", async () => {
+  it('was the only replica gets a new owner that skips sidecars declared dead, even during startup', async () => {
     const policy = policyOf(['{name: slots, unit: Concurrency, max: 1}'], '  failureMode: Closed\n');
     const rule = 'RateLimitPolicy/default/test/slots/Concurrency//0';
     const first = await world.start(policy);
@@ -136,7 +136,7 @@ describe('a shard whose owner', () => {
     expect(performance.now() - saidMs).toBeLessThan(9_000);
   });
 
-  it("is replaced does not wait for sidecars that never sent it a request", async () => {
+  it('is replaced does not wait for sidecars that never sent it a request', async () => {
     const selector = '  selector: {matchLabels: {team: busy}}\n';
     const { owner, other } = await startBoth(
       policyOf(['{name: slots, unit: Concurrency, max: 1}'], selector),
@@ -151,7 +151,7 @@ describe('a shard whose owner', () => {
     expect(performance.now() - closedMs).toBeLessThan(9_000);
   });
 
-  it("loses its store lease gets a new owner that grants only the remainder", async () => {
+  it('loses its store lease gets a new owner that grants only the remainder', async () => {
     const { owner } = await startBoth();
     expect(await refusals(4)).toBe(0);
     const [member] = world.keys.read(memberKey(owner.name)).entries;
@@ -162,7 +162,7 @@ describe('a shard whose owner', () => {
 });
 
 describe('an owner', () => {
-  it("does not reply to sidecars while its ownership of the shard is uncertain", async () => {
+  it('does not reply to sidecars while its ownership of the shard is uncertain', async () => {
     const store = createMemoryStore(createClock(), world.keys);
     let isSure = true;
     const doubting: Store = {

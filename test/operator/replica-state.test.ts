@@ -28,7 +28,7 @@ it.each([
     'it is not listed in etcd: if that lasts, is another one called a?',
   ],
   ['all is well', {}, 'the others see it'],
-] as const)("/readyz reports when %s", (_case, given, detail) => {
+] as const)('/readyz reports when %s', (_case, given, detail) => {
   const checks = toReadiness({ ...STATE, ...given });
   expect(checks.find(({ name }) => name === 'replica')?.detail).toBe(detail);
   const isAway = 'store' in given;

@@ -8,7 +8,7 @@ import { clientOfCall, clientOfWord } from '../../lib/agent-env/clients.ts';
 
 const SAMPLE = fileURLToPath(new URL('sample/main.ts', import.meta.url));
 
-it("a Vercel AI SDK agent finishes within a limit, and stops with the denial message if forbidden", async () => {
+it('a Vercel AI SDK agent finishes within a limit, and stops with the denial message if forbidden', async () => {
   const alone = ['--map-root-user', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
   const { stdout } = await promisify(execFile)('unshare', [...alone, process.execPath, SAMPLE]);
   expect(JSON.parse(stdout)).toEqual({
@@ -26,7 +26,7 @@ describe('the table of clients', () => {
     ['litellm/1.108.22', 'LiteLLM, and aider on it'],
     ['OpenAI/Python 3.75.0', undefined],
     ['my-codex/1', undefined],
-  ])("identifies the client that calls as %s", (userAgent, name) => {
+  ])('identifies the client that calls as %s', (userAgent, name) => {
     expect(clientOfCall(userAgent)?.name).toBe(name);
   });
 
@@ -35,7 +35,7 @@ describe('the table of clients', () => {
     ['@openai/codex@latest', 'Codex'],
     ['codex.yaml', undefined],
     ['@someone/else', undefined],
-  ])("identifies the client started by %s", (word, name) => {
+  ])('identifies the client started by %s', (word, name) => {
     expect(clientOfWord(word)?.name).toBe(name);
   });
 });

@@ -163,7 +163,7 @@ describe.each([
 ] as const)('a tool call that the model writes at %s in %s', (upstream, api) => {
   it.each(
     MODES,
-  )("is fully withheld from a %s client only under the rule, and the follow-up request is counted", async (mode) => {
+  )('is fully withheld from a %s client only under the rule, and the follow-up request is counted', async (mode) => {
     const free = await APIS[api].useTool(newAgent('limit', upstream).root, mode);
     expect(free.toolNames).toEqual([TOOL]);
 
@@ -254,7 +254,7 @@ describe.each([
     expect(await agent.counted()).toEqual(metered);
   });
 
-  it("are never undercounted relative to its metrics in a non-streamed response", async () => {
+  it('are never undercounted relative to its metrics in a non-streamed response', async () => {
     const { agent, metered } = await send(false);
     const counted = await agent.counted();
     expect(counted.outputTokens).toBeGreaterThanOrEqual(metered.outputTokens);

@@ -36,7 +36,7 @@ it.each([
   'example.com/Team',
   'example.com/a:1',
   'a.b c',
-])("rejects a release for \"%s\" and explains what to specify", (registry) => {
+])('rejects a release for "%s" and explains what to specify', (registry) => {
   expect(findProblems(registry, 'example.com')).toEqual([
     expect.stringContaining(`REGISTRY is "${registry}": give HOST`),
     expect.stringContaining('DOWNLOAD_URL is "example.com": give'),

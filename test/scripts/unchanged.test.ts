@@ -16,14 +16,14 @@ function runUnchanged(command: string) {
   return spawnSync(process.execPath, [SCRIPT, 'sh', '-c', command], { cwd, encoding: 'utf8' });
 }
 
-it("ignores earlier edits, identical rewrites, ignored files and a growing log", () => {
+it('ignores earlier edits, identical rewrites, ignored files and a growing log', () => {
   expect(runUnchanged('echo edit >page; touch dist; echo line >>new')).toMatchObject({
     status: 0,
     stderr: '',
   });
 });
 
-it("reports each changed, added and removed file", () => {
+it('reports each changed, added and removed file', () => {
   const { status, stderr } = runUnchanged('echo more >>page; touch "added ü"; rm new');
   expect([status, stderr.match(/(?<=^ {2}).+/gm)?.toSorted()]).toEqual([1, ['added ü', 'new', 'page']]);
 });

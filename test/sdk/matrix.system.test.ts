@@ -80,7 +80,7 @@ describe.concurrent.each(sdks)('$name', (sdk) => {
 });
 
 describe('results.json', () => {
-  it("matches the results of this run", () => {
+  it('matches the results of this run', () => {
     const resultsOf = (situation: SituationName, sdk: Sdk): { plain: SdkResult; stream: SdkResult } => ({
       plain: resultOf(cells.get(`${situation}/${sdk.name}/plain`)),
       stream: resultOf(cells.get(`${situation}/${sdk.name}/stream`)),

@@ -89,7 +89,7 @@ describe('a denial', () => {
     ['a tier without a price by dollars', TINY, { model: 'gpt-4', service_tier: 'flex' }, true],
     ['a listed model by dollars', TINY, {}, false],
     ['an unknown model by tokens', budget('TotalTokens', '1', ', reserve: Strict'), { model: NEW }, false],
-  ])("of %s mentions a guessed price only if it depends on one", async (...[, policies, body, isSaid]) => {
+  ])('of %s mentions a guessed price only if it depends on one', async (...[, policies, body, isSaid]) => {
     const world = await startWorld(policies);
     const answer = await askChat(world, chatBody(body));
     expect(answer.status).toBeGreaterThanOrEqual(400);
@@ -97,7 +97,7 @@ describe('a denial', () => {
     expect((await explain(world, answer)).text.includes('requested ~')).toBe(isSaid);
   });
 
-  it("mentions a guessed price under a control plane", async () => {
+  it('mentions a guessed price under a control plane', async () => {
     const control = new ControlWorld();
     onTestFinished(() => control.close());
     const replica = await control.start(TINY);
@@ -109,7 +109,7 @@ describe('a denial', () => {
     expect((await askChat(governed, chatBody({ model: NEW }))).text).toContain('is a guess');
   });
 
-  it("mentions a guessed price over gRPC", async () => {
+  it('mentions a guessed price over gRPC', async () => {
     const { client } = await startWorld(TINY);
     const call = { ...CHAT, model: NEW };
     expect((await refused(client.reserve({ call }))).details).toContain('is a guess');

@@ -15,7 +15,7 @@ async function scrape(port: number, name: RegExp): Promise<string[]> {
     .sort();
 }
 
-it("gpt-5-mini is not counted as gpt-5, and its dated versions count as one model", async () => {
+it('gpt-5-mini is not counted as gpt-5, and its dated versions count as one model', async () => {
   const governed = await startGoverned({ policies: policyOf(['{name: slots, unit: Concurrency, max: 9}']) });
   onTestFinished(() => governed.close());
   for (const model of ['gpt-5-mini', 'gpt-5-mini-2025-08-07', 'gpt-5'])
@@ -27,7 +27,7 @@ it("gpt-5-mini is not counted as gpt-5, and its dated versions count as one mode
   expect(lines.map((line) => /model="(.*?)"/.exec(line)?.[1]).sort()).toEqual(['gpt-5', 'gpt-5-mini']);
 });
 
-it("limit utilization is reported by the owner, or by the sidecar for per-pod limits", async () => {
+it('limit utilization is reported by the owner, or by the sidecar for per-pod limits', async () => {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const replica = await world.start(

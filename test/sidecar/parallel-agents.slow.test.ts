@@ -13,7 +13,7 @@ afterEach(() => governed.close());
 const LONG_CONTEXT = 'The agent reads one more file of the project. '.repeat(540);
 
 describe('four agents with large caps', () => {
-  it("run concurrently without denials and are held no longer than the limit requires", async () => {
+  it('run concurrently without denials and are held no longer than the limit requires', async () => {
     // Their 16 calls of 6,500 tokens need twice the burst. Four that wait at an empty bucket are served in 1.3 s, within `maxWait`.
     governed = await startGoverned({
       policies: policyOf(['{name: tokens, per: [], unit: TotalTokens, rates: [{limit: 50000, window: 2s}]}']),
@@ -41,7 +41,7 @@ describe('four agents with large caps', () => {
 });
 
 describe('eight streams without a cap under a budget', () => {
-  it("are all allowed, sequentially if necessary, while almost nothing is spent", async () => {
+  it('are all allowed, sequentially if necessary, while almost nothing is spent', async () => {
     governed = await startGoverned({
       policies: policyOf([
         `{name: spend, per: [agent], unit: USD, budget: {limit: "5.00", period: Day, timeZone: ${middayZone()}}}`,
@@ -66,7 +66,7 @@ describe('eight streams without a cap under a budget', () => {
 });
 
 describe('an agent under a small limit', () => {
-  it("is allowed while a call like its recent ones fits, regardless of earlier reservations", async () => {
+  it('is allowed while a call like its recent ones fits, regardless of earlier reservations', async () => {
     governed = await startGoverned({
       policies: policyOf([
         '{name: tokens, per: [agent], unit: TotalTokens, rates: [{limit: 2k, window: 1h}]}',

@@ -21,7 +21,7 @@ async function ask(target: Governed, times: number): Promise<(string | null)[]> 
 }
 
 describe('a limit with warnAt', () => {
-  it("adds a warning header to every response from the first threshold on", async () => {
+  it('adds a warning header to every response from the first threshold on', async () => {
     governed = await startGoverned({ policies: WARNING });
     expect(await ask(governed, 6)).toEqual([
       null,
@@ -50,7 +50,7 @@ describe('a limit with warnAt', () => {
     }
   });
 
-  it("counts actual usage, not open reservations", async () => {
+  it('counts actual usage, not open reservations', async () => {
     governed = await startGoverned({
       policies: policyOf([
         `{name: day, unit: OutputTokens, reserve: Strict, budget: {limit: 1000, period: Day, timeZone: ${middayZone()}}}`,
@@ -61,7 +61,7 @@ describe('a limit with warnAt', () => {
     expect(governed.warnings).toEqual([]);
   });
 
-  it("never warns if it has no thresholds", async () => {
+  it('never warns if it has no thresholds', async () => {
     governed = await startGoverned({
       policies: policyOf(['{name: calls, unit: Requests, rates: [{limit: 2, window: 744h}], warnAt: []}']),
     });

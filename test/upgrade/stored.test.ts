@@ -54,8 +54,8 @@ const BUCKET = {
   payer: '',
 } as const;
 
-describe("etcd data from the released version", () => {
-  it("keeps its policies, revision and an unbroken audit log", async () => {
+describe('etcd data from the released version', () => {
+  it('keeps its policies, revision and an unbroken audit log', async () => {
     const { store, replica } = await startOnReleased();
     const view = await until(replica.view, ({ policies, publisher }) => !!policies && !!publisher);
     expect(view.policies).toMatchObject({ revision: 2, lineage: '78049b88-80b0-4446-b609-c42a9f9a603f' });
@@ -66,14 +66,14 @@ describe("etcd data from the released version", () => {
     expect(entriesOf(log).map(({ changes }) => changes.length)).toEqual([6, 1, 5]);
   });
 
-  it("keeps the 40 unused calls of a 90-call budget", async () => {
+  it('keeps the 40 unused calls of a 90-call budget', async () => {
     const { replica } = await startOnReleased();
     replica.edit(KEPT);
     await until(replica.view, ({ policies }) => policies?.revision === 3);
     expect(await allowedOf(await startControlled([replica.address], { workload }), 45)).toBe(40);
   });
 
-  it("accepts a top-up", async () => {
+  it('accepts a top-up', async () => {
     const { replica } = await startOnReleased();
     const query = new URLSearchParams({ act: JSON.stringify(budgetAct(BUCKET, { kind: 'add', units: 5 })) });
     const url = `http://127.0.0.1:${replica.healthPort}/v1/budget?${query}`;
@@ -85,7 +85,7 @@ describe("etcd data from the released version", () => {
   });
 });
 
-it("a state folder from the released version keeps the 27 unused calls of a 90-call budget", async () => {
+it('a state folder from the released version keeps the 27 unused calls of a 90-call budget', async () => {
   const state = temporaryFolder();
   copyFileSync(new URL('released/use.db', import.meta.url), join(state, 'use.db'));
   const sidecar = await startGoverned({ policies: KEPT, workload, settings: { state } });
@@ -93,7 +93,7 @@ it("a state folder from the released version keeps the 27 unused calls of a 90-c
   expect(await allowedOf(sidecar, 30)).toBe(27);
 });
 
-it("the released version can still write its state folder after top-ups and idle times are added", () => {
+it('the released version can still write its state folder after top-ups and idle times are added', () => {
   const state = temporaryFolder();
   copyFileSync(new URL('released/use.db', import.meta.url), join(state, 'use.db'));
   const load = (): UseRecord | undefined => {

@@ -77,7 +77,7 @@ it('an owner denies calls under a limit of a policy that it cannot read', async 
   expect((await call(sidecar)).headers.get('flyball-reason')).toBe('OWNER_MISSING');
 });
 
-it("an owner enforces readable policies, and a publisher preserves the unreadable one", async () => {
+it('an owner enforces readable policies, and a publisher preserves the unreadable one', async () => {
   const world = startWorld();
   const registry = new Registry(createMemoryStore(createClock(), world.keys), createClock());
   const documents = [documentOf('a', LATER), denying('c')].map(toPublishedDocument);
@@ -121,7 +121,7 @@ it('a replica publishes the other files, and removes no policy while one is brok
   await untilDenied('bc');
 });
 
-it("a duplicate policy name does not replace the published policy", async () => {
+it('a duplicate policy name does not replace the published policy', async () => {
   const folder = temporaryFolder();
   writeFileSync(join(folder, 'a.yaml'), denying('a'));
   const replica = await startWorld().start(createPolicyDirectory(folder));

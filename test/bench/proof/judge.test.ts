@@ -40,11 +40,11 @@ test.each([
   [{ promisedCalls: 3.5 }, 10_350, 0],
   [{ promisedCalls: 3.5 }, 10_351, 1],
   [{}, 30_000, 0],
-])("one excess token violates a guarantee: %o, %d billed", (promise, billed, broken) => {
+])('one excess token violates a guarantee: %o, %d billed', (promise, billed, broken) => {
   expect(brokenPromises([trialOf(billed, 0, promise)], YARDSTICK)).toHaveLength(broken);
 });
 
-test("a run fails if Flyball did not run, but not if a peer is missing", () => {
+test('a run fails if Flyball did not run, but not if a peer is missing', () => {
   const trials: Trial[] = [
     { gateway: { name: 'Flyball', promisedCalls: 0 }, kind: 'not run', reason: 'no etcd' },
     { gateway: { name: 'peer' }, kind: 'not run', reason: 'not installed' },
@@ -53,7 +53,7 @@ test("a run fails if Flyball did not run, but not if a peer is missing", () => {
   expect(brokenPromises(trials, YARDSTICK)).toEqual(['Flyball did not run: no etcd']);
 });
 
-test("a run replaces only the previous figures in the generated section", () => {
+test('a run replaces only the previous figures in the generated section', () => {
   const page = readFileSync(new URL('../../../bench/results.md', import.meta.url), 'utf8');
   const written = withFigures(withFigures(page, 'first figures'), 'second $& figures');
 

@@ -28,7 +28,7 @@ function allowing(calls: number): string {
   return `exec '${process.execPath}' '${PEER}' ${calls} "$@"`;
 }
 
-test("detects overspending by a non-enforcing gateway, even with crashes and abandoned streams", async () => {
+test('detects overspending by a non-enforcing gateway, even with crashes and abandoned streams', async () => {
   const terms = {
     ...TERMS,
     scenarios: [CALM, { ...CALM, name: 'rough', abortShare: 0.5, fault: 'kill' as const }],

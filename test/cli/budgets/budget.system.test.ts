@@ -58,7 +58,7 @@ it("a top-up requires the running process's confirmation code and persists after
   expect(history.out).toMatch(/add +test\/all --agent a +5 Requests +gift.*\n.*undo gift .* 4 Requests/);
 });
 
-it("a governed command cannot top up its own budget through an alias of the state folder", async () => {
+it('a governed command cannot top up its own budget through an alias of the state folder', async () => {
   const provider = await createProvider({});
   onTestFinished(() => provider.close());
   symlinkSync(folder.pathOf('flyball'), folder.pathOf('link'));
@@ -74,7 +74,7 @@ it("a governed command cannot top up its own budget through an alias of the stat
   expect(out).toBe('200 125 429\n');
 });
 
-it("a control plane tops up the specified key and records who added how much", async () => {
+it('a control plane tops up the specified key and records who added how much', async () => {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const replica = await world.start(POLICY.replace('RateLimitPolicy', 'ClusterRateLimitPolicy'));

@@ -84,7 +84,7 @@ function keptFiles(): string[] {
 }
 
 describe('a budget of flyball run', () => {
-  it("is silently preserved across a restart", async () => {
+  it('is silently preserved across a restart', async () => {
     folder = createFolder();
     const first = await start(BUDGET, spend(15), ['--summary', 'none']).finished;
     const second = await start(BUDGET, spend()).finished;
@@ -92,7 +92,7 @@ describe('a budget of flyball run', () => {
     expect(first.err).toBe('');
   });
 
-  it("is loaded before the first call after a restart", async () => {
+  it('is loaded before the first call after a restart', async () => {
     folder = createFolder();
     await start(BUDGET, spend(15)).finished;
     const look = `console.log(await (await fetch(process.env.FLYBALL_URL + '/v1/limits')).text())`;
@@ -132,7 +132,7 @@ describe('a budget of flyball run', () => {
     expect((await first.finished).out).toContain(`again ${LIMIT}`);
   });
 
-  it("is replaced by a hint in flyball usage while a process locks its --state DIR", async () => {
+  it('is replaced by a hint in flyball usage while a process locks its --state DIR', async () => {
     folder = createFolder();
     const state = ['--state', folder.pathOf('own')];
     const command = spend(1, 'setInterval(() => {}, 1000);');
@@ -161,7 +161,7 @@ describe('a budget of flyball run', () => {
     expect(keptFiles()).toEqual([]);
   });
 
-  it("is reset at each start, with a warning, if there is no home folder", async () => {
+  it('is reset at each start, with a warning, if there is no home folder', async () => {
     folder = createFolder();
     const env = { XDG_STATE_HOME: '', HOME: '' };
     const end = await start(BUDGET, spend(1), [], env).finished;
@@ -183,13 +183,13 @@ it.each([
   expect(err.match(/warning: budgets are reset at each start: give --state DIR/g) ?? []).toHaveLength(times);
 });
 
-it("persists only the usage history for policies without budgets", async () => {
+it('persists only the usage history for policies without budgets', async () => {
   folder = createFolder();
   await start(RATE, spend(1)).finished;
   expect(keptFiles()).toEqual(['usage.db']);
 });
 
-it("does not start the command if a state file is unreadable", async () => {
+it('does not start the command if a state file is unreadable', async () => {
   folder = createFolder();
   await start(BUDGET, spend(1)).finished;
   folder.write('home/flyball/use.db', 'no database');

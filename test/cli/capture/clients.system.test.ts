@@ -39,7 +39,7 @@ async function run(command: readonly string[], env: object, flags: readonly stri
   return { ...ended, ...summary, counted: usage.reduce((sum, { admitted }) => sum + admitted, 0) };
 }
 
-it("captures all Python SDK calls with a corporate CA and a user-defined sitecustomize", async () => {
+it('captures all Python SDK calls with a corporate CA and a user-defined sitecustomize', async () => {
   const site = folderOf({ 'sitecustomize.py': 'OWNER = "the user"\n' });
   const clients = ['openai_async', 'foundry', 'bedrock', 'ollama', 'own_roots'];
   const { out, served, counted, usage } = await run(
@@ -56,7 +56,7 @@ it("captures all Python SDK calls with a corporate CA and a user-defined sitecus
   expect(usage.filter(({ outputTokens }) => outputTokens === 0)).toEqual([]);
 });
 
-it("captures model calls behind a corporate proxy and tunnels everything else", async () => {
+it('captures model calls behind a corporate proxy and tunnels everything else', async () => {
   const { out, served, counted, seen } = await run([...PYTHON, 'post', 'other_host'], {
     HTTPS_PROXY: '$PROXY',
     REQUESTS_CA_BUNDLE: '$CA',
@@ -99,7 +99,7 @@ it('a launcher that puts a sitecustomize of its own first does not hide the hook
   expect([JSON.parse(out), counted]).toEqual([[ANSWER, 'the launcher'], 1]);
 });
 
-it("preserves a Bedrock signature that it cannot recreate, and suggests a fix for edited calls", async () => {
+it('preserves a Bedrock signature that it cannot recreate, and suggests a fix for edited calls', async () => {
   const env = { ...AT_AWS, NODE_EXTRA_CA_CERTS: '$CA' };
   const asRole = { ...env, KEYS_IN_CODE: JSON.stringify(ROLE_KEYS) };
   const lowering = policyOf([

@@ -42,7 +42,7 @@ it.each([
   'env A=1 timeout -k 5 10m hermes',
   'uvx --from aider-chat aider',
   'python3 -m aider',
-])("the known agent in `%s` keeps its base URLs", (line) => {
+])('the known agent in `%s` keeps its base URLs', (line) => {
   expect(plan(line)).toBe('all, keep');
 });
 

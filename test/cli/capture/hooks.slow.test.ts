@@ -47,7 +47,7 @@ async function runAgent(
   };
 }
 
-it("calls from every Node HTTP client are counted accurately and reach their original host", async () => {
+it('calls from every Node HTTP client are counted accurately and reach their original host', async () => {
   const urls = [
     'https://api.anthropic.com/v1/messages',
     'https://generativelanguage.googleapis.com/v1beta/models/gemini-2.5-flash:generateContent',
@@ -93,7 +93,7 @@ it("a captured call is denied in its API's error format, even with a disguised h
   expect(seen.filter((line) => !line.startsWith('CONNECT'))).toEqual([]);
 });
 
-it("governs a named upstream at its own URL and passes unrelated traffic uncounted", async () => {
+it('governs a named upstream at its own URL and passes unrelated traffic uncounted', async () => {
   const others = [
     'get https://tools.test/.well-known/oauth-protected-resource',
     'fetch https://api.anthropic.com/api/event_logging/batch',
@@ -159,7 +159,7 @@ it("preserves the user's variables, removes the hooks on exit, and adds nothing 
   expect([hooked.err.includes('are captured'), off.err.includes('captured')]).toEqual([true, false]);
 });
 
-it("stores the hooks in a private subfolder of a shared temporary folder", async () => {
+it('stores the hooks in a private subfolder of a shared temporary folder', async () => {
   const [shared, taken] = [folderOf({}), folderOf({})];
   const foreign = taken.pathOf(`flyball-hooks-${process.getuid?.()}`);
   mkdirSync(foreign);
@@ -261,7 +261,7 @@ it("a call with a ChatGPT sign-in is marked as a subscription's, and its token i
   ).not.toContain('SECRET');
 });
 
-it("suggests --capture all for cloud Claude Code without a base URL, but not for a signed Node client", async () => {
+it('suggests --capture all for cloud Claude Code without a base URL, but not for a signed Node client', async () => {
   const [claude, signed] = await Promise.all([
     print('', {
       CLAUDE_CODE_USE_FOUNDRY: '1',
@@ -274,7 +274,7 @@ it("suggests --capture all for cloud Claude Code without a base URL, but not for
   expect(signed.err).not.toContain('warning');
 });
 
-it("routes captured calls through a SOCKS proxy, and other hosts too with --capture all", async () => {
+it('routes captured calls through a SOCKS proxy, and other hosts too with --capture all', async () => {
   const greetings: (number | undefined)[] = [];
   const socks = createServer((socket) =>
     socket.once('data', (bytes: Buffer) => socket.destroy(void greetings.push(bytes[0]))),

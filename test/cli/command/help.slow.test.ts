@@ -34,7 +34,7 @@ describe('help', () => {
     expect(out, 'a Markdown link').not.toContain('](');
   });
 
-  it.each(CALLS)("for %s fits on one screen and points to the full help", async (called, words) => {
+  it.each(CALLS)('for %s fits on one screen and points to the full help', async (called, words) => {
     const { code, out } = await flyball([...words, '--help']);
     expect([code, tooLong(out)]).toEqual([0, []]);
     expect(out.trimEnd().split('\n').length).toBeLessThanOrEqual(50);

@@ -9,7 +9,7 @@ function styleOf(columns: number | undefined, env: NodeJS.ProcessEnv) {
   return outStyle({ env, size: () => (columns === undefined ? undefined : { columns, rows: 24 }) });
 }
 
-describe("colour output", () => {
+describe('colour output', () => {
   it.each([
     [80, { TERM: 'xterm' }, true],
     [80, { TERM: 'xterm', NO_COLOR: '' }, true],
@@ -23,7 +23,7 @@ describe("colour output", () => {
     expect(styleOf(columns, env).paint('red', 'a').includes(ESCAPE)).toBe(isColored);
   });
 
-  it("is enabled on a terminal and disabled in a pipe", async () => {
+  it('is enabled on a terminal and disabled in a pipe', async () => {
     const [screen, pipe] = await Promise.all([
       startOnTerminal(['prices', 'gpt-5'], COLORED).finished,
       flyball(['prices', 'gpt-5'], { env: COLORED }),
@@ -31,7 +31,7 @@ describe("colour output", () => {
     expect([screen.out.startsWith(`${ESCAPE}1mgpt-5 `), pipe.out.includes(ESCAPE)]).toEqual([true, false]);
   });
 
-  it("applies to the message prefix, not to user text", async () => {
+  it('applies to the message prefix, not to user text', async () => {
     const { out } = await startOnTerminal(['prices', '--flyball:'], COLORED).finished;
     expect(out).toContain(`${ESCAPE}31mflyball prices:${ESCAPE}39m unknown flag --flyball:\r\n`);
   });
@@ -57,7 +57,7 @@ describe('the width of tables', () => {
   it.each([
     [['prices']],
     [['simulate', `${import.meta.dirname}/../../../examples/policies/budget.yaml`, '--runaway']],
-  ])("for %j matches the terminal width without dropping any words", async (words) => {
+  ])('for %j matches the terminal width without dropping any words', async (words) => {
     const [screen, pipe] = await Promise.all([startOnTerminal(words, {}).finished, flyball(words)]);
     const widthOf = (text: string) => Math.max(...text.split(/\r?\n/).map(({ length }) => length));
     expect([widthOf(screen.out) <= 80, widthOf(pipe.out) > 80]).toEqual([true, true]);

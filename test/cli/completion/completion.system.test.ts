@@ -69,7 +69,7 @@ describe.each(SHELLS)('the completion for %s', (shell, flags, setup, load) => {
   });
 });
 
-it("an unsupported shell is a usage error", async () => {
+it('an unsupported shell is a usage error', async () => {
   expect(await flyball(['completion', 'csh'])).toEqual({
     code: 2,
     out: '',

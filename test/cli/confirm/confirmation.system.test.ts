@@ -39,7 +39,7 @@ async function serveOnTerminal() {
   };
 }
 
-it("each process lifts a stop only with its own confirmation code", async () => {
+it('each process lifts a stop only with its own confirmation code', async () => {
   const [first, second] = await Promise.all([serveOnTerminal(), serveOnTerminal()]);
   await flyball(['stop', '--everything'], { env });
   expect(await resume('00000-00000\n')).toMatchObject({
@@ -54,7 +54,7 @@ it("each process lifts a stop only with its own confirmation code", async () => 
   expect([await first.status(), await second.status()]).toEqual([200, 200]);
 });
 
-it("an agent cannot lift its stop or find the code in any variable, file or response", async () => {
+it('an agent cannot lift its stop or find the code in any variable, file or response', async () => {
   const script = `
     import { spawnSync } from 'node:child_process';
     import { rmSync, writeFileSync } from 'node:fs';
@@ -79,7 +79,7 @@ it("an agent cannot lift its stop or find the code in any variable, file or resp
   expect(readdirSync(folder.pathOf('flyball/running'))).toEqual([]);
 });
 
-it("hides the code when output goes to a file, and the stop lasts until the process exits", async () => {
+it('hides the code when output goes to a file, and the stop lasts until the process exits', async () => {
   const serving = await startServe(['--policies', folder.pathOf('p.yaml')], env);
   await flyball(['stop', '--everything'], { env });
   const denied = await resume('');
@@ -89,7 +89,7 @@ it("hides the code when output goes to a file, and the stop lasts until the proc
   expect((await resume('')).code).toBe(0);
 });
 
-it("a suspended process is not treated as exited", async () => {
+it('a suspended process is not treated as exited', async () => {
   const serving = await startServe(['--policies', folder.pathOf('p.yaml')], env);
   onTestFinished(() => void serving.process.kill('SIGKILL'));
   await flyball(['stop', '--everything'], { env });
@@ -98,7 +98,7 @@ it("a suspended process is not treated as exited", async () => {
   for (const end of ends) expect(end).toMatchObject({ code: 125, err: expect.stringContaining('suspended') });
 });
 
-it("a run that is unaffected by a stop needs no confirmation code", async () => {
+it('a run that is unaffected by a stop needs no confirmation code', async () => {
   const script = `
     import { spawnSync } from 'node:child_process';
     for (const act of ['stop', 'resume']) console.log(spawnSync(${JSON.stringify(FLYBALL)}, [act, '--agent', 'other']).status);`;
@@ -106,7 +106,7 @@ it("a run that is unaffected by a stop needs no confirmation code", async () => 
   expect(out).toBe('0\n0\n');
 });
 
-it("accepts equivalent spellings of a confirmation code", () => {
+it('accepts equivalent spellings of a confirmation code', () => {
   expect(isConfirmed({ kind: 'code', code: '10ABC-DEFGH' }, ' loabc defgh')).toBe(true);
   expect(isConfirmed({ kind: 'code', code: createCode() }, createCode())).toBe(false);
   expect(isConfirmed({ kind: 'unseen' }, '')).toBe(false);

@@ -53,7 +53,7 @@ describe('flyball audit', () => {
     });
   });
 
-  it("detects tampering, and still verifies an earlier export", async () => {
+  it('detects tampering, and still verifies an earlier export', async () => {
     folder.write('audit.jsonl', (await atEtcd('list', '--json')).out);
     const sound = await atEtcd('verify');
     expect(sound).toMatchObject({
@@ -78,7 +78,7 @@ describe('flyball audit', () => {
     [['verify', '--etcd', 'http://127.0.0.1:1'], 125, 'etcd does not answer'],
     [['verify', '--etcd', 'http://a:1,https://b:1'], 2, 'mixes http and https'],
     [['verify', '--etcd', 'https://a:1', '--etcd-cert', 'cert.pem'], 2, 'belong together'],
-  ])("reports an error for %j", async (words, code, said) => {
+  ])('reports an error for %j', async (words, code, said) => {
     const { err, ...finished } = await audit(...words);
     expect([finished.code, err]).toEqual([code, expect.stringContaining(said)]);
   });

@@ -40,7 +40,7 @@ it.each([
   expect((await readBackup(folder.pathOf(names.at(-1) ?? ''))).entries).toHaveLength(1);
 });
 
-it("backups of an emptied etcd never replace older ones, even if the newest is corrupt", async () => {
+it('backups of an emptied etcd never replace older ones, even if the newest is corrupt', async () => {
   const folder = await createBackups(await createStore('first'));
   folder.write(nameOf(4), 'damaged');
   const before = readdirSync(folder.path);

@@ -63,7 +63,7 @@ async function shares(replica: Replica): Promise<Record<string, number>> {
 }
 
 describe('replicas of the control plane', () => {
-  it("never exceed a limit and keep serving when its owner is killed or a replica joins", {
+  it('never exceed a limit and keep serving when its owner is killed or a replica joins', {
     timeout: 240_000,
   }, async () => {
     const [a, b] = await Promise.all([start('a'), start('b')]);
@@ -110,7 +110,7 @@ describe('replicas of the control plane', () => {
     expect((await replica.finished).code).toBe(0);
   });
 
-  it("exit on a signal when etcd is down", async () => {
+  it('exit on a signal when etcd is down', async () => {
     const own = await startEtcd();
     onTestFinished(() => own.stop());
     const replica = await start('only', words('only', own));
@@ -123,7 +123,7 @@ describe('replicas of the control plane', () => {
     expect((await replica.finished).code).toBe(0);
   });
 
-  it("stay within their key prefix, as audit and backup do", async () => {
+  it('stay within their key prefix, as audit and backup do', async () => {
     const below = (prefix: string): string[] => ['--etcd', etcd.url.origin, '--etcd-prefix', prefix];
     const audit = async (prefix: string) => (await flyball(['audit', 'list', ...below(prefix)])).out;
     const replica = await start('apart', [...words('apart'), '--etcd-prefix', '/apart/']);
@@ -142,7 +142,7 @@ describe('replicas of the control plane', () => {
   });
 });
 
-describe("the web UI of flyball control", () => {
+describe('the web UI of flyball control', () => {
   const addressIn = (said: string): string => /the page is at (\S+)/.exec(said)?.[1] ?? '';
 
   const stop = async (page: string, code: string): Promise<number> => {
@@ -151,7 +151,7 @@ describe("the web UI of flyball control", () => {
     return (await fetch(`${page}v1/page/stops`, { method: 'POST', headers, body })).status;
   };
 
-  it("is served by each replica on loopback only, and requires the confirmation code for actions", async () => {
+  it('is served by each replica on loopback only, and requires the confirmation code for actions', async () => {
     const [seen, unseen] = [startOnTerminal(words('seen'), {}), startFlyball(words('unseen'))];
     running.push(unseen);
     try {
@@ -179,7 +179,7 @@ it.each([
   '--listen',
   '--health',
   '--page-port',
-])("flyball control exits when the %s port is in use", async (flag) => {
+])('flyball control exits when the %s port is in use', async (flag) => {
   const taken = createServer().listen(0, '127.0.0.1');
   await once(taken, 'listening');
   const { port } = taken.address() as AddressInfo;

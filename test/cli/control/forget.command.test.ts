@@ -33,7 +33,7 @@ async function disconnect(client: ControlClient, name: string): Promise<void> {
 }
 
 describe('flyball forget', () => {
-  it("refuses to forget a connected sidecar, and forgets a disconnected one with a warning", async () => {
+  it('refuses to forget a connected sidecar, and forgets a disconnected one with a warning', async () => {
     const client = await connect('worker', 'run-1');
     const refused = await until(
       () => forget('default/worker'),
@@ -54,7 +54,7 @@ describe('flyball forget', () => {
     expect((await replica.view()).missing).toEqual([]);
   });
 
-  it("lists the instances for an ambiguous name and accepts a specific instance", async () => {
+  it('lists the instances for an ambiguous name and accepts a specific instance', async () => {
     await disconnect(await connect('twin', 'run-2', 'boot-7 net:[1]'), 'twin');
     await connect('twin', 'run-3');
     // Polls with an instance that does not exist: while only run-2 is stored, the bare name would forget it.
@@ -84,13 +84,13 @@ describe('flyball forget', () => {
     [['worker', '--control', 'http://127.0.0.1:1'], 2, 'missing argument NAMESPACE/NAME: name the sidecar'],
     [['default/a', 'default/b', '--control', 'http://127.0.0.1:1'], 2, 'unexpected argument "default/b"'],
     [['default/a'], 2, 'give --control URL, such as http://127.0.0.1:15592'],
-  ])("reports an error for %j", async (words, code, sentence) => {
+  ])('reports an error for %j', async (words, code, sentence) => {
     const end = await flyball(['forget', ...words]);
     expect([end.code, end.out]).toEqual([code, '']);
     expect(end.err).toContain(sentence);
   });
 
-  it("explains which address it needs when no replica responds", async () => {
+  it('explains which address it needs when no replica responds', async () => {
     const { code, err } = await flyball(['forget', 'default/a', '--control', `http://${replica.address}`]);
     expect(code).toBe(125);
     expect(err).toContain(

@@ -25,7 +25,7 @@ it.each([
   [{ mayGoPast: OPENAI }, /^calls-may-go-past .*may go past.*if it is openai/],
   [UNUSED, /^sidecar-never-called .*1 pod never called through the sidecar, in 10 min/],
   [{ past: OPENAI, mayGoPast: OPENAI, ...UNUSED }, /^calls-past-sidecar/],
-])("the doctor has one finding for a pod that reports %j", (report, line) => {
+])('the doctor has one finding for a pod that reports %j', (report, line) => {
   expect(lines(report)).toEqual([expect.stringMatching(line)]);
 });
 

@@ -14,7 +14,7 @@ function sorted(...findings: readonly string[]): string[] {
 }
 
 describe('findings of the doctor', () => {
-  it("are ordered by root cause, then warnings, then consequences", () => {
+  it('are ordered by root cause, then warnings, then consequences', () => {
     expect(
       sorted(
         'operator-not-ready: deployment flyball/flyball',
@@ -47,7 +47,7 @@ describe('findings of the doctor', () => {
       'field-dropped: ratelimitpolicy a/p',
       'field-dropped: clusterratelimitpolicy p',
     ],
-  ])("are attributed to %s only where it applies", (cause, there, elsewhere) => {
+  ])('are attributed to %s only where it applies', (cause, there, elsewhere) => {
     expect(sorted(cause, there).join()).toContain(' < ');
     expect(sorted(cause, elsewhere).join()).not.toContain(' < ');
   });
@@ -62,7 +62,7 @@ describe('findings of the doctor', () => {
     ).toEqual(['installed-twice', 'sidecar-not-ready', 'operator-not-ready < installed-twice']);
   });
 
-  it("are suppressed only by errors and never cyclically, so exit code 1 is always explained", () => {
+  it('are suppressed only by errors and never cyclically, so exit code 1 is always explained', () => {
     for (const [at, { cause, effects }] of CONSEQUENCES.entries()) {
       expect(severityOf(cause), cause).toBe('mistake');
       expect(

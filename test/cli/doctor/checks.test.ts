@@ -418,17 +418,17 @@ function lines(cluster: ClusterSnapshot): string[] {
 }
 
 describe('the doctor', () => {
-  it("reports nothing for a healthy cluster", () => {
+  it('reports nothing for a healthy cluster', () => {
     expect(lines(HEALTHY)).toEqual([]);
   });
 
-  it.each(MISTAKES)("reports only %s", (check, change, says) => {
+  it.each(MISTAKES)('reports only %s', (check, change, says) => {
     const found = diagnose({ ...HEALTHY, ...change });
     expect([...new Set(found.map((each) => each.check))]).toEqual([check]);
     expect(lines({ ...HEALTHY, ...change })[0]).toMatch(says);
   });
 
-  it("reports that Flyball is not installed and how to install it", () => {
+  it('reports that Flyball is not installed and how to install it', () => {
     const empty = Object.fromEntries(
       Object.keys(HEALTHY).map((key) => [key, []]),
     ) as unknown as ClusterSnapshot;
@@ -436,7 +436,7 @@ describe('the doctor', () => {
     expect(found).toEqual([expect.stringMatching(/^not-installed cluster: .*helm install flyball/)]);
   });
 
-  it("leaves CRD creation to helm before installation, because helm does not adopt existing CRDs", () => {
+  it('leaves CRD creation to helm before installation, because helm does not adopt existing CRDs', () => {
     const found = diagnose({ ...HEALTHY, deployments: [], definitions: [] });
     const fixes = found.flatMap(({ check, fix }) => (check === 'crd-missing' ? [fix] : []));
     expect(fixes).toEqual([INSTALL, INSTALL]);
@@ -447,7 +447,7 @@ describe('the doctor', () => {
     ['sidecar-not-ready', 'flyball', { pods: [OPERATOR, ETCD, agentPod({ sidecar: { ready: false } })] }],
     ['pods-not-restarted', 'flyball', { pods: [OPERATOR, ETCD, barePod()] }],
     ['etcd-unwell', 'flyball', { replicas: [replicaOf({ store: 'silent' })] }],
-  ])("suggests for %s that an existing NetworkPolicy in %s may be the cause", (check, namespace, change) => {
+  ])('suggests for %s that an existing NetworkPolicy in %s may be the cause', (check, namespace, change) => {
     const networkPolicies = [{ metadata: { name: 'deny', namespace } }];
     expect(lines({ ...HEALTHY, networkPolicies })).toEqual([]);
     expect(lines({ ...HEALTHY, ...change }).join()).not.toContain('NetworkPolicy');
@@ -495,7 +495,7 @@ describe('the doctor', () => {
     expect(diagnose({ ...HEALTHY, pods: [...HEALTHY.pods, job] }).map(({ check }) => check)).toEqual(checks);
   });
 
-  it("reports what blocks a sandbox from the control plane and omits follow-on findings", () => {
+  it('reports what blocks a sandbox from the control plane and omits follow-on findings', () => {
     const pod = agentPod({ labels: SANDBOX_LABELS, sidecar: { ready: false } });
     const sandbox = {
       ...pod,
@@ -515,7 +515,7 @@ describe('the doctor', () => {
     expect(lines({ ...HEALTHY, pods, networkPolicies: [SANDBOX] })).toEqual([]);
   });
 
-  it("does not report sidecars that may be connected to an unresponsive replica", () => {
+  it('does not report sidecars that may be connected to an unresponsive replica', () => {
     const [replica] = HEALTHY.replicas;
     const control = {
       ...replica?.control,
@@ -574,13 +574,13 @@ describe('the doctor', () => {
   it.each([
     [{ 'flyball.dev/injection': 'enabled' }, 'flyball.dev/injection- flyball.dev/inject=enabled'],
     [{ 'flyball.dev/inject': 'true' }, '--overwrite flyball.dev/inject=enabled'],
-  ])("reports a misspelled label: %j", (labels, fix) => {
+  ])('reports a misspelled label: %j', (labels, fix) => {
     const found = lines({ ...HEALTHY, ...namespaceWith(labels) });
     expect(found).toContainEqual(expect.stringMatching(/^label-misspelt namespace agents/));
     expect(found.join()).toContain(`kubectl label namespace agents ${fix}`);
   });
 
-  it("ignores unrelated labels", () => {
+  it('ignores unrelated labels', () => {
     const labels = {
       'flyball.dev/enforce': 'true',
       'istio-injection': 'enabled',
@@ -589,7 +589,7 @@ describe('the doctor', () => {
     expect(lines({ ...HEALTHY, ...namespaceWith(labels) })).toEqual([]);
   });
 
-  it("reports an unlabelled namespace in which a policy selects pods", () => {
+  it('reports an unlabelled namespace in which a policy selects pods', () => {
     expect(lines({ ...HEALTHY, ...namespaceWith({}), pods: [OPERATOR, ETCD, barePod()] })).toEqual([
       expect.stringMatching(
         /^namespace-not-labelled namespace agents: .*kubectl label namespace agents flyball\.dev\/inject=enabled && kubectl rollout restart deployment\/review -n agents$/,
@@ -597,7 +597,7 @@ describe('the doctor', () => {
     ]);
   });
 
-  it("does not report a sidecar as missing if any replica saw it in the last minute", () => {
+  it('does not report a sidecar as missing if any replica saw it in the last minute', () => {
     expect(lines({ ...HEALTHY, replicas: [missing(600_000), missing(59_999)] })).toEqual([]);
     expect(lines({ ...HEALTHY, replicas: [missing(600_000), ...HEALTHY.replicas] })).toEqual([]);
   });

@@ -43,7 +43,7 @@ function laptop(files: Setup['files'] = {}) {
   return { home, examine };
 }
 
-it("reports nothing on a healthy laptop", async () => {
+it('reports nothing on a healthy laptop', async () => {
   expect(await laptop().examine()).toMatchObject({
     code: 0,
     out: '',

@@ -11,6 +11,6 @@ const OWN = HEALTHY.pods.filter(({ metadata }) => metadata.namespace === 'flybal
 it.each([
   ['labelled', HEALTHY.namespaces],
   ['not labelled', []],
-])("ignores a selected database and an opted-out pod when the namespace is %s", (_, namespaces) => {
+])('ignores a selected database and an opted-out pod when the namespace is %s', (_, namespaces) => {
   expect(diagnose({ ...HEALTHY, namespaces, pods: [...OWN, DATABASE, OPTED_OUT] })).toEqual([]);
 });

@@ -78,7 +78,7 @@ describe('a quota', () => {
     ['is for pods of another priority', '1', {}, { scopeSelector: { matchExpressions: [high] } }],
     ['is in a namespace without sidecars', '1', { namespaces: [{ metadata: { name: 'agents' } }] }],
     ['is for pods that opted out', '1', deploying(review({}, { 'flyball.dev/inject': 'false' }))],
-  ])("is not reported if it %s", (_, ...given) => {
+  ])('is not reported if it %s', (_, ...given) => {
     expect(fixes(...given)).toEqual([]);
   });
 });

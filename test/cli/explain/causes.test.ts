@@ -5,7 +5,7 @@ import { LogFormat } from '../../../sidecar/observe/records/log-format.ts';
 import { parseLogLine } from '../../../sidecar/observe/records/log-line.ts';
 import { DENIAL, decisionOf, VIOLATION } from '../../sidecar/observe/records/log-samples.ts';
 
-it("explain describes causes with the same wording as the denial", () => {
+it('explain describes causes with the same wording as the denial', () => {
   const violation = { ...VIOLATION, maxPerCall: 3_000, ahead: 2, debt: 70, reserved: 400, remaining: 0 };
   const denial = { ...DENIAL, detail: '', violations: [violation] };
   const decision = parseLogLine(

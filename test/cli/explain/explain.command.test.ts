@@ -31,7 +31,7 @@ afterAll(async () => {
 });
 
 describe('flyball explain', () => {
-  it("shows the limit, revision, amounts and usage of an allowed call", async () => {
+  it('shows the limit, revision, amounts and usage of an allowed call', async () => {
     const end = await flyball(['explain', ids.admitted, '--url', governed.url]);
     const { inputTokens, outputTokens } = governed.provider.meter.total();
     expect(end.code).toBe(0);
@@ -118,7 +118,7 @@ describe('flyball explain', () => {
     expect([gone.code, gone.err.includes('no sidecar answers')]).toEqual([125, true]);
   });
 
-  it("reports an unknown decision", async () => {
+  it('reports an unknown decision', async () => {
     const end = await flyball([
       'explain',
       ids.refused.replace(/.$/, '0').replace(/^../, '00'),

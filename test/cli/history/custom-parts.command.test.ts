@@ -39,7 +39,7 @@ afterAll(async () => {
   folder.remove();
 });
 
-it("custom values are rendered as text in CSV, FOCUS and the table", async () => {
+it('custom values are rendered as text in CSV, FOCUS and the table', async () => {
   const [csv, focus, table] = await Promise.all(
     ['--by label:example.com/Team,tag:job --csv', '--focus', '--by tag:job'].map(usage),
   );

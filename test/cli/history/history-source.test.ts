@@ -53,12 +53,12 @@ it('a query for too many rows gets the hint to query less', async () => {
 it.each([
   controlHistory,
   sidecarHistory,
-])("a slow response is not reported as an unreachable process", async (at) => {
+])('a slow response is not reported as an unreachable process', async (at) => {
   const url = await serve(() => new Promise(() => undefined));
   await expect(at(url, 20).query(QUERY)).rejects.toThrow(/has not answered within 0.02 s: group by less/);
 });
 
-it("an older version without custom key parts exports FOCUS, and other queries report its version", async () => {
+it('an older version without custom key parts exports FOCUS, and other queries report its version', async () => {
   const names = {
     hourMs: 0,
     namespace: 'n',

@@ -48,7 +48,7 @@ function run(agent: string, users: readonly string[], home = folder.pathOf('home
   });
 }
 
-describe("after several runs, two of them concurrent", () => {
+describe('after several runs, two of them concurrent', () => {
   let books: ReturnType<Provider['meter']['total']>;
   beforeAll(async () => {
     await Promise.all([run('coder', ['lead', 'lead', 'lead', 'lead', 'sre']), run('mailer', ['lead'])]);
@@ -87,7 +87,7 @@ describe("after several runs, two of them concurrent", () => {
   });
 });
 
-describe("with totals from previous days", () => {
+describe('with totals from previous days', () => {
   const state = folder.pathOf('past');
   const past = (words: string) => usage(`--state ${state} ${words}`, { TZ: 'America/New_York' });
   beforeAll(async () => {
@@ -102,7 +102,7 @@ describe("with totals from previous days", () => {
     await history.close();
   });
 
-  it("CSV uses local time for quarters and neutralizes formulas and escape sequences in names", async () => {
+  it('CSV uses local time for quarters and neutralizes formulas and escape sequences in names', async () => {
     expect((await past('--period 2025 --by quarter,user --csv')).out.split('\r\n')).toEqual([
       'quarter,user,calls,held,denied,askedTools,inputTokens,outputTokens,usd,guessedUsd',
       `2025-Q1,"'=cmd|""a"";2J",1,0,0,0,30,12,1.50,0.00`,
@@ -111,7 +111,7 @@ describe("with totals from previous days", () => {
     ]);
   });
 
-  it("JSON preserves names and escapes control characters", async () => {
+  it('JSON preserves names and escapes control characters', async () => {
     const { out } = await past('--period 2025-Q1 --by user --json');
     expect(out).not.toContain('\u009b');
     expect(JSON.parse(out)).toMatchObject({
@@ -122,7 +122,7 @@ describe("with totals from previous days", () => {
     });
   });
 
-  it("FOCUS has daily charges within their billing month, and none for denials", async () => {
+  it('FOCUS has daily charges within their billing month, and none for denials', async () => {
     const lines = (await past('--period 2025-Q2 --focus')).out.trimEnd().split('\r\n');
     const [head = [], ...rows] = lines.map((line) => line.replace(/"\{.*\}"/, 'TAGS').split(','));
     expect(rows.map((row) => Object.fromEntries(head.map((name, at) => [name, row[at]])))).toMatchObject([
@@ -156,7 +156,7 @@ describe('flyball serve', () => {
     return { url: served.url, call, kill };
   }
 
-  it("saves automatically, so usage and top show spending after a crash", async () => {
+  it('saves automatically, so usage and top show spending after a crash', async () => {
     const state = folder.pathOf('served');
     const first = await serve(['--state', state]);
     await first.call();
@@ -172,7 +172,7 @@ describe('flyball serve', () => {
     expect(out.split('\n')[1]).toBe(`Spent today: $${total.usd}; most by coder $${total.usd}`);
   });
 
-  it("reports usage since startup when it has no state folder", async () => {
+  it('reports usage since startup when it has no state folder', async () => {
     const { url, call } = await serve([]);
     await call();
     expect(JSON.parse((await usage(`--url ${url}/@other --json`)).out).rows).toMatchObject([
@@ -181,7 +181,7 @@ describe('flyball serve', () => {
   });
 });
 
-it("a corrupt history blocks no calls and is reported by run and usage", async () => {
+it('a corrupt history blocks no calls and is reported by run and usage', async () => {
   mkdirSync(folder.pathOf('broken/flyball'), { recursive: true });
   folder.write('broken/flyball/usage.db', 'no database, and long enough. '.repeat(20));
   const { code, out, err } = await run('coder', ['lead'], folder.pathOf('broken'));
@@ -191,7 +191,7 @@ it("a corrupt history blocks no calls and is reported by run and usage", async (
   expect([read.code, read.err]).toEqual([125, expect.stringContaining('usage.db is damaged: move it away')]);
 });
 
-it("reports an empty history with a hint and creates no file", async () => {
+it('reports an empty history with a hint and creates no file', async () => {
   const { code, out } = await usage('--period 2025-12', { XDG_STATE_HOME: folder.pathOf('new') });
   expect([code, out]).toEqual([
     0,
@@ -206,7 +206,7 @@ it.each([
   ['--by agent,team', 'is unknown; write some of namespace, agent'],
   ['--csv --json', '--json does not go with --csv'],
   ['--since 7d --reset all', '--reset is for budgets'],
-])("suggests a fix for %s", async (words, sentence) => {
+])('suggests a fix for %s', async (words, sentence) => {
   const { code, err } = await usage(words);
   expect([code, err]).toEqual([2, expect.stringContaining(sentence)]);
 });

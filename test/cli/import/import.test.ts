@@ -103,7 +103,7 @@ it("LiteLLM's budget for end users is for each user, and not for calls without o
   expect(await three({})).toEqual([200, 200, 200]);
 });
 
-it("imports limits from every section of a LiteLLM config", async () => {
+it('imports limits from every section of a LiteLLM config', async () => {
   const [policy] = await policiesOf(LITELLM);
   const paris = (period: string) => ({ calendar: { period, timeZone: 'Europe/Paris' } });
   const byName = policy?.limits.map(({ name, unit, per, bound }) => [name, { unit, per, ...bound }]);
@@ -122,7 +122,7 @@ it("imports limits from every section of a LiteLLM config", async () => {
   });
 });
 
-it("warns that a rate too small to be strict is not a hard cap", async () => {
+it('warns that a rate too small to be strict is not a hard cap', async () => {
   const tiny = await imported('model_list: [{model_name: a, litellm_params: {model: openai/gpt-5, tpm: 1}}]');
   expect(tiny.out).toContain('# This is no hard cap');
   expect((await imported(LITELLM)).out).not.toContain('no hard cap');
@@ -173,7 +173,7 @@ it.each([
   expect(await policiesOf(text)).toMatchObject([{ limits: [{ unit: 'Concurrency', bound: { max } }] }]);
 });
 
-it("reports skipped JSON5 settings by line, and other settings by name", async () => {
+it('reports skipped JSON5 settings by line, and other settings by name', async () => {
   const { out, err } = await imported(GATEWAY);
   expect(err.match(/(?<=^config.yaml:)\d+: \S+/gm)).toEqual([
     '7: agents.defaults.subagents.maxSpawnDepth',
@@ -196,7 +196,7 @@ it('an alias with a space keeps its limit', async () => {
   ]);
 });
 
-it("trims session names and reports any other renaming", async () => {
+it('trims session names and reports any other renaming', async () => {
   const sessions = [' main ', 'my bot'].map((name) => ({ name, tools_per_day: 1 }));
   const { out } = await imported(JSON.stringify({ rate_limits: { sessions } }));
   expect(out).toContain('agents: [main]');
@@ -239,7 +239,7 @@ it("LiteLLM's prices become a price table that adds to the built-in one, in a ne
   expect(readFileSync(path, 'utf8')).toBe(text);
 });
 
-it("suggests the flag that writes a price file when none is specified", async () => {
+it('suggests the flag that writes a price file when none is specified', async () => {
   const { code, err } = await imported(PRICED);
   expect(code).toBe(0);
   expect(err.match(/\w+(?= is not imported: .*--write-prices)/g)).toHaveLength(5);
@@ -293,7 +293,7 @@ it.each([
   ['rate_limits: {global: {tokens_per_minute: -1}}', /no whole number/],
   ['rate_limits: &a {global: *a}', /no limit that can be imported/],
   ['model_list: [{model_name: a, litellm_params: {model: a, max_budget: 1}}]', /LiteLLM ignores/],
-])("reports an error and writes no policy for %j", async (text, cause) => {
+])('reports an error and writes no policy for %j', async (text, cause) => {
   const end = await imported(text);
   expect(end).toMatchObject({ code: 1, out: '', err: expect.stringMatching(cause) });
   expect(end.err).not.toContain('SECRET');
@@ -307,7 +307,7 @@ it('two sessions are never merged into one agent', async () => {
   expect(err).toMatch(/sessions\[1\] is not imported: .*another session is the agent "agent" too/);
 });
 
-it("escapes names in values and comments", async () => {
+it('escapes names in values and comments', async () => {
   const tools = ['no', '010', 'a:b#c', '*_all', 'x"y'];
   const sessions = [
     { name: 'on', restricted_tools: tools },
@@ -323,13 +323,13 @@ it("escapes names in values and comments", async () => {
   });
 });
 
-it("splits limits across several policies when they do not fit in one", async () => {
+it('splits limits across several policies when they do not fit in one', async () => {
   const models = Array.from({ length: 40 }, (_, at) => ({ model_name: `m${at}`, rpm: 1 }));
   const policies = await policiesOf(JSON.stringify({ proxy_config: { model_list: models } }));
   expect(policies.map(({ limits }) => limits.length)).toEqual([32, 8]);
 });
 
-it.each(SAVED_FORMS)("produces the same result for a file in %s", async (_, save) => {
+it.each(SAVED_FORMS)('produces the same result for a file in %s', async (_, save) => {
   for (const text of ['# YAML\ntools:\n  deny: [a]\n', "// JSON5\n{\n  tools: {deny: ['a']},\n}\n"])
     expect(await imported(save(text))).toEqual({ ...(await imported(text)), code: 0 });
 });

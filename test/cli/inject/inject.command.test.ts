@@ -23,13 +23,13 @@ const pod = (annotations: string): string =>
   `apiVersion: v1\nkind: Pod\nmetadata: {name: coder, annotations: {${annotations}}}\nspec: {containers: [{name: agent}]}\n`;
 
 describe('flyball inject', () => {
-  it("prints the workload with its sidecar and reports the injection separately", async () => {
+  it('prints the workload with its sidecar and reports the injection separately', async () => {
     const { code, out, err } = await inject(['-f', '-', ...IMAGE, ...CONTROL], pod(''));
     expect([code, err]).toEqual([0, 'flyball inject: Pod coder: injected\n']);
     expect(out).toContain('image: example.com/flyball:1');
   });
 
-  it.each(SAVED_FORMS)("accepts a file in %s", (_form, save) => {
+  it.each(SAVED_FORMS)('accepts a file in %s', (_form, save) => {
     const read = (text: string) =>
       injectYaml(text, (found) => injectSidecar(found.pod, PLACE, injectionSettings()));
     const clean = `---\n${pod('note: ü')}`;

@@ -42,7 +42,7 @@ function upgrade(
 }
 
 describe('the upgrade of one sidecar', () => {
-  it("completes when the sidecar has restarted and is ready", async () => {
+  it('completes when the sidecar has restarted and is ready', async () => {
     const { images, ended } = upgrade({ new: [RUNNING, waiting('PodInitializing'), RESTARTED] });
     await ended;
     expect(images).toEqual(['new']);
@@ -58,7 +58,7 @@ describe('the upgrade of one sidecar', () => {
     expect(images).toEqual(['new', 'old']);
   });
 
-  it("detects an image pull failure from a new event when kubelet shows the sidecar as completed", async () => {
+  it('detects an image pull failure from a new event when kubelet shows the sidecar as completed', async () => {
     const completed: Status = {
       ...RUNNING,
       ready: false,

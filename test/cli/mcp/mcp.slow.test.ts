@@ -49,7 +49,7 @@ describe('flyball mcp wrap', () => {
     ]);
   });
 
-  it("changes no files if the policies would prevent the servers from starting", async () => {
+  it('changes no files if the policies would prevent the servers from starting', async () => {
     const { pathOf } = folderOf({ 'p.yaml': MAIL_POLICY.replace('ToolCalls', 'Mails'), 'a.json': CAT });
     for (const [policies, problem] of [
       ['p.yaml', 'Mails'],
@@ -64,7 +64,7 @@ describe('flyball mcp wrap', () => {
   it.each([
     ['--join', 'http://127.0.0.1:1'],
     ['--policies', fileURLToPath(new URL('../../../examples/policies/mail.yaml', import.meta.url))],
-  ])("writes only %s when the other setting comes from a variable", async (...flag) => {
+  ])('writes only %s when the other setting comes from a variable', async (...flag) => {
     const file = folderOf({ 'a.json': CAT }).pathOf('a.json');
     const env = { FLYBALL_JOIN: 'http://127.0.0.1:2', FLYBALL_POLICIES: '.' };
     const { err } = await flyball(['mcp', 'wrap', ...flag, file], { env });
@@ -104,7 +104,7 @@ describe('flyball mcp wrap', () => {
     expect((await flyball(['mcp', 'wrap', file])).out).toContain('a: wrapped');
   });
 
-  it("reports the line of a syntax error without printing or changing the file", async () => {
+  it('reports the line of a syntax error without printing or changing the file', async () => {
     const text = '{"mcpServers":{"a":{"command":"a"}},\n"key": secret}';
     const file = folderOf({ 'a.json': text }).pathOf('a.json');
     const err = `flyball mcp: ${file} was not changed: line 2 is not JSON: expected a value\n`;
@@ -158,7 +158,7 @@ describe('flyball mcp with policies of its own, under a run', () => {
     expect(out.match(/tools\/call|\[EXHAUSTED/g)?.sort()).toEqual(['[EXHAUSTED', 'tools/call', 'tools/call']);
   });
 
-  it("does not start a server whose budget name conflicts with another budget", async () => {
+  it('does not start a server whose budget name conflicts with another budget', async () => {
     const end = await runWith(policyOf([budget('calls', 9)]), policyOf([budget('calls', 2)]), [
       toolCall('a'),
     ]);
@@ -196,21 +196,21 @@ describe('flyball mcp', () => {
     ]);
   });
 
-  it("does not expose notice receivers to the server", async () => {
+  it('does not expose notice receivers to the server', async () => {
     const { path } = folderOf({ 'p.yaml': MAIL_POLICY });
     const words = ['mcp', '--policies', path, '--', 'printenv', 'FLYBALL_NOTICE_SLACK'];
     const end = await flyball(words, { env: { FLYBALL_NOTICE_SLACK: 'http://127.0.0.1:9/secret' } });
     expect(end).toMatchObject({ code: 1, out: '' });
   });
 
-  it("passes provider base URLs to the server unchanged", async () => {
+  it('passes provider base URLs to the server unchanged', async () => {
     const { path } = folderOf({ 'p.yaml': MAIL_POLICY });
     const words = ['mcp', '--policies', path, '--', 'printenv', 'OPENAI_BASE_URL'];
     const end = await flyball(words, { env: { OPENAI_BASE_URL: '<optional>' } });
     expect(end).toMatchObject({ code: 0, out: '<optional>\n' });
   });
 
-  it("terminates the server when the client kills the wrapper", async () => {
+  it('terminates the server when the client kills the wrapper', async () => {
     const governed = await startGoverned({ policies: MAIL_POLICY });
     onTestFinished(() => governed.close());
     const server = ['sh', '-c', 'echo started; exec sleep 100'];
@@ -235,7 +235,7 @@ describe('flyball mcp', () => {
     [['--join', 'http://127.0.0.1:1', '--', ''], 'missing argument COMMAND'],
     [['wrap', '--user', 'a', 'a.json'], 'wrap does not take --user'],
     [['wrap', '--state', 'a', 'a.json'], 'add "--state", "DIR" to the args of each'],
-  ])("reports an error for %j", async (words, problem) => {
+  ])('reports an error for %j', async (words, problem) => {
     expect(await flyball(['mcp', ...words])).toMatchObject({
       code: 2,
       err: expect.stringContaining(problem),

@@ -13,7 +13,7 @@ import { CONFIGS } from './configs.ts';
 const WRAPPER = { command: '/bin/flyball', flags: [] };
 
 describe('a configuration', () => {
-  it.each(Object.entries(CONFIGS))("like %s is either rejected or round-trips unchanged", (file, sample) => {
+  it.each(Object.entries(CONFIGS))('like %s is either rejected or round-trips unchanged', (file, sample) => {
     const format = file.endsWith('toml') ? 'toml' : 'json';
     fc.assert(
       fc.property(damaged(fc.constant(sample)), (text) => {
@@ -29,7 +29,7 @@ describe('a configuration', () => {
     );
   });
 
-  it("preserves other settings, even if the client rewrites it while wrapped", () => {
+  it('preserves other settings, even if the client rewrites it while wrapped', () => {
     fc.assert(
       fc.property(fc.array(fc.string()), fc.jsonValue({ maxDepth: 4 }), fc.nat(2), (args, env, indent) => {
         const text = JSON.stringify({ mcpServers: { 'a b': { env, args, command: 'npx' } } });
@@ -44,7 +44,7 @@ describe('a configuration', () => {
 });
 
 describe('readLines', () => {
-  it("returns the same lines for any chunking and drops oversized lines", async () => {
+  it('returns the same lines for any chunking and drops oversized lines', async () => {
     const texts = fc.string({ unit: fc.constantFrom('a', 'é', '\r', '\n'), size: 'medium' });
     await fc.assert(
       fc.asyncProperty(texts, fc.integer({ min: 1, max: 20 }), fc.nat(20), async (text, bytes, bound) => {
@@ -59,7 +59,7 @@ describe('readLines', () => {
 });
 
 describe('withoutInnerReturns', () => {
-  it("produces a single line for every reader and changes only carriage returns", () => {
+  it('produces a single line for every reader and changes only carriage returns', () => {
     const bytes = fc.array(fc.constantFrom(0x0d, 0x20, 0x61, 0x85, 0xc3, 0xff));
     fc.assert(
       fc.property(bytes, fc.constantFrom('a\n', '\r\n', ''), (inner, end) => {

@@ -68,7 +68,7 @@ it('a script gets its own name, and keeps it when the old one is used later', as
 it.each([
   ['the folder of all runs', false],
   ['--state', true],
-])("usage in %s keeps the old name, and the printed command migrates it with its spending", async (_, isOwn) => {
+])('usage in %s keeps the old name, and the printed command migrates it with its spending', async (_, isOwn) => {
   const { run, folder, env } = await machine();
   const flags = isOwn ? ['--state', folder.pathOf('own')] : [];
   await run(...flags, '--agent', 'node');
@@ -81,7 +81,7 @@ it.each([
   expect([(await run(...flags)).out, (await run(...flags)).out]).toEqual(['review 200\n', 'review 429\n']);
 });
 
-it("existing usage history keeps the old name until the documented command is run", async () => {
+it('existing usage history keeps the old name until the documented command is run', async () => {
   const { run, choose, env } = await machine(policyOf(['{name: a, unit: Concurrency, max: 1}']));
   await run('--agent', 'python');
   expect(await choose()).toMatchObject(kept('its saved use'));
@@ -104,7 +104,7 @@ it('a stop, a policy and a control plane keep the old name', async () => {
   expect(await choose()).toMatchObject(kept('the policy default/test'));
 });
 
-it("a stopped script cannot evade the stop under its old name, standalone or joined", async () => {
+it('a stopped script cannot evade the stop under its old name, standalone or joined', async () => {
   const { choose, serve, folder, env } = await machine();
   await choose();
   folder.write('policy.yaml', policyOf([limit('{agents: [python]}')]));

@@ -32,7 +32,7 @@ it.each([
     'bun --hot run a.ts',
   ],
   ...['sh a.sh', 'bash -euo pipefail ./a.sh', 'ruby -I lib a.rb', 'npm exec -- a'],
-])("%s runs the script \"a\"", (line) => {
+])('%s runs the script "a"', (line) => {
   expect(scriptName(line.split(' '))).toBe('a');
 });
 

@@ -29,7 +29,7 @@ beforeAll(() => {
 afterAll(() => folder.remove());
 
 describe('flyball check', () => {
-  it("accepts valid policies with exit code 0", async () => {
+  it('accepts valid policies with exit code 0', async () => {
     const end = await flyball(['check', folder.pathOf('good.yaml')]);
     expect([end.code, end.out, end.err]).toEqual([
       0,
@@ -40,7 +40,7 @@ describe('flyball check', () => {
     ]);
   });
 
-  it("prints the maximum that each rate allows in one window", async () => {
+  it('prints the maximum that each rate allows in one window', async () => {
     const limits = [
       '{name: a, unit: USD, rates: [{limit: "5.00", window: 1h, burst: "1.00"}]}',
       '{name: b, unit: Requests, rates: [{limit: 60, window: 1m, strict: true}, {limit: 500, window: 90m, strict: true}]}',
@@ -65,7 +65,7 @@ describe('flyball check', () => {
     );
   });
 
-  it("reports all problems with file, line, path, value and fix, and exits with 1", async () => {
+  it('reports all problems with file, line, path, value and fix, and exits with 1', async () => {
     const end = await flyball(['check', folder.pathOf('broken.yaml')]);
     expect(end.code).toBe(1);
     const lines = end.out.trimEnd().split('\n');
@@ -76,7 +76,7 @@ describe('flyball check', () => {
     expect(lines[3]).toBe('3 problems');
   });
 
-  it("reports the location of a YAML syntax error", async () => {
+  it('reports the location of a YAML syntax error', async () => {
     const end = await flyball(['check', folder.pathOf('syntax.yaml')]);
     expect([
       end.code,
@@ -84,14 +84,14 @@ describe('flyball check', () => {
     ]).toEqual([1, true]);
   });
 
-  it("prints no terminal control or bidirectional override characters", async () => {
+  it('prints no terminal control or bidirectional override characters', async () => {
     folder.write('hostile.yaml', 'metadata: {name: "\\u009b2J\\u202ex"}\n"\\u009b2J": 1\n');
     const end = await flyball(['check', folder.pathOf('hostile.yaml')]);
     expect(end.out).toContain('hostile.yaml:1: metadata.name = "2Jx"');
     expect(end.out).not.toMatch(/[\u0080-\u009f\u202e]/);
   });
 
-  it("detects duplicate policy names in a directory", async () => {
+  it('detects duplicate policy names in a directory', async () => {
     const twice = createFolder({
       'a.yaml': GOOD,
       'b.yaml': GOOD,
@@ -131,7 +131,7 @@ describe('flyball check', () => {
     ]);
   });
 
-  it("reports an empty directory", async () => {
+  it('reports an empty directory', async () => {
     const empty = createFolder();
     const end = await flyball(['check', empty.path]);
     empty.remove();

@@ -43,7 +43,7 @@ function watch(files: Readonly<Record<string, string>>, timeAt?: (nowMs: number)
   };
 }
 
-describe("polling a folder", () => {
+describe('polling a folder', () => {
   it('reads no file while nothing changes, and then only the changed one', async () => {
     const files = Object.fromEntries(Array.from({ length: 100 }, (_, i) => [`${i}.yaml`, 'old']));
     const { look, settle, write } = watch(files);
@@ -53,7 +53,7 @@ describe("polling a folder", () => {
     expect(await look(250)).toEqual({ texts: ['newer', ...Array(99).fill('old')], reads: ['0.yaml'] });
   });
 
-  it("detects a replaced file with the same size and mtime, as after rsync", async () => {
+  it('detects a replaced file with the same size and mtime, as after rsync', async () => {
     const { folder, look, settle } = watch({ 'a.yaml': 'old', '.a': 'new' });
     for (const name of ['a.yaml', '.a']) utimesSync(folder.pathOf(name), 1, 1);
     await settle();
@@ -97,7 +97,7 @@ describe("polling a folder", () => {
     ['2 s, an hour ahead', 2_000, HOUR_MS, 0],
     ['2 s, an hour behind', 2_000, -HOUR_MS, 0],
     ['16 ms, an hour behind', 16, -HOUR_MS, 0.5],
-  ])("detects a same-size edit within one tick of %s, then stops rereading", async (_, tickMs, skewMs, partMs) => {
+  ])('detects a same-size edit within one tick of %s, then stops rereading', async (_, tickMs, skewMs, partMs) => {
     const timeAt = (nowMs: number): number => 9 * HOUR_MS + skewMs + nowMs - (nowMs % tickMs) + partMs;
     const { look, write } = watch({ 'a.yaml': 'old' }, timeAt);
     await look(0);
@@ -107,7 +107,7 @@ describe("polling a folder", () => {
     expect((await look(250)).reads).toEqual([]);
   });
 
-  it("detects a same-size edit within a minute if timestamps never change", async () => {
+  it('detects a same-size edit within a minute if timestamps never change', async () => {
     const { look, settle, write } = watch({ 'a.yaml': 'old' }, () => 0);
     await settle();
     write('a.yaml', 'new');

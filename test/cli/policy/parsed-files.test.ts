@@ -22,8 +22,8 @@ function follow() {
 
 const [A, B, C] = [fileOf('a', ['a1', 'a2']), fileOf('b', ['b']), fileOf('c', ['c'])];
 
-describe("reloaded files", () => {
-  it("are parsed only if changed, with the same result as a full parse", async () => {
+describe('reloaded files', () => {
+  it('are parsed only if changed, with the same result as a full parse', async () => {
     const take = follow();
     await take(A, B, C);
     const edited = fileOf('b', ['b'], '6');
@@ -32,7 +32,7 @@ describe("reloaded files", () => {
     expect(await take(A, C)).toEqual({ load: parseGroup([A, C], 'stored').load, parsed: [] });
   });
 
-  it.each(['5', 'many'])("report a duplicate policy in an unchanged file, with max: %s", async (max) => {
+  it.each(['5', 'many'])('report a duplicate policy in an unchanged file, with max: %s', async (max) => {
     const take = follow();
     await take(A, B, C);
     const twin = fileOf('c', ['a2'], max);

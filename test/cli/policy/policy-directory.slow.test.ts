@@ -16,7 +16,7 @@ async function problemsOf(files: Readonly<Record<string, string>>): Promise<read
   return load.problems.map(({ where, message }) => `${where.slice(folder.path.length + 1)} ${message}`);
 }
 
-it("loaded policies include their source as JSON", async () => {
+it('loaded policies include their source as JSON', async () => {
   folder = createFolder({
     'a.yaml': `${policyOf([LIMIT])}---\n${policyOf([LIMIT]).replace('test', 'other')}`,
   });
@@ -27,14 +27,14 @@ it("loaded policies include their source as JSON", async () => {
   expect(written).toEqual(['test', 'other']);
 });
 
-describe("policy file validation", () => {
+describe('policy file validation', () => {
   it.each([
     [
       '  restrictedTools: [*_delete]\n',
       'is not valid YAML: *_delete names nothing; a text that begins with "*" must be quoted: "*_delete"',
     ],
     ['  restrictedTools: [*]\n', 'a text that begins with "*" must be quoted: "*"'],
-  ])("reports the line and the text to quote for %j", async (rest, message) => {
+  ])('reports the line and the text to quote for %j', async (rest, message) => {
     const [problem, ...others] = await problemsOf({ 'tools.yaml': policyOf([LIMIT], rest) });
     expect(others).toEqual([]);
     expect(problem?.startsWith('tools.yaml:7 ')).toBe(true);
@@ -48,7 +48,7 @@ describe("policy file validation", () => {
     '!has(call.args.x) && has(call.args.y)',
     '!has(call.args.x)',
     '!!has(call.args.x)',
-  ])("suggests quoting when: %s because YAML would drop the negation", async (when) => {
+  ])('suggests quoting when: %s because YAML would drop the negation', async (when) => {
     const rest = `  restrictedCalls:\n  - tools: [send]\n    when: ${when}\n`;
     expect(await problemsOf({ 'tools.yaml': policyOf([LIMIT], rest) })).toEqual([
       expect.stringMatching(/^tools\.yaml:9 .*a text that begins with "!" must be quoted, as in '!/),
@@ -61,13 +61,13 @@ describe("policy file validation", () => {
       { warnings: [expect.stringMatching(/a\.yaml:7: .* must be quoted.* without the "!"/)] },
     ],
     ['!has(call.args.x)', { problems: [{ message: expect.stringContaining('must be quoted') }] }],
-  ])("only warns about when: %s in an active policy if an older version accepted it", async (when, expected) => {
+  ])('only warns about when: %s in an active policy if an older version accepted it', async (when, expected) => {
     const rest = `  restrictedCalls: [{tools: [send], when: ${when} }]\n`;
     folder = createFolder({ 'a.yaml': policyOf([LIMIT], rest) });
     expect(await createPolicyDirectory(folder.path).load()).toMatchObject(expected);
   });
 
-  it("accepts standard YAML type tags", async () => {
+  it('accepts standard YAML type tags', async () => {
     const policy = policyOf([LIMIT.replace('10', '!!int "10"')], '  restrictedTools: !!seq [!!str 5]\n');
     expect(await problemsOf({ 'a.yaml': policy })).toEqual([]);
   });
@@ -79,7 +79,7 @@ describe("policy file validation", () => {
     ]);
   });
 
-  it("rejects excessive alias expansion", async () => {
+  it('rejects excessive alias expansion', async () => {
     const names = ['a', 'b', 'c', 'd', 'e'];
     const lines = names.map(
       (name, i) =>
@@ -92,12 +92,12 @@ describe("policy file validation", () => {
     ]);
   });
 
-  it("accepts an alias with a matching anchor", async () => {
+  it('accepts an alias with a matching anchor', async () => {
     const tools = '  restrictedTools: [&t "x"]\n  allowedTools: [*t]\n';
     expect(await problemsOf({ 'a.yaml': policyOf([LIMIT], tools) })).toEqual([]);
   });
 
-  it("reports each duplicate key in a map", async () => {
+  it('reports each duplicate key in a map', async () => {
     expect(
       await problemsOf({ 'a.yaml': `${policyOf([LIMIT])}kind: Other\nx: {a: 1, b: {a: 1}, a: 2}\n` }),
     ).toEqual([
@@ -110,7 +110,7 @@ describe("policy file validation", () => {
   it.each([
     ['keys', (i: number) => `${i === 0 ? 'spec' : `k${i}`}: x\n`, 'more than 20000 values'],
     ['aliases', (i: number) => `- &a${i} x\n- *a${i}\n`, 'more than 1000 aliases'],
-  ])("finds the problem in a large file that consists of %s", async (_, lineOf, message) => {
+  ])('finds the problem in a large file that consists of %s', async (_, lineOf, message) => {
     const lines = Array.from({ length: 40_000 }, (_, i) => lineOf(i));
     expect((await problemsOf({ 'a.yaml': lines.join('') }))[0]).toContain(message);
   });

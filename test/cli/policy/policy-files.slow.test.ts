@@ -44,7 +44,7 @@ async function read(text: string | Buffer) {
   };
 }
 
-describe("a policy file parses to the same policies", () => {
+describe('a policy file parses to the same policies', () => {
   const clean = { documents: [json('a'), json('b')], problems: [], warnings: [] };
 
   it.each(SAVED_FORMS)('in %s', async (_form, save) => {
@@ -77,7 +77,7 @@ describe("a policy file parses to the same policies", () => {
   });
 });
 
-describe("legacy syntax keeps its meaning, and check suggests a fix", () => {
+describe('legacy syntax keeps its meaning, and check suggests a fix', () => {
   const tools = (list: string): string => `${A}  restrictedTools: [${list}]\n`;
 
   it.each([
@@ -167,8 +167,8 @@ describe('one line names the cause', () => {
   }
 });
 
-describe("loading a directory", () => {
-  it("reports skipped files, even if there are no others", async () => {
+describe('loading a directory', () => {
+  it('reports skipped files, even if there are no others', async () => {
     const folder = folderOf({ 'b.YAML': B, 'c.yaml.txt': B, 'README.md': '', 'd.yaml.bak': B });
     for (const name of ['team', '..data']) mkdirSync(folder.pathOf(name));
     symlinkSync('..data', folder.pathOf('linked'));
@@ -182,7 +182,7 @@ describe("loading a directory", () => {
     expect(summarise(load, folder)).toEqual({ documents: [json('a')], problems: [], warnings });
   });
 
-  it("prints one line for each file that is not a policy", async () => {
+  it('prints one line for each file that is not a policy', async () => {
     const folder = folderOf({
       'a.yaml': A,
       'big.json': ' '.repeat(2 ** 20 + 1),
@@ -195,7 +195,7 @@ describe("loading a directory", () => {
   });
 });
 
-it("run loads every --policies path and deduplicates files", async () => {
+it('run loads every --policies path and deduplicates files', async () => {
   const [one, two] = [
     folderOf({ 'a,1.yaml': A }),
     folderOf({ 'b.yaml': policy('limit: 010, window: 1m', 'b') }),

@@ -42,7 +42,7 @@ it.each<[string, string | undefined, SettingParser<unknown>]>([
   ['2d', undefined, duration()],
   ['10K', '10000', count(1, 1e6)],
   ['256MB', '256Mi', quantity()],
-])("the flag value %s gets the suggestion %s", (text, fix, parser) => {
+])('the flag value %s gets the suggestion %s', (text, fix, parser) => {
   const source = { flag: new Map([['--it', text]]), env: new Map(), spell: spellSetting };
   const read = readSettings({ it: { flag: '--it', parser, doc: '' } }, source);
   expect(read.kind === 'invalid' && read.problems[0]?.split('; here write ')[1]).toBe(fix);

@@ -49,7 +49,7 @@ describe('flyball prices', () => {
     });
   });
 
-  it("keeps every price from a file that 0.2 accepted", async () => {
+  it('keeps every price from a file that 0.2 accepted', async () => {
     const file = join(import.meta.dirname, 'released-prices.json');
     const { models } = JSON.parse((await flyball(['prices', '--json', '--prices', file])).out);
     const parse = (text: string) => JSON.parse(text, (_key, value) => Number(value) || value);
@@ -83,7 +83,7 @@ describe('flyball prices', () => {
     expect([code, err]).toEqual([1, expect.stringMatching(cause)]);
   });
 
-  it("exits with 1 and an error for an unpriced model or an invalid price file", async () => {
+  it('exits with 1 and an error for an unpriced model or an invalid price file', async () => {
     const unknown = await flyball(['prices', 'gpt-99-sol', '--unpriced-models', 'deny']);
     expect([unknown.code, unknown.err]).toEqual([1, expect.stringContaining('add it with --prices')]);
     const file = fileOf(

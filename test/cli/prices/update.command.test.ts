@@ -73,7 +73,7 @@ describe('flyball prices update', () => {
 });
 
 describe('saved prices', () => {
-  it("are ignored with a warning if they were edited", async () => {
+  it('are ignored with a warning if they were edited', async () => {
     const { saved, startSidecar } = startUser();
     const warned: string[] = [];
     const log = { ...SILENT, warn: (message: string) => void warned.push(message) };

@@ -66,7 +66,7 @@ it('a user service governs terminals and an editor, accepts only the saved code,
   expect(stdout).toContain('nothing listens\nno variables\nleft: .\n');
 });
 
-it("the doctor passes a healthy service, and reports an invalid policy or a service that is down", async () => {
+it('the doctor passes a healthy service, and reports an invalid policy or a service that is down', async () => {
   const doctor = `(. ~/.bashrc; flyball doctor | grep -v prices-old | cut -d: -f1); echo ---`;
   const { stdout } = await runOnLaptop([
     LOG_IN,

@@ -79,7 +79,7 @@ it('an address in a file that cannot be captured is reported, without its secret
   expect(err).not.toContain('SECRET');
 });
 
-it("a known agent with its own proxy setting keeps it and gets base URLs, with an explanation", async () => {
+it('a known agent with its own proxy setting keeps it and gets base URLs, with an explanation', async () => {
   const files = { '.claude/settings.json': '{"env": {"https_proxy": "http://proxy.test"}}' };
   expect(await run('-- ./claude', files)).toMatchObject({
     variables: ALL_SET,
@@ -87,7 +87,7 @@ it("a known agent with its own proxy setting keeps it and gets base URLs, with a
   });
 });
 
-it("an explicitly named host keeps its name even if it also appears in .env", async () => {
+it('an explicitly named host keeps its name even if it also appears in .env', async () => {
   const { err } = await run('--upstream gw=https://gateway.test -- ./agent .env', { '.env': GATEWAY });
   expect(err).toMatch(/^agent +gw /m);
 });

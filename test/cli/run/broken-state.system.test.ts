@@ -24,14 +24,14 @@ it('runs without saving if the folder of the user is below /proc', async () => {
   expect(end).toMatchObject({ code: 0, err: expect.stringContaining('/proc/none/flyball') });
 });
 
-it("reports a state file that is a named pipe", async () => {
+it('reports a state file that is a named pipe', async () => {
   const { path, pathOf } = folderOf({ 'p.yaml': POLICY });
   execFileSync('mkfifo', [pathOf('learned.json')]);
   const end = await flyball(runWords(pathOf('p.yaml'), ['--state', path], ['true']));
   expect(end).toMatchObject({ code: 125, err: expect.stringMatching(/^[^\n]*learned.json is a pipe.*\n$/) });
 });
 
-it("reports the effects of a full disk once and still exits with its command", async () => {
+it('reports the effects of a full disk once and still exits with its command', async () => {
   const provider = await createProvider();
   onTestFinished(() => provider.close());
   const policy = folderOf({ 'p.yaml': POLICY }).pathOf('p.yaml');

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { clientLimitsEnvironment } from '../../../cli/run/clients/claude-code.ts';
 import { flyball } from '../flyball.ts';
 
-it("showing limits in Claude Code moves its API key and preserves user headers", () => {
+it('showing limits in Claude Code moves its API key and preserves user headers', () => {
   const env = { ANTHROPIC_API_KEY: 'key', ANTHROPIC_CUSTOM_HEADERS: 'x-team: a' };
   expect(clientLimitsEnvironment(env)).toEqual({
     ANTHROPIC_API_KEY: 'key',

@@ -72,14 +72,14 @@ function run(command: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<F
   });
 }
 
-describe("Codex, which reads its base URL only from its own configuration", () => {
+describe('Codex, which reads its base URL only from its own configuration', () => {
   it.each([
     ['by name', () => ['codex', 'exec', 'say hi']],
     ['by a shell', () => ['sh', '-c', 'codex exec "say hi"']],
     ['by its path', () => [folder.pathOf('codex'), 'exec', 'say hi']],
     ['by npx', () => ['npx', '-y', '@openai/codex@latest', 'exec', 'say hi']],
     ['by npm', () => ['npm', 'exec', '@openai/codex', '--', 'exec', 'say hi']],
-  ])("is governed when started %s, and its calls reach the original upstream", async (_, words) => {
+  ])('is governed when started %s, and its calls reach the original upstream', async (_, words) => {
     const end = await run(words());
     expect([end.code, end.out]).toEqual([0, '200 true exec say hi\n']);
     expect(own.meter.total({ path: '/v1/responses' }).calls).toBe(1);
@@ -89,7 +89,7 @@ describe("Codex, which reads its base URL only from its own configuration", () =
     expect((await run(['codex', 'exec'], { FLYBALL_BASE_URLS: undefined })).out).toBe('200 true exec\n');
   });
 
-  it("uses the address in its own arguments, with a warning that nothing was governed", async () => {
+  it('uses the address in its own arguments, with a warning that nothing was governed', async () => {
     const end = await run(['codex', '-c', `openai_base_url=${own.openaiBaseUrl}`]);
     expect(end.out).toBe('200 false \n');
     expect(end.err).toContain('nothing was governed: Codex reads its address from its own configuration');
@@ -105,7 +105,7 @@ describe("Codex, which reads its base URL only from its own configuration", () =
   });
 });
 
-describe("a package runner", () => {
+describe('a package runner', () => {
   it.each([
     ['npm install -g @openai/codex'],
     ['npx tsx agent.ts --backend codex'],

@@ -83,7 +83,7 @@ it('at a captured host, only a request that looks like a model call is reported'
   expect([post('/api/event_logging/batch'), post('/api/v1/chat/completions')]).toEqual([0, 1]);
 });
 
-it("treats a direct connection to a named upstream as a bypass", () => {
+it('treats a direct connection to a named upstream as a bypass', () => {
   const hosts = new ContactedHosts(new Map([['gw', new URL('https://10.0.0.5:8443/v1')]]));
   hosts.seen({ host: '10.0.0.5', port: 8443 });
   hosts.seen({ host: '10.0.0.5', port: 22 });

@@ -77,7 +77,7 @@ it('the name of a limit is not enough if two policies have it', async () => {
   expect((await type('budget history')).out).toBe('');
 });
 
-it("limits from flags and files apply together, even after an edit", async () => {
+it('limits from flags and files apply together, even after an edit', async () => {
   const calls = (limit: number) =>
     policyOf([`{name: few, per: [pod], unit: Requests, budget: {limit: ${limit}, period: Total}}`]);
   folder.write('p.yaml', calls(1));

@@ -23,7 +23,7 @@ function joinWith({ url, provider }: ProxyWorld) {
   );
 }
 
-it("gives the command a proxy URL that attributes calls to its agent and run", async () => {
+it('gives the command a proxy URL that attributes calls to its agent and run', async () => {
   const world = await startProxy(POLICY);
   const governor = await joinWith(world);
   if (governor.kind === 'none') throw new Error(governor.problems.join());

@@ -41,7 +41,7 @@ async function onSmallDisk(script: string): Promise<{ reasons: string[]; err: st
   return { reasons: out.trimEnd().split('\n'), err };
 }
 
-it("an exhausted budget stays exhausted, and other budgets are blocked until disk space is free", async () => {
+it('an exhausted budget stays exhausted, and other budgets are blocked until disk space is free', async () => {
   const { reasons, err } = await onSmallDisk(`run spent call; fill; run spent call
     run fresh call 'rm "$FILLER"' call call`);
   expect(reasons).toEqual(['null', 'BUDGET_EXHAUSTED', 'STATE_NOT_SAVED', 'null', 'BUDGET_EXHAUSTED']);
@@ -50,7 +50,7 @@ it("an exhausted budget stays exhausted, and other budgets are blocked until dis
   );
 });
 
-it("a stop applies to later runs and is persisted once disk space is free", async () => {
+it('a stop applies to later runs and is persisted once disk space is free', async () => {
   const { reasons, err } = await onSmallDisk(`fill; run other call
     "$FLYBALL" stop --agent looper >&2; run looper call
     rm "$FILLER"; "$FLYBALL" stop --agent other >&2; ls /dev/shm; run looper call`);
@@ -68,7 +68,7 @@ it('a used-up quota counts as a full disk', async () => {
   expect(err).toMatch(/the disk of .* is full/);
 });
 
-it("reports a full disk when new prices cannot be saved", async () => {
+it('reports a full disk when new prices cannot be saved', async () => {
   const file = folderOf({ 'data.json': JSON.stringify(publishedFile('anthropic', (models) => models)) });
   const { err } = await onSmallDisk(`fill; ! "$FLYBALL" prices update '${file.pathOf('data.json')}'`);
   expect(err).toMatch(/the disk of .*price-list.txt is full/);

@@ -24,14 +24,14 @@ async function warningsOf(policy: string, more: object = {}, env = {}): Promise<
   );
 }
 
-it("warns only about upstreams that a limit references but the run lacks", async () => {
+it('warns only about upstreams that a limit references but the run lacks', async () => {
   const upstreams = new Map([['mail', DEAD_UPSTREAM]]);
   expect(await warningsOf(policyOf([limitAt('mial, mail, "m*", gemini')]), { upstreams })).toMatch(
     /^[^\n]*limits\[0\]\.match\.upstreams has "mial".*flyball mcp.*did you mean "mail"\?.*\n$/,
   );
 });
 
-it("does not warn about ComputeSeconds if a model server consumes them", async () => {
+it('does not warn about ComputeSeconds if a model server consumes them', async () => {
   const policy = policyOf(['{name: a, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}']);
   const upstreams = new Map([['fast', Object.assign(new URL(DEAD_UPSTREAM), { api: 'vllm' })]]);
   expect(await warningsOf(policy)).toContain('applies to nothing');
@@ -52,7 +52,7 @@ it.each([
   ['{upstreams: [ollama]}', /openai=ollama\+.*, and add openai to match\.upstreams;/],
   ['{upstreams: [mail]}', /^$/],
   ['{}', /^$/],
-])("with a tool server, treats ComputeSeconds with %s as a model limit only if explicit", async (match, said) => {
+])('with a tool server, treats ComputeSeconds with %s as a model limit only if explicit', async (match, said) => {
   const policy = policyOf([
     `{name: a, match: ${match}, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}`,
   ]);
@@ -75,7 +75,10 @@ it.each([
   expect(await warningsOf(policyOf([limit]), { upstreams })).toMatch(said);
 });
 
-it.each([{}, { grpcPort: 0 }])('does not advertise tasks to stdio servers or gRPC callers: %j', async (settings) => {
+it.each([
+  {},
+  { grpcPort: 0 },
+])('does not advertise tasks to stdio servers or gRPC callers: %j', async (settings) => {
   const warnings = await warningsOf(policyOf([limitAt('openai')], '  longRunning: [{tools: [a]}]'), settings);
   expect(warnings).toContain('spec.longRunning applies to nothing here: no --upstream');
 });

@@ -78,7 +78,7 @@ describe('joining', () => {
     });
   });
 
-  it("is rejected by an older build of this version that lacks per-run base URLs", async () => {
+  it('is rejected by an older build of this version that lacks per-run base URLs', async () => {
     const earlier = createServer(({ url }, response) =>
       response
         .writeHead(url === '/@coder/v1/about' ? 200 : 404)
@@ -99,8 +99,8 @@ describe('joining', () => {
   });
 });
 
-describe("the usage of a joined run", () => {
-  it("includes only its own calls since joining, with denials by class", async () => {
+describe('the usage of a joined run', () => {
+  it('includes only its own calls since joining, with denials by class', async () => {
     await spend('coder');
     const result = await joinAs('coder');
     await spend('other');
@@ -113,7 +113,7 @@ describe("the usage of a joined run", () => {
     expect(usage?.[0]?.outputTokens).toBe(whole.outputTokens / 2);
   });
 
-  it("includes only spend at guessed prices since joining", async () => {
+  it('includes only spend at guessed prices since joining', async () => {
     const ask = () =>
       askChat({ openaiBaseUrl: `${governed.url}/@coder/openai/v1` }, chatBody({ model: 'gpt-99' }));
     await ask();
@@ -124,7 +124,7 @@ describe("the usage of a joined run", () => {
     expect(row?.guessedMicros).toBe(row?.spendMicros);
   });
 
-  it("is empty if there were no calls", async () => {
+  it('is empty if there were no calls', async () => {
     await spend('coder');
     const result = await joinAs('coder');
     expect(result.kind === 'joined' && (await result.joined.usage())).toEqual([]);
@@ -152,7 +152,7 @@ describe('the address to join', () => {
     'http://user:word@127.0.0.1',
     'ftp://127.0.0.1',
     '127.0.0.1:15580',
-  ])("cannot be %s", (text) => {
+  ])('cannot be %s', (text) => {
     expect(loopbackUrl().parse(text).kind).toBe('invalid');
   });
 });

@@ -6,7 +6,7 @@ import { policyOf } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { flyball, startServe } from '../flyball.ts';
 
-it("limits are written as POLICY/LIMIT in all human-readable output", async () => {
+it('limits are written as POLICY/LIMIT in all human-readable output', async () => {
   const folder = folderOf({
     'p.yaml': policyOf(['{name: calls, unit: Requests, budget: {limit: 1, period: Day}, warnAt: [50]}']),
   });

@@ -70,14 +70,14 @@ it('a command is notified that it gets a cheaper model, for what an earlier run 
 });
 
 describe('a command whose call is denied', () => {
-  it("immediately gets one message per limit per minute, with the reason and id in the table", async () => {
+  it('immediately gets one message per limit per minute, with the reason and id in the table', async () => {
     const words = runWords(folder.pathOf('policy.yaml'), ['--agent', 'coder'], nodeCommand(call(4)));
     const { err } = await flyball(words, { env });
     expect(err.match(new RegExp(LINE, 'gm'))).toHaveLength(1);
     expect(err).toMatch(/coder .* 1 +0 +3 .* REQUEST_RATE_EXCEEDED +[0-9A-Z]{26}\n/);
   });
 
-  it("gets no message when the summary is JSON", async () => {
+  it('gets no message when the summary is JSON', async () => {
     const flags = ['--agent', 'coder', '--summary', 'json'];
     const words = runWords(folder.pathOf('quiet.yaml'), flags, nodeCommand(call(2)));
     const { err } = await flyball(words, { env });
@@ -95,12 +95,12 @@ describe('a command whose call is denied', () => {
     expect(explained.out).toContain('denied (DEFERRED, REQUEST_RATE_EXCEEDED)\n');
   });
 
-  it("gets the message on its terminal if its output is line-based", async () => {
+  it('gets the message on its terminal if its output is line-based', async () => {
     const shown = await onTerminal(`${call(2)} console.log('done');`);
     expect(shown.slice(0, shown.indexOf('done'))).toMatch(LINE);
   });
 
-  it("gets messages only at exit if it is a full-screen program", async () => {
+  it('gets messages only at exit if it is a full-screen program', async () => {
     const shown = await onTerminal(
       `process.stdin.setRawMode(true); process.stdout.write('${ENTER}'); ${call(2)}
        process.stdout.write('${LEAVE}'); process.stdin.setRawMode(false); process.exit();`,
@@ -111,7 +111,7 @@ describe('a command whose call is denied', () => {
   });
 });
 
-it("the message for a held call names the limit that it waited for, not the fullest one", async () => {
+it('the message for a held call names the limit that it waited for, not the fullest one', async () => {
   const words = runWords(folder.pathOf('held.yaml'), ['--agent', 'coder'], nodeCommand(call(2)));
   const { err } = await flyball(words, { env });
   expect(err).toMatch(/^flyball: coder waited \d s for test\/calls; flyball explain/m);
@@ -125,7 +125,7 @@ it('calls that a Shadow policy would deny have a column, and no line', async () 
   expect(err).toMatch(/coder .* 3 +0 +0 +2 .* REQUEST_RATE_EXCEEDED +[0-9A-Z]{26}\n/);
 });
 
-describe("a rule that applies only to tool servers", () => {
+describe('a rule that applies only to tool servers', () => {
   it.each([
     ['is said to apply to nothing without one', [], true],
     [
@@ -140,7 +140,7 @@ describe("a rule that applies only to tool servers", () => {
   });
 });
 
-it("a run without policies reports that it only measures, and fits its summary in 80 columns", async () => {
+it('a run without policies reports that it only measures, and fits its summary in 80 columns', async () => {
   provider.meter.reset();
   const words = ['run', '--port', '0', '--health-port', '0', '--agent', 'a-long-name-for-an-agent', '--'];
   const { code, out } = await startOnTerminal([...words, ...nodeCommand(call(1))], {

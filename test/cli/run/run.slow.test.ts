@@ -31,7 +31,7 @@ describe('the command', () => {
     expect(before.out).toBe('Google itself\n');
   });
 
-  it("runs unchanged with a hint under --base-urls override if it is Gemini CLI without a sign-in", async () => {
+  it('runs unchanged with a hint under --base-urls override if it is Gemini CLI without a sign-in', async () => {
     const script = '#!/bin/sh\nprintenv GOOGLE_GEMINI_BASE_URL || echo Google itself\n';
     const home = createFolder({ gemini: script });
     chmodSync(home.pathOf('gemini'), 0o755);
@@ -146,7 +146,7 @@ describe('a run without policies', () => {
   });
 });
 
-describe("two concurrent runs", () => {
+describe('two concurrent runs', () => {
   it('both govern: the second takes free ports when the usual ones are taken', async () => {
     const script = `process.on('SIGTERM', async () => {${ASK} process.exit(0)}); setInterval(() => {}, 1000); console.log('ready');`;
     const start = (): Running =>
@@ -164,7 +164,7 @@ describe("two concurrent runs", () => {
     expect(provider.meter.total().calls).toBe(2);
   });
 
-  it("each print policy warnings once, whichever ports they use", async () => {
+  it('each print policy warnings once, whichever ports they use', async () => {
     folder.write(
       'per-user.yaml',
       policyOf(['{name: r, per: [user], unit: Requests, rates: [{limit: 9, window: 1h}]}']),
@@ -187,7 +187,7 @@ describe("two concurrent runs", () => {
     expect(ends.map(({ err }) => err.match(/warning: /g)?.length)).toEqual([1, 1]);
   });
 
-  it("fail the second run before its command starts if both request the same port", async () => {
+  it('fail the second run before its command starts if both request the same port', async () => {
     const first = run(
       `console.log('ready ' + new URL(process.env.FLYBALL_URL).port); setInterval(() => {}, 1000);`,
     );
@@ -221,7 +221,7 @@ describe('a policy that selects nothing here', () => {
   it.each([
     ['limits', 'limits: [{name: r, unit: Requests, rates: [{limit: 1, window: 1h}]}]'],
     ['tools only', 'restrictedTools: [delete]'],
-  ])("is reported at startup with the labels that it requires (%s)", async (_name, spec) => {
+  ])('is reported at startup with the labels that it requires (%s)', async (_name, spec) => {
     folder.write(
       'selective.yaml',
       `apiVersion: flyball.dev/v1alpha1\nkind: RateLimitPolicy\nmetadata: {name: selective}\nspec:\n  selector: {matchLabels: {app: review}}\n  ${spec}\n`,
@@ -255,7 +255,7 @@ describe('an error on the command line', () => {
     [['rnu'], 2, 'did you mean run?'],
     [['explain'], 1, 'no denial is remembered on this machine'],
     [['check'], 2, 'missing argument PATH'],
-  ])("%j exits with %d and prints a usage hint", async (words, code, text) => {
+  ])('%j exits with %d and prints a usage hint', async (words, code, text) => {
     const end = await flyball(words);
     expect([end.code, end.out]).toEqual([code, '']);
     expect(end.err).toContain(text);

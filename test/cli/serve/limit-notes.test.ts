@@ -52,7 +52,7 @@ it('each cheaper model of a budget is reported once', () => {
   ]);
 });
 
-it("many distinct tool names do not flood the terminal", () => {
+it('many distinct tool names do not flood the terminal', () => {
   const tools = Array.from({ length: 100 }, (_, n) => `delete_${n}`);
   expect(linesOf(tools, ['later'])).toHaveLength(11);
 });

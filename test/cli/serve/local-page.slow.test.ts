@@ -29,7 +29,7 @@ async function serve(...words: string[]) {
   return /The page is at http:\/\/127\.0\.0\.1:(\d+)\//.exec(await running.said('Point an agent'))?.[1];
 }
 
-it("serve prints the web UI address, can disable the UI, and fails if the specified port is in use", async () => {
+it('serve prints the web UI address, can disable the UI, and fails if the specified port is in use', async () => {
   const [port, none] = await Promise.all([serve(), serve('--page-port', 'off')]);
   expect(await pageAt(Number(port)).overview()).toMatchObject({ limits: 1, may: { stop: false } });
   expect(none).toBeUndefined();
@@ -38,7 +38,7 @@ it("serve prints the web UI address, can disable the UI, and fails if the specif
   );
 });
 
-it("falls back to a free port when the default port is in use", async () => {
+it('falls back to a free port when the default port is in use', async () => {
   const sidecar: Pick<Sidecar, 'servePage'> = {
     servePage: async ({ port }) => (port === 0 ? 7 : Promise.reject(new Problem('UNAVAILABLE', 'taken'))),
   };
@@ -59,7 +59,7 @@ it('run --open gives the browser a page that is served while the command runs', 
   });
 });
 
-it("the command runs without a browser, and serves no web UI when using a control plane", async () => {
+it('the command runs without a browser, and serves no web UI when using a control plane', async () => {
   const folder = createFiles();
   const [run, controlled] = await Promise.all([
     flyball(runWords(folder.pathOf('p.yaml'), ['--open'], ['true']), {

@@ -72,7 +72,7 @@ describe.each([
   });
 });
 
-it("a stateless process obeys manual stops issued before and after it starts", async () => {
+it('a stateless process obeys manual stops issued before and after it starts', async () => {
   const user = await createUser(watching('Quarantine'));
   await user.type('stop', '--agent', 'early');
   const sidecar = await user.govern('serve', NONE);

@@ -87,7 +87,7 @@ function rowsOf(table: string): string[][] {
 }
 
 describe('flyball serve', () => {
-  it("governs many agents, with separate per-agent limits and shared global limits", async () => {
+  it('governs many agents, with separate per-agent limits and shared global limits', async () => {
     const { url, stop } = await serve();
     const first = await joinedRun(url, 'first', calls(4)).finished;
     const second = await joinedRun(url, 'second', calls(4)).finished;
@@ -127,7 +127,7 @@ describe('flyball serve', () => {
     expect(rowsOf(served.err)).toEqual([['slow', 'openai', 'gpt-5-mini', '1', '0', '0']]);
   });
 
-  it("attributes calls with no agent in the path to a default agent, \"unknown\" unless configured", async () => {
+  it('attributes calls with no agent in the path to a default agent, "unknown" unless configured', async () => {
     const { url, stop } = await serve(['--summary', 'json']);
     await (await fetch(`${url}/openai/v1/models`)).text();
     const { err } = await stop();
@@ -135,7 +135,7 @@ describe('flyball serve', () => {
     expect(summary).toMatchObject({ exitCode: 0, usage: [{ agent: 'unknown', admitted: 1 }] });
   });
 
-  it("serves only the listed agents when --agents is set", async () => {
+  it('serves only the listed agents when --agents is set', async () => {
     const { url } = await serve(['--agents', 'coder,reviewer']);
     const good = await joinedRun(url, 'reviewer', calls(1)).finished;
     const bad = await joinedRun(url, 'stranger', calls(1)).finished;
@@ -143,7 +143,7 @@ describe('flyball serve', () => {
     expect(bad.err).toContain('does not serve the agent stranger: add it to its --agents');
   });
 
-  it("reloads changed policies and logs it", async () => {
+  it('reloads changed policies and logs it', async () => {
     const changing = createFolder({ 'p.yaml': LIMITS });
     const started = await startServe(['--policies', changing.path], env);
     running.push(started);
@@ -157,7 +157,7 @@ describe('flyball serve', () => {
   it.each([
     ['--port', 'others with --port and --health-port', []],
     ['--grpc-port', 'another with --grpc-port', ['--port', '0']],
-  ])("reports that the %s port is in use and how to choose another", async (flag, fix, others) => {
+  ])('reports that the %s port is in use and how to choose another', async (flag, fix, others) => {
     const { url } = await serve();
     const { port } = new URL(url);
     const words = ['serve', '--policies', folder.pathOf('policy.yaml'), '--health-port', '0', flag, port];
@@ -177,7 +177,7 @@ describe('flyball serve', () => {
     ],
     [['serve', '--policies', 'x', '--', 'python'], 2, 'To govern one command: flyball run -- python'],
     [['serve', '--policies', '/does/not/exist'], 125, 'cannot be read'],
-  ])("%j exits with %d and prints a usage hint", async (words, code, text) => {
+  ])('%j exits with %d and prints a usage hint', async (words, code, text) => {
     const end = await flyball(words);
     expect([end.code, end.out, end.err.includes(text)]).toEqual([code, '', true]);
   });
@@ -241,7 +241,7 @@ describe('flyball run --join', () => {
     expect(tokens).toMatch(/^~[1-9]\d*$/);
   });
 
-  it("propagates the exit code and warns when the sidecar is gone", async () => {
+  it('propagates the exit code and warns when the sidecar is gone', async () => {
     const { url, stop } = await serve();
     const script = `process.on('SIGTERM', () => process.exit(4)); setInterval(() => {}, 1000); console.log('ready');`;
     const run = joinedRun(url, 'coder', nodeCommand(script));
@@ -286,7 +286,7 @@ describe('flyball run --join', () => {
     expect(err).toContain('https:// for a team server');
   });
 
-  it("rejects a sidecar with different upstreams", async () => {
+  it('rejects a sidecar with different upstreams', async () => {
     const { url } = await serve();
     const more = { OPENAI_BASE_URL: 'http://127.0.0.1:9/v1' };
     const { code, out, err } = await joinedRun(url, 'coder', ['echo', 'ran'], { more }).finished;

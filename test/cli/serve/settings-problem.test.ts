@@ -6,7 +6,7 @@ function given(...names: readonly string[]): ReadonlyMap<string, string> {
   return new Map(names.map((name) => [name, `--${name}`]));
 }
 
-describe("incompatible settings", () => {
+describe('incompatible settings', () => {
   it.each([
     [[], 'missing policies: give --policies PATH, a file or a directory, or --control URL'],
     [['policies', 'control'], '--policies: with --control the policies are those of the control plane'],
@@ -20,13 +20,13 @@ describe("incompatible settings", () => {
     expect(settingsProblem(given(...names))).toContain(problem);
   });
 
-  it("are reported by the flag or variable that set them", () => {
+  it('are reported by the flag or variable that set them', () => {
     const settings = new Map([...given('control'), ['policies', 'FLYBALL_POLICIES']]);
     expect(settingsProblem(settings)).toMatch(/^FLYBALL_POLICIES: /);
   });
 });
 
-describe("compatible settings", () => {
+describe('compatible settings', () => {
   it.each([
     [['policies', 'state']],
     [['control', 'state']],

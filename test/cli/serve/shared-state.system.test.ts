@@ -95,7 +95,7 @@ it('without --shared-state, serve, run and usage each say that the usage is sepa
   expect((await usage()).err).toBe('');
 });
 
-it("--shared-state cannot be combined with another state folder", async () => {
+it('--shared-state cannot be combined with another state folder', async () => {
   const words = ['serve', '--policies', folder.pathOf('p.yaml'), '--shared-state'];
   expect(await flyball(words, { env: { FLYBALL_STATE: 'none' } })).toMatchObject({
     code: 2,

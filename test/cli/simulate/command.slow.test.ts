@@ -10,7 +10,7 @@ const POLICY = policyOf(['{name: ten, unit: Requests, budget: {limit: 10, period
 const TRAFFIC = createTraffic(1, 1);
 
 describe('flyball simulate', () => {
-  it("reads all files after --from, as expanded by a shell", async () => {
+  it('reads all files after --from, as expanded by a shell', async () => {
     const lines = logOf(TRAFFIC).split('\n');
     const parts = [lines.slice(100), lines.slice(0, 100)].map((part) => fileOf(part.join('\n')));
     const { code, out } = await flyball(['simulate', fileOf(POLICY, 'p.yaml'), '--from', ...parts, '--json']);
@@ -44,7 +44,7 @@ describe('flyball simulate', () => {
     expect(out).toContain('It has no labels, claims or tags');
   });
 
-  it("prints the synthetic agent, with null for events that never occur", async () => {
+  it('prints the synthetic agent, with null for events that never occur', async () => {
     const { code, out } = await flyball([
       'simulate',
       fileOf(POLICY, 'p.yaml'),
@@ -71,7 +71,7 @@ describe('flyball simulate', () => {
     [['--from', 'EMPTY', '--model', 'gpt-5'], 2, '--model describes the agent of --runaway'],
     [['--from', 'EMPTY'], 1, 'there is no allowed call in'],
     [['--runaway', '--model', 'of-our-own'], 1, 'has no price'],
-  ])("with %j exits with %d and prints a usage hint", async (words, code, text) => {
+  ])('with %j exits with %d and prints a usage hint', async (words, code, text) => {
     const end = await flyball([
       'simulate',
       fileOf(POLICY, 'p.yaml'),
@@ -82,7 +82,7 @@ describe('flyball simulate', () => {
 });
 
 describe('flyball suggest', () => {
-  it("includes the simulation result as comments, and supports Markdown output", async () => {
+  it('includes the simulation result as comments, and supports Markdown output', async () => {
     const log = fileOf(logOf(TRAFFIC));
     const suggested = await flyball(['suggest', log, '--headroom', '1']);
     const simulated = await flyball(['simulate', fileOf(suggested.out, 'p.yaml'), '--from', log]);
@@ -94,7 +94,7 @@ describe('flyball suggest', () => {
     expect(out.endsWith(`\`\`\`yaml\n${yaml}\n\`\`\`\n`)).toBe(true);
   });
 
-  it("tolerates invalid times and amounts", async () => {
+  it('tolerates invalid times and amounts', async () => {
     const log = logOf(TRAFFIC.slice(0, 9))
       .replace(/"ts":\d+/, '"ts":1e300')
       .replaceAll(/"costMicros":\d+/g, '"costMicros":1e300');
@@ -105,7 +105,7 @@ describe('flyball suggest', () => {
     ]);
   });
 
-  it("reads from a pipe and reports that the prediction was skipped", async () => {
+  it('reads from a pipe and reports that the prediction was skipped', async () => {
     const { code, out } = await flyball(
       ['-c', 'cat "$1" | "$0" suggest /dev/stdin', FLYBALL, fileOf(logOf(TRAFFIC))],
       { file: 'sh' },

@@ -61,7 +61,7 @@ async function deniedBy(yaml: string, ...logs: string[]): Promise<Record<string,
 }
 
 describe('a replay', () => {
-  it("reports holds and denials by agent and limit, when they began, and what it could not evaluate", async () => {
+  it('reports holds and denials by agent and limit, when they began, and what it could not evaluate', async () => {
     const policy = policyOf(
       [
         '{name: day, per: [agent], unit: USD, budget: {limit: "0.065", period: Day}, onLimit: {action: Ask}}',
@@ -87,13 +87,13 @@ describe('a replay', () => {
     expectGolden(import.meta.url, 'replay.md.txt', await textOf(policy, log, toMarkdown));
   });
 
-  it("shares limits across sidecar logs, except per-pod limits, and deduplicates calls", async () => {
+  it('shares limits across sidecar logs, except per-pod limits, and deduplicates calls', async () => {
     const [a, b] = [calls(3, { pod: 'a', agent: 'a' }), calls(3, { pod: 'b', agent: 'b' }, 500)];
     expect(await deniedBy(THREE, b, a, a)).toEqual({ 'default/a': 1, 'default/b': 2 });
     expect(await deniedBy(policyOf([three('[pod]')]), b, a)).toEqual({ 'default/a': 0, 'default/b': 0 });
   });
 
-  it("applies a policy to its namespace, and a cluster policy to the namespaces it selects by name", async () => {
+  it('applies a policy to its namespace, and a cluster policy to the namespaces it selects by name', async () => {
     const log = ['default', 'b', 'c'].map((tenant, at) => calls(5, { tenant }, at * 10_000)).join('');
     expect(await deniedBy(THREE, log)).toEqual({ 'default/reviewer': 2, 'b/reviewer': 0, 'c/reviewer': 0 });
     const selector =
@@ -121,14 +121,14 @@ describe('a replay', () => {
     expect(await textOf(THREE, two)).toMatch(/`default\/test`.* no call/);
   });
 
-  it("orders a held call by arrival time, not decision time", async () => {
+  it('orders a held call by arrival time, not decision time', async () => {
     const log =
       calls(3, { agent: 'later' }, 10_000) +
       lines(50_000, { agent: 'first' }, { outcome: 'hold', waited: { heldMs: 45_000, askedMs: 0 } });
     expect(await deniedBy(THREE, log)).toEqual({ 'default/first': 0, 'default/later': 1 });
   });
 
-  it("counts a tool call once when a model requests it and the agent then makes it", async () => {
+  it('counts a tool call once when a model requests it and the agent then makes it', async () => {
     const policy = policyOf([
       '{name: t, match: {tools: [search]}, unit: ToolCalls, budget: {limit: 2, period: Day}}',
     ]);
@@ -143,7 +143,7 @@ describe('a replay', () => {
   it.each([
     'gpt-4o',
     'of-our-own',
-  ])("reserves and charges the logged cost for %s, ignoring the price table", async (model) => {
+  ])('reserves and charges the logged cost for %s, ignoring the price table', async (model) => {
     const policy = policyOf(['{name: usd, unit: USD, budget: {limit: "0.035", period: Day}}']);
     expect(await deniedBy(policy, calls(5, { model }))).toEqual({ 'default/reviewer': 2 });
   });
@@ -155,7 +155,7 @@ describe('a replay', () => {
     expect(sums.total).toMatchObject({ calls: 6, denied: 3, notSpentMicros: 3 * 42 });
   });
 
-  it("reads a Windows file and counts skipped lines", async () => {
+  it('reads a Windows file and counts skipped lines', async () => {
     const [unended] = lines(20_000).split('\n');
     const damaged = [
       lines(21_000).slice(0, 90),
@@ -180,7 +180,7 @@ describe('a replay', () => {
     ]);
   });
 
-  it("bounds the number of calls awaiting settlement", () => {
+  it('bounds the number of calls awaiting settlement', () => {
     let taken = 0;
     const order = new ArrivalOrder(() => void taken++);
     for (let at = 0; at < MAX_KEPT_CALLS + 5; at++) order.allowed(`${at}`, CALL, 0, 0);
@@ -191,7 +191,7 @@ describe('a replay', () => {
 });
 
 describe('a comment for a pull request', () => {
-  it("puts untrusted names in code spans that they cannot escape", async () => {
+  it('puts untrusted names in code spans that they cannot escape', async () => {
     const name = '@all `<b>`[x](//e) #1 \\| ';
     const markdown = await textOf(THREE, lines(0, { agent: name, tenant: name }), toMarkdown);
     expect(markdown).toContain('| `@all ?<b>?[x](//e) #1 ??` | 1 |');

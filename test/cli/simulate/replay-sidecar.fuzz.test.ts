@@ -171,7 +171,7 @@ async function predictedOutcomes(policies: string, scenario: Scenario): Promise<
   );
 }
 
-it("a replay holds, denies and modifies the same calls as a sidecar", async () => {
+it('a replay holds, denies and modifies the same calls as a sidecar', async () => {
   const seen = new Set<string>();
   await fc.assert(
     fc.asyncProperty(SCENARIO, async (scenario) => {
@@ -190,7 +190,7 @@ it("a replay holds, denies and modifies the same calls as a sidecar", async () =
   expect([...seen]).toEqual(expect.arrayContaining(['held', 'denied', 'changed']));
 });
 
-it("a replay report contains no prompt content", async () => {
+it('a replay report contains no prompt content', async () => {
   const replayed = await replay(IN_SHADOW, CHEAPER_MODEL_USED_UP);
   const report = [toReplayJson(replayed, replayed.options), toReplayReport(replayed, replayed.options)];
   expect(replayed.sums.total.denied).toBeGreaterThan(0);

@@ -11,7 +11,7 @@ const HOUR_MS = 3_600_000;
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
 
-describe("a simulated runaway", () => {
+describe('a simulated runaway', () => {
   it.each([
     [
       'a rate and a budget',

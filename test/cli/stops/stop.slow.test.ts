@@ -123,7 +123,7 @@ it("resume lifts only its target's stop and lists the others", async () => {
   });
 });
 
-it("the stops file contains complete JSON lines", async () => {
+it('the stops file contains complete JSON lines', async () => {
   await type('stop', '--everything');
   const text = readFileSync(folder.pathOf('flyball/stops.jsonl'), 'utf8');
   expect(text).toMatch(/^{.*}\n$/);
@@ -132,7 +132,7 @@ it("the stops file contains complete JSON lines", async () => {
 it.each([
   [403, 'on its machine'],
   [404, 'upgrade it'],
-])("a replica that returns %i is not reported as unreachable", async (status, says) => {
+])('a replica that returns %i is not reported as unreachable', async (status, says) => {
   const replica = await serve((_, response) => response.writeHead(status).end());
   await expect(adminClient(replica).stops()).rejects.toThrow(says);
 });
@@ -153,7 +153,7 @@ it.each([
   expect(statSync(folder.pathOf('flyball'), { throwIfNoEntry: false })).toBeUndefined();
 });
 
-it("fails with an error when a stop cannot be persisted", async () => {
+it('fails with an error when a stop cannot be persisted', async () => {
   mkdirSync(folder.pathOf('flyball/stops.jsonl'), { recursive: true });
   expect(await type('stop', '--everything')).toMatchObject({
     code: 125,

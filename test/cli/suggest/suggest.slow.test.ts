@@ -87,7 +87,7 @@ function replay(
 describe('the suggested policy', () => {
   it.each([
     1, 2, 3,
-  ])("passes `check` and denies the same traffic in at most one minute in a hundred (seed %d)", async (seed) => {
+  ])('passes `check` and denies the same traffic in at most one minute in a hundred (seed %d)', async (seed) => {
     const traffic = createTraffic(seed, 9);
     const { code, out } = await suggest(logOf(traffic));
     expect(code).toBe(0);
@@ -153,7 +153,7 @@ describe('the suggested policy', () => {
     );
   });
 
-  it("has one document per namespace and omits invalid namespace names", async () => {
+  it('has one document per namespace and omits invalid namespace names', async () => {
     const traffic = createTraffic(1, 1);
     const log = logOf(traffic).split('\n');
     const moved = log.map((line, i) =>
@@ -214,7 +214,7 @@ describe('the suggested policy', () => {
 });
 
 describe('a log with too little data', () => {
-  it("warns about calls without a settlement and counts them as requests", async () => {
+  it('warns about calls without a settlement and counts them as requests', async () => {
     const lines = logOf(createTraffic(1, 1)).split('\n');
     const { code, out, err } = await suggest(lines.filter((line) => !line.includes('"settle"')).join('\n'));
     expect([code, out.includes('unit: Requests'), out.includes('unit: TotalTokens')]).toEqual([
@@ -237,7 +237,7 @@ describe('a log with too little data', () => {
     );
   });
 
-  it("warns and suggests no dollar limit if models had no price", async () => {
+  it('warns and suggests no dollar limit if models had no price', async () => {
     const { out, err } = await suggest(
       logOf(createTraffic(1, 1)).replaceAll(/"costMicros":\d+/g, '"costMicros":0'),
     );
@@ -245,14 +245,14 @@ describe('a log with too little data', () => {
     expect(err).toContain('limits in dollars are left out: they deny models without a price');
   });
 
-  it("warns if prices were guessed", async () => {
+  it('warns if prices were guessed', async () => {
     const { err } = await suggest(
       logOf(createTraffic(1, 1)).replaceAll('"costMicros":', '"priceGuessed":true,"costMicros":'),
     );
     expect(err).toMatch(/warning: the dollars of \d+ calls rest on a guessed price/);
   });
 
-  it("warns and suggests no token or dollar limit if paid routes cannot be metered", async () => {
+  it('warns and suggests no token or dollar limit if paid routes cannot be metered', async () => {
     const unreadable = logOf(createTraffic(1, 1)).replaceAll(
       '"kind":"HTTP"',
       '"kind":"HTTP","model":"unreadable"',
@@ -262,7 +262,7 @@ describe('a log with too little data', () => {
     expect(err).toContain('limits in tokens and dollars are left out: they deny calls to paid routes');
   });
 
-  it("is reported if it contains no allowed calls", async () => {
+  it('is reported if it contains no allowed calls', async () => {
     const end = await suggest('no log at all\n');
     expect([end.code, end.out]).toEqual([1, '']);
     expect(end.err).toContain('there is no allowed call in');
@@ -277,7 +277,7 @@ describe('a log with too little data', () => {
       2,
       '--units: the value "ToolCalls" holds "ToolCalls"; write one or more of Requests',
     ],
-  ])("%j exits with %d and prints a usage hint", async (words, code, text) => {
+  ])('%j exits with %d and prints a usage hint', async (words, code, text) => {
     const end = await flyball(words);
     expect([end.code, end.out]).toEqual([code, '']);
     expect(end.err).toContain(text);

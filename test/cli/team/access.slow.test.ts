@@ -78,7 +78,7 @@ describe('a member', () => {
     expect([await statusOf(chat(ann)), await statusOf(chat(ben))]).toEqual([200, 429]);
   });
 
-  it("is identified by its token, regardless of headers and bodies", async () => {
+  it('is identified by its token, regardless of headers and bodies', async () => {
     const [ann, ben] = [await relayOf('ann'), await relayOf('ben')];
     const bensToken = readFileSync(team.folder.pathOf('ben.token'), 'utf8');
     expect(await statusOf(chat(ann.base, { 'flyball-user': 'ben' }))).toBe(401);
@@ -162,7 +162,7 @@ describe('a member', () => {
     ).rejects.toThrow();
   });
 
-  it("does not let a web page use its token", async () => {
+  it('does not let a web page use its token', async () => {
     const { base } = await relayOf('hana');
     expect(await statusOf(chat(base, { origin: 'https://site.example' }))).toBe(400);
   });
@@ -197,7 +197,7 @@ describe('the server rejects', () => {
     );
   });
 
-  it("a key passed instead of a file path, without printing it", async () => {
+  it('a key passed instead of a file path, without printing it', async () => {
     const key = '-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----';
     const { code, err } = await flyball(['token', 'ida', '--key', key]);
     expect([code, err]).toEqual([2, expect.stringContaining('--key: the value is the content of a file')]);
@@ -222,7 +222,7 @@ describe('the server rejects', () => {
   });
 });
 
-it("a replaced key or CA is no longer accepted, even on an open connection", async () => {
+it('a replaced key or CA is no longer accepted, even on an open connection', async () => {
   const own = await startTeam(TWO_EACH);
   const other = await createAuthority();
   onTestFinished(() => own.close().then(other.remove));

@@ -20,7 +20,7 @@ async function startWithRelay(maxWaitMs?: number, policy = SLOTS) {
   return { team, arrived, ...(await team.relay({ token: await team.tokenFile('ann') }, maxWaitMs)) };
 }
 
-it("running, held and new calls survive three restarts and reach the provider exactly once", async () => {
+it('running, held and new calls survive three restarts and reach the provider exactly once', async () => {
   const { team, arrived, base, said } = await startWithRelay();
   const statuses: number[] = [];
   let [calls, isOver] = [0, false];

@@ -38,7 +38,7 @@ async function countWhile<Result>(wanted: Result, attempt: (at: number) => Promi
   return count;
 }
 
-it("one member cannot exhaust the approval request capacity, even with many agent names", async () => {
+it('one member cannot exhaust the approval request capacity, even with many agent names', async () => {
   const ask = async (origin: string, at: number) => {
     const init = { method: 'POST', headers: HASTY, body: JSON.stringify({ at }) };
     const answer = await callerAt(origin).send(`/@coder-${at % 5}/upstream/bank/pay`, init);
@@ -52,7 +52,7 @@ it("one member cannot exhaust the approval request capacity, even with many agen
   await team.server.said('coder-0 of ben waits for approval');
 });
 
-it("one member cannot exhaust the task memory, even with many agent names", async () => {
+it('one member cannot exhaust the task memory, even with many agent names', async () => {
   const submit = async (origin: string, at: number) => {
     const headers = { prefer: 'respond-async', 'idempotency-key': `${at}` };
     const init = { method: 'POST', headers, body: 'x'.repeat(4_000_000) };
@@ -63,7 +63,7 @@ it("one member cannot exhaust the task memory, even with many agent names", asyn
   expect(await submit(ben, 0)).toBe(202);
 });
 
-it("one member cannot exhaust the agent name capacity", async () => {
+it('one member cannot exhaust the agent name capacity', async () => {
   const call = (origin: string, agent: string) =>
     statusOf(fetch(`${origin}/@${agent}/upstream/bank/balance`));
   const [cleo, dora] = [await originOf('cleo'), await originOf('dora')];

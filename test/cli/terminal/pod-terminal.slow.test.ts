@@ -31,7 +31,7 @@ const SERVE = [
   'off',
 ];
 
-it("a sidecar logs startup and shutdown without usage hints", async () => {
+it('a sidecar logs startup and shutdown without usage hints', async () => {
   const running = startFlyball([...SERVE, '--port', '0'], { env: IN_POD });
   await running.said('listening on');
   running.process.kill();
@@ -56,7 +56,7 @@ it('what Node and libraries print is JSON too, and a crash quotes no input', asy
   expect([code, err.includes('a prompt')]).toEqual([1, false]);
 });
 
-it("reports a port conflict with a pod-specific fix", async () => {
+it('reports a port conflict with a pod-specific fix', async () => {
   const other = createServer().listen(0, '127.0.0.1');
   await once(other, 'listening');
   const { port } = other.address() as AddressInfo;

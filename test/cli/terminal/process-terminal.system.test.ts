@@ -34,13 +34,13 @@ async function startSidecar() {
 it.each([
   ['stdout', ['--help'], 0],
   ['stderr', ['no-such-command'], 2],
-] as const)("a command exits normally when the reader of %s closes the pipe", async (stream, words, code) => {
+] as const)('a command exits normally when the reader of %s closes the pipe', async (stream, words, code) => {
   const running = startFlyball(words);
   running.process[stream]?.destroy();
   expect(await running.finished).toEqual({ code, out: '', err: '' });
 });
 
-it("run keeps governing after all output pipes are closed", async () => {
+it('run keeps governing after all output pipes are closed', async () => {
   const { provider } = await startSidecar();
   const folder = createFolder({ 'policy.yaml': ONE });
   onTestFinished(() => folder.remove());

@@ -11,7 +11,7 @@ const ROWS = [
 ];
 
 describe('a table that is too wide', () => {
-  it("wraps its header first", () => {
+  it('wraps its header first', () => {
     expect(tableLines(SHAPE, ROWS, { ...PLAIN, columns: 40 })).toEqual([
       '                    input        last',
       'agent  model       tokens   USD  reason',
@@ -42,7 +42,7 @@ describe('a table that is too wide', () => {
     ).toEqual(['m'.repeat(29), '1.00'.padStart(30), `short${'2.00'.padStart(25)}`]);
   });
 
-  it("fits any width without dropping cells", () => {
+  it('fits any width without dropping cells', () => {
     const row = fc.array(fc.stringMatching(/^[a-z0-9 ]{0,120}$/, { size: 'max' }), {
       minLength: 5,
       maxLength: 5,
@@ -58,7 +58,7 @@ describe('a table that is too wide', () => {
   });
 });
 
-it("the live view wraps long lines and does not clip full-width ones", () => {
+it('the live view wraps long lines and does not clip full-width ones', () => {
   const written: string[] = [];
   const screen = takeScreen({ out: (text) => written.push(text), size: () => ({ columns: 7, rows: 2 }) });
   screen.show(['one two three four']);

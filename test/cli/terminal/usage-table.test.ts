@@ -37,7 +37,7 @@ describe('the usage table', () => {
     expect(cells).toEqual(['99 %', 'unknown', '0 %', '', '~49 %']);
   });
 
-  it("has a column for every figure, with text left-aligned and numbers right-aligned", () => {
+  it('has a column for every figure, with text left-aligned and numbers right-aligned', () => {
     expect(renderUsageTable([ROW])).toBe(
       [
         'agent  upstream  model or tool  calls  held  denied  input tokens  output tokens   USD',
@@ -58,7 +58,7 @@ describe('the usage table', () => {
     expect(lines.at(-1)?.split(/\s+/)).toEqual(['total', '24', '6', '14', '2468', '112', '0.50']);
   });
 
-  it("shows what a Shadow policy would have denied and how to explain the last denial", () => {
+  it('shows what a Shadow policy would have denied and how to explain the last denial', () => {
     const lastRefusal = { reason: 'TOKEN_RATE_EXCEEDED', id: '01JD8ZK3Q6V7N2M5R8T0W4X1Y3' } as const;
     const [head, , row, other] = renderUsageTable([{ ...ROW, wouldRefuse: 4, lastRefusal }, ROW]).split('\n');
     expect(head).toContain('  denied  would deny  input tokens  ');
@@ -67,12 +67,12 @@ describe('the usage table', () => {
     expect(other).toMatch(/ 7 {11}0 .* 0\.421$/);
   });
 
-  it("prints no control or bidirectional override characters from untrusted names", () => {
+  it('prints no control or bidirectional override characters from untrusted names', () => {
     const hostile = { ...ROW, upstream: '\u009b31m\u202eup', subject: '\u009b2J\u202ex' };
     expect(renderUsageTable([hostile]).split('\n')[2]).toMatch(/^coder {2}31mup {5}2Jx /);
   });
 
-  it("reports when there were no calls", () => {
+  it('reports when there were no calls', () => {
     expect(renderUsageTable([])).toBe('No calls were made through flyball.\n');
   });
 });

@@ -61,7 +61,7 @@ const IDENTITY = {
   problem: '',
 };
 
-describe("the control plane view of top", () => {
+describe('the control plane view of top', () => {
   it('shows the spend of each cluster at a hub, and the clusters that it waits for', () => {
     const bound = { unit: 'USD', windowSeconds: 0, period: 'Month' } as const;
     const eu = { cluster: 'eu', ...NAMED, bound, key: {}, spent: 1_500_000, held: 250_000, silentMs: 60_000 };
@@ -74,7 +74,7 @@ describe("the control plane view of top", () => {
     expect(lines.at(-1)).toMatch(/^eu +p\/calls +USD\/Month +- +1\.50* +0\.250* +60 s$/);
   });
 
-  it("merges the reports of all replicas", () => {
+  it('merges the reports of all replicas', () => {
     const view = toControlPlaneView([
       answer('a', {}, { limits: [{ ...LIMIT, limit: 'slow', usedPercent: 1, key: {} }], omittedKeys: 2 }),
       answer(
@@ -153,7 +153,7 @@ describe("the control plane view of top", () => {
     ]);
   });
 
-  it("reports missing replicas, owners and sidecars", () => {
+  it('reports missing replicas, owners and sidecars', () => {
     const missing = [{ ...IDENTITY, name: 'three', missingMs: 9_000 }];
     const shards = answer('a', {}).control.shards.filter(({ shard }) => shard !== 0 && shard !== 1);
     const cutOff = controlPlanePage(toControlPlaneView([answer('a', { missing }), answer('b', { missing })]));
@@ -167,7 +167,7 @@ describe("the control plane view of top", () => {
     expect(lines).toContain('b        b:15590      31         ?');
   });
 
-  describe("when replicas cannot reach etcd", () => {
+  describe('when replicas cannot reach etcd', () => {
     const STALE = {
       limits: [LIMIT],
       shares: [{ sidecar: 'default/one', ...NAMED, running: 1, waiting: 0, silentMs: 36_000 }],
@@ -177,7 +177,7 @@ describe("the control plane view of top", () => {
       return answer(replica, { store: 'silent', storeSilentMs, shards }, STALE);
     };
 
-    it("reports the outage first and omits owners and disconnected sidecars", () => {
+    it('reports the outage first and omits owners and disconnected sidecars', () => {
       const view = toControlPlaneView([withoutEtcd('a', 41_000), withoutEtcd('b', 40_000)]);
       expect(controlPlanePage(view)).toEqual([
         'etcd has not answered for 40 s: shared limits have no owner until it does',
@@ -191,7 +191,7 @@ describe("the control plane view of top", () => {
       ]);
     });
 
-    it("lists those replicas if others own the limits", () => {
+    it('lists those replicas if others own the limits', () => {
       const shards = answer('b', {}).control.shards.map(
         (shard) => ({ ...shard, owner: 'b', state: 'serving' }) as const,
       );
@@ -226,7 +226,7 @@ describe("the control plane view of top", () => {
     expect(linesOf("$(x)'", 60_000)[0]).toContain("flyball forget 'default/$(x)'\\''' --control");
   });
 
-  it("shows that hint first, even if a new owner has never seen the sidecar", () => {
+  it('shows that hint first, even if a new owner has never seen the sidecar', () => {
     const missing = [1_000, 60_000].map((missingMs) => ({ ...IDENTITY, name: `s${missingMs}`, missingMs }));
     const view = toControlPlaneView([answer('a', { missing }), answer('b', { missing })]);
     expect(controlPlanePage(view, new URL('http://127.0.0.1:15592/'))[1]).toContain(
@@ -237,7 +237,7 @@ describe("the control plane view of top", () => {
     );
   });
 
-  it("truncates a long table to 15 rows and shows how many are omitted", () => {
+  it('truncates a long table to 15 rows and shows how many are omitted', () => {
     const limits = Array.from({ length: 20 }, () => LIMIT);
     expect(controlPlanePage(toControlPlaneView([answer('a', {}, { limits, omittedKeys: 2 })]))).toContain(
       'and 7 less used keys',

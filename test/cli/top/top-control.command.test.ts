@@ -56,7 +56,7 @@ it('shows the limits of all replicas and the share of each sidecar; a sidecar re
   expect(limits.limits[0]?.remaining).toBeGreaterThan(500);
 });
 
-it("suggests checking the replica and its address when none responds", async () => {
+it('suggests checking the replica and its address when none responds', async () => {
   const [{ address }] = replicas as [WorldReplica];
   const { code, out, err } = await flyball(['top', '--control', `http://${address}`, '--once']);
   expect([code, out]).toEqual([125, '']);

@@ -31,8 +31,8 @@ function page(given: Partial<TopView>): string[] {
   return topPage({ ...view, ...given }, () => ({ callsPerSecond: 1.25, tokensPerMinute: 1_234.5 }));
 }
 
-describe("the top screen", () => {
-  it("shows its data source and an empty state", () => {
+describe('the top screen', () => {
+  it('shows its data source and an empty state', () => {
     expect(page({})).toEqual([
       'flyball 1.2.3, namespace team, revision 4',
       '',
@@ -42,7 +42,7 @@ describe("the top screen", () => {
     ]);
   });
 
-  it("shows that it is waiting for policies", () => {
+  it('shows that it is waiting for policies', () => {
     expect(page({ revision: 0 }).at(-1)).toContain('No policies have been received yet');
   });
 
@@ -66,7 +66,7 @@ describe("the top screen", () => {
     ).toEqual(cells);
   });
 
-  it("shows agent activity and the number of omitted keys", () => {
+  it('shows agent activity and the number of omitted keys', () => {
     const use = {
       admitted: 9,
       held: 2,

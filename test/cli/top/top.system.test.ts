@@ -27,7 +27,7 @@ beforeAll(async () => {
 afterAll(() => governed.close());
 
 describe('flyball top --once', () => {
-  it("prints agents, and limits sorted by utilization", async () => {
+  it('prints agents, and limits sorted by utilization', async () => {
     const { code, out, err } = await flyball(['top', '--url', governed.url, '--once']);
     expect([code, err]).toEqual([0, '']);
     const cells = out.split('\n').map((line) => line.split(/\s{2,}/));
@@ -65,12 +65,12 @@ describe('flyball top --once', () => {
     ]);
   });
 
-  it("prints no control characters from names", async () => {
+  it('prints no control characters from names', async () => {
     const { out } = await flyball(['top', '--url', governed.url]);
     expect(out.replaceAll('\n', '')).not.toMatch(/\p{C}/u);
   });
 
-  it("prints the same data, with rates, as one line of JSON", async () => {
+  it('prints the same data, with rates, as one line of JSON', async () => {
     const { out } = await flyball(['top', '--url', `${governed.url}/@coder`, '--json']);
     expect(out.trimEnd().split('\n')).toHaveLength(1);
     expect(JSON.parse(out)).toMatchObject({
@@ -95,14 +95,14 @@ describe('flyball top --once', () => {
   it.each([
     [['top', '--url', 'http://127.0.0.1:1'], 125, 'no sidecar answers at http://127.0.0.1:1'],
     [['top', 'http://127.0.0.1:1'], 2, 'Give an address with --url'],
-  ])("%j exits with %d and prints a usage hint", async (words, code, text) => {
+  ])('%j exits with %d and prints a usage hint', async (words, code, text) => {
     const end = await flyball(words);
     expect([end.code, end.out, end.err.includes(text)]).toEqual([code, '', true]);
   });
 });
 
 describe('flyball top on a terminal', () => {
-  it("updates live and restores the screen on Ctrl-C", async () => {
+  it('updates live and restores the screen on Ctrl-C', async () => {
     const child = spawn('python3', ['-c', ON_A_TERMINAL, FLYBALL, 'top', '--url', governed.url], {
       stdio: ['pipe', 'pipe', 'inherit'],
     });

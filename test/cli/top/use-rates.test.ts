@@ -17,20 +17,20 @@ function ratesAfter(...views: readonly TopView[]): ReturnType<UseRates['of']> {
   return rates.of('a');
 }
 
-describe("rates for a sidecar that does not report last-minute totals", () => {
-  it("are the difference between two samples, including denied calls, without extrapolation", () => {
+describe('rates for a sidecar that does not report last-minute totals', () => {
+  it('are the difference between two samples, including denied calls, without extrapolation', () => {
     expect(ratesAfter(view(1_000, 3), view(2_000, 9))).toEqual({ callsPerSecond: 0.1, tokensPerMinute: 60 });
   });
 
-  it("are zero after the first sample, regardless of earlier usage", () => {
+  it('are zero after the first sample, regardless of earlier usage', () => {
     expect(ratesAfter(view(1_000, 900))).toEqual({ callsPerSecond: 0, tokensPerMinute: 0 });
   });
 
-  it("start from zero for a new agent", () => {
+  it('start from zero for a new agent', () => {
     expect(ratesAfter(view(0, 0), view(1_000, 2)).tokensPerMinute).toBe(20);
   });
 
-  it("cover only the last minute", () => {
+  it('cover only the last minute', () => {
     const views = [
       view(0, 600),
       ...Array.from({ length: 70 }, (_, i) => view((i + 1) * 1_000, 600 + (i < 5 ? 100 * i : 400))),

@@ -105,7 +105,7 @@ const LINES: Readonly<Record<RestrictedAction, readonly string[]>> = {
 describe('restrictedActions', () => {
   it.each(
     ACTIONS.flatMap((action) => LINES[action].map((line) => [line, action])),
-  )("denies %j only as %s", (command, action) => {
+  )('denies %j only as %s', (command, action) => {
     expect(deniedAs(fromModel('Bash', { command }))).toEqual([action]);
   });
 
@@ -170,7 +170,7 @@ describe('restrictedActions', () => {
     ['list_payments', {}, []],
     ['git_push', { force: true }, ['ForcePush']],
     ['git_push', { force: false }, []],
-  ])("classifies %s with %j as %j", (tool, args, actions) => {
+  ])('classifies %s with %j as %j', (tool, args, actions) => {
     expect(deniedAs(fromModel(tool, args))).toEqual(actions);
   });
 

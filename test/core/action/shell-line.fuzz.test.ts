@@ -20,15 +20,15 @@ const text = fc.string({
   size: 'medium',
 });
 
-describe("shell command parsing", () => {
-  it("finds the first command regardless of what follows", () => {
+describe('shell command parsing', () => {
+  it('finds the first command regardless of what follows', () => {
     fc.assert(fc.property(text, (rest) => actionsOfLine(`rm a;${rest}`).includes('DeleteFiles')));
   });
 
   it.each([
     ['single', (word: string) => `'${word.replaceAll("'", "'\\''")}'`],
     ['double', (word: string) => `"${word.replaceAll(/["$`\\]/g, '\\$&')}"`],
-  ])("round-trips any word in %s quotes without treating it as a command", (_name, quote) => {
+  ])('round-trips any word in %s quotes without treating it as a command', (_name, quote) => {
     fc.assert(
       fc.property(fc.array(text, { minLength: 1 }), (words) => {
         expect(readShellLine(words.map(quote).join(' '))).toEqual([{ words, inputs: [] }]);

@@ -35,7 +35,7 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
       specOf('unit: TotalTokens, rates: [{limit: 16M, window: 1m}]'),
     ],
     ['a max', specOf('unit: Concurrency, max: 50')],
-  ])("serves a steady 94 percent of capacity, is slow for at most 4 s and recovers in 15 s under %s", (_, spec) => {
+  ])('serves a steady 94 percent of capacity, is slow for at most 4 s and recovers in 15 s under %s', (_, spec) => {
     const { targets } = runServers({ seed, spec }, [DROPS]);
     const figures = figuresOf(targets[0], DROPS);
     expect(figures.servedPercent).toBeGreaterThanOrEqual(94);
@@ -44,13 +44,13 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
     expect(figures.backS).toBeLessThanOrEqual(15);
   });
 
-  it("returns to its configured limit afterwards, and each change is reported once", () => {
+  it('returns to its configured limit afterwards, and each change is reported once', () => {
     const { processes } = runServers({ seed, perS: 70 }, [DROPS]);
     expect(processes[0].news.map(({ cause }) => cause)).toEqual(['slow', undefined]);
     expect(processes[0].decider.policySet?.rules).toHaveLength(1);
   });
 
-  it("rejects few calls if it returns 503 instead of slowing down", () => {
+  it('rejects few calls if it returns 503 instead of slowing down', () => {
     const server = { ...DROPS, longestQueue: 4 };
     const { failed, servedPercent } = figuresOf(runServers({ seed }, [server]).targets[0], server);
     // 6,000 calls would overload the target.
@@ -58,7 +58,7 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
     expect(servedPercent).toBeGreaterThanOrEqual(94);
   });
 
-  it("is protected alongside another degraded target, without affecting a healthy one", () => {
+  it('is protected alongside another degraded target, without affecting a healthy one', () => {
     const { targets } = runServers({ seed, spec: specOf(`${RATE}, per: [upstream]`) }, [DROPS, DROPS, ROOMY]);
     const [first, second, third] = targets.map((target) => figuresOf(target, DROPS));
     for (const figures of [first, second]) {
@@ -68,13 +68,13 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
     expect(third?.servedPercent).toBeGreaterThan((100 * 88) / 40);
   });
 
-  it("is protected by four independent sidecars", () => {
+  it('is protected by four independent sidecars', () => {
     const figures = figuresOf(runServers({ seed, sidecars: 4 }, [DROPS]).targets[0], DROPS);
     expect(figures.servedPercent).toBeGreaterThanOrEqual(94);
     expect(figures.slowS).toBeLessThanOrEqual(10);
   });
 
-  it("is protected under a per-user limit that no user reaches", () => {
+  it('is protected under a per-user limit that no user reaches', () => {
     const spec = specOf('unit: Requests, per: [user], rates: [{limit: 10, window: 1s}]');
     const { targets } = runServers(
       { seed, spec, toCall: ({ choices }) => ({ user: `u${choices.between(1, 500)}` }) },
@@ -94,7 +94,7 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
   });
 });
 
-it("a flapping target is slow for at most four seconds at a time and serves most of its capacity", () => {
+it('a flapping target is slow for at most four seconds at a time and serves most of its capacity', () => {
   const { slowS, servedPercent } = figuresOf(runServers({ seed }, [FLAPS]).targets[0], FLAPS);
   expect(slowS).toBeLessThanOrEqual(6 * 4);
   expect(servedPercent).toBeGreaterThanOrEqual(65);
@@ -108,20 +108,20 @@ describe('a healthy target', () => {
     expect(runServers({ seed }, [server]).processes[0].news).toEqual([]);
   });
 
-  it("regains its limit when a slowdown is independent of load", () => {
+  it('regains its limit when a slowdown is independent of load', () => {
     const { targets, processes } = runServers({ seed, ms: 60_000 }, [SLOWER]);
     expect(processes[0].news.map(({ cause }) => cause)).toEqual(['slow', undefined]);
     expect(servedIn(targets[0], 45_000, 60_000) / 15).toBeGreaterThan(85);
   });
 
-  it("regains its limit when it stays slightly slower after recovery", () => {
+  it('regains its limit when it stays slightly slower after recovery', () => {
     const workMs = (nowMs: number): number => (nowMs < FROM_MS ? 200 : nowMs < 60_000 ? 2_000 : 260);
     const trial = { seed, spec: specOf(RATE, 'latency: {objective: 800ms}'), perS: 30, ms: 210_000 };
     const { news } = runServers(trial, [{ ...ROOMY, workMs }]).processes[0];
     expect(news.map(({ cause }) => cause)).toEqual(['slow', undefined]);
   });
 
-  it("keeps its limit when slow and fast tools are mixed", () => {
+  it('keeps its limit when slow and fast tools are mixed', () => {
     const world = createWorld(seed);
     const process = new AdaptiveProcess(world, planOf(specOf()));
     keepCalling(world, 40, () => process.call({ tool: 'find' }, createAnswering(world, 20), () => undefined));
@@ -133,7 +133,7 @@ describe('a healthy target', () => {
     expect(process.news).toEqual([]);
   });
 
-  it("keeps its limit when non-streamed model responses exceed the latency objective", () => {
+  it('keeps its limit when non-streamed model responses exceed the latency objective', () => {
     const trial = {
       seed,
       spec: specOf(RATE, OBJECTIVE),
@@ -148,7 +148,7 @@ describe('a burst of a thousand calls', () => {
   it.each([
     ['fail, and sooner than the others are answered', { status: 500, ms: 10 }],
     ['are slow, and come last', { status: 200, ms: 450 }],
-  ])("does not count as degradation when 3 percent %s", (_, odd) => {
+  ])('does not count as degradation when 3 percent %s', (_, odd) => {
     const world = createWorld(seed);
     const process = new AdaptiveProcess(world, planOf(specOf(RATE.replace('100', '1000'), OBJECTIVE)));
     for (let at = 0; at < 1_000; at++) {
@@ -169,7 +169,7 @@ describe('minPercent', () => {
       'unit: Requests, rates: [{limit: 100k, window: 1h}, {limit: 100, window: 1s}]',
     ],
     ['a max', 'unit: Concurrency, max: 60'],
-  ])("is the floor for %s while the objective is missed", (_, limit) => {
+  ])('is the floor for %s while the objective is missed', (_, limit) => {
     const { targets } = runServers({ seed, spec: specOf(limit, OBJECTIVE, 'minPercent: 20'), ms: 61_000 }, [
       SLOWER,
     ]);
@@ -184,12 +184,12 @@ describe('minPercent', () => {
   });
 });
 
-it("throttles an unresponsive target before any call has completed", () => {
+it('throttles an unresponsive target before any call has completed', () => {
   const hangs = { ...ROOMY, workMs: (nowMs: number) => (nowMs < FROM_MS ? 200 : 1e6) };
   expect(runServers({ seed, ms: FROM_MS + 5_000 }, [hangs]).processes[0].share).toBeCloseTo(0.05);
 });
 
-it("degradation adds a local limit and leaves the shared limit unchanged", () => {
+it('degradation adds a local limit and leaves the shared limit unchanged', () => {
   const spec = specOf(RATE, OBJECTIVE);
   const { processes } = runServers({ seed, spec, sidecars: 2, ms: FROM_MS + 5_000 }, [DROPS]);
   expect(processes[0].decider.policySet?.rules).toEqual([
@@ -198,7 +198,7 @@ it("degradation adds a local limit and leaves the shared limit unchanged", () =>
   ]);
 });
 
-it("a sidecar that calls every twenty seconds shrinks its limit and restores it on recovery", () => {
+it('a sidecar that calls every twenty seconds shrinks its limit and restores it on recovery', () => {
   const server = { ...ROOMY, workMs: (nowMs: number) => (nowMs < 400_000 ? 15_000 : 200) };
   const trial = { seed, spec: specOf(RATE, OBJECTIVE), sidecars: 2, perS: 0.1, ms: 600_000 };
   const { news } = runServers(trial, [server]).processes[0];
@@ -218,14 +218,14 @@ describe('a provider that halves its limit', () => {
 
   it.each([
     1, 10,
-  ])("and reports it returns 99 percent fewer 429s behind %d sidecars, at similar throughput", (sidecars) => {
+  ])('and reports it returns 99 percent fewer 429s behind %d sidecars, at similar throughput', (sidecars) => {
     const { got429, served } = runHalvedProvider({ seed, sidecars, reportsLimits: true, isGoverned: true });
     expect(got429).toBeLessThanOrEqual(without.got429 / 100);
     expect(served / without.served).toBeGreaterThan(0.97);
   });
 });
 
-it("two models with equal provider limits cause no throttling while neither is running out", () => {
+it('two models with equal provider limits cause no throttling while neither is running out', () => {
   const world = createWorld(seed);
   const process = new AdaptiveProcess(world, planOf(specOf()));
   for (const [model, remaining] of [
@@ -243,7 +243,7 @@ it("two models with equal provider limits cause no throttling while neither is r
   expect(process.news).toEqual([]);
 });
 
-describe("API keys that are low on quota", () => {
+describe('API keys that are low on quota', () => {
   /**
    * The reasons why the limit shrinks when these users call alongside one whose calls succeed. Each has their own key.
    */
@@ -269,7 +269,7 @@ describe("API keys that are low on quota", () => {
   it.each([
     ['get 429', 429, 'failing'],
     ['have little left', 200, 'ceiling'],
-  ])("shrink the limit for all callers when two %s, but not when only one does", (_, status, cause) => {
+  ])('shrink the limit for all callers when two %s, but not when only one does', (_, status, cause) => {
     expect(causesBeside(['one'], status)).toEqual([]);
     expect(causesBeside(['one', 'two'], status)).toContain(cause);
   });
@@ -300,13 +300,13 @@ describe('Retry-After', () => {
     return results;
   }
 
-  it("denies calls with the remaining wait, or holds them if it is short", () => {
+  it('denies calls with the remaining wait, or holds them if it is short', () => {
     const [early, late, after] = afterPause(10_000, [1_000, 9_000, 11_000]);
     expect(early).toMatchObject({ denial: { class: 'THROTTLED' }, waitMs: expect.closeTo(9_000, -3.5) });
     expect([late, after]).toEqual([expect.closeTo(10_001, -0.5), 11_000]);
   });
 
-  it("pauses until the latest retry time instead of adding up the waits", () => {
+  it('pauses until the latest retry time instead of adding up the waits', () => {
     const world = createWorld(seed);
     const process = new AdaptiveProcess(world, planOf(specOf()));
     for (const ms of [100, 200, 300])
@@ -320,7 +320,7 @@ describe('Retry-After', () => {
     expect(announcedMs).toBeLessThan(10_500);
   });
 
-  it("does not resume a longer pause after a policy is removed and re-added", () => {
+  it('does not resume a longer pause after a policy is removed and re-added', () => {
     const world = createWorld(seed);
     const process = new AdaptiveProcess(world, planOf(specOf()));
     process.call({}, createAnswering(world, 10, 503, 30_000), () => undefined);

@@ -15,7 +15,7 @@ const RATE = createRule({
 });
 const MAX = createRule({ shape: { capacity: 50, limit: 0, windowMs: 0 }, unit: 'Concurrency' });
 
-it("an added rule counts all calls to one upstream in this process only", () => {
+it('an added rule counts all calls to one upstream in this process only', () => {
   const { adaptive, ...written } = RATE;
   expect(toShrunkRule(RATE, 'openai', 20)).toStrictEqual({
     ...written,
@@ -40,7 +40,7 @@ it('a shrunk rule rounds up, and allows one call at least', () => {
   );
 });
 
-it("a pause refills one call per millisecond, even under a concurrency limit", () => {
+it('a pause refills one call per millisecond, even under a concurrency limit', () => {
   expect(toPausedRule(MAX, 'u', 0)).toMatchObject({
     unit: 'Requests',
     shape: { limit: 1_000, windowMs: 1_000 },
@@ -52,7 +52,7 @@ it('added rules are identified by their names', () => {
   expect(rules.map(({ limit }) => isAdded(limit))).toEqual([false, true, true]);
 });
 
-it("added rules are not enforced when the policy or its adaptive section is in Shadow mode", () => {
+it('added rules are not enforced when the policy or its adaptive section is in Shadow mode', () => {
   const adaptive = { targets: [], minPercent: 5, mode: 'Shadow' } as const;
   const rules = [RATE, { ...RATE, shadow: true }, { ...RATE, adaptive }];
   expect(rules.map(isOnlyReported)).toEqual([false, true, true]);

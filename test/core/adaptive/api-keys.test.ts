@@ -12,31 +12,31 @@ function isShortAlone(nowMs: number, roomy: readonly Answer[], short?: Answer): 
   return keys.isShortAlone(1, nowMs);
 }
 
-describe("a quota shortage is attributed to a single key", () => {
+describe('a quota shortage is attributed to a single key', () => {
   const own: Answer[] = [
     [1, 1],
     [1, 2],
   ];
 
-  it("only if another key had quota left", () => {
+  it('only if another key had quota left', () => {
     const roomy: Answer[][] = [[], own, [[2, 0], ...own]];
     expect(roomy.map((answers) => isShortAlone(1_000, answers))).toEqual([false, false, true]);
   });
 
-  it("for five minutes after another key had quota left", () => {
+  it('for five minutes after another key had quota left', () => {
     expect([300_999, 301_000].map((nowMs) => isShortAlone(nowMs, [[2, 1_000]]))).toEqual([true, false]);
   });
 
-  it("even if that key ran low before", () => {
+  it('even if that key ran low before', () => {
     expect(isShortAlone(1_000, [[2, 0]], [1, 500])).toBe(true);
   });
 
-  it("unless a third key ran low in the last 10 s", () => {
+  it('unless a third key ran low in the last 10 s', () => {
     const isAloneAt = (nowMs: number): boolean => isShortAlone(nowMs, [[2, 2_000]], [3, 1_000]);
     expect([11_000, 11_001].map(isAloneAt)).toEqual([false, true]);
   });
 
-  it("only if a call was served since a third key ran low", () => {
+  it('only if a call was served since a third key ran low', () => {
     expect(isShortAlone(60_000, [[2, 1_000]], [3, 1_000])).toBe(false);
   });
 });

@@ -22,15 +22,15 @@ it.each([
   [0, 4],
   [0.05, 5],
   [0.5, 20],
-])("with an acceptable bad fraction of %d, %i consecutive bad calls are significant", (share, calls) => {
+])('with an acceptable bad fraction of %d, %i consecutive bad calls are significant', (share, calls) => {
   expect(certainAfter('x', share)).toBe(calls);
 });
 
-it("earlier good calls do not delay the detection of degradation", () => {
+it('earlier good calls do not delay the detection of degradation', () => {
   expect(certainAfter(`${'.'.repeat(900)}xxxxx`, 0.05)).toBe(905);
 });
 
-it("detects a small sustained excess, but never flags the acceptable fraction", () => {
+it('detects a small sustained excess, but never flags the acceptable fraction', () => {
   expect([certainAfter('x.........', 0.05), certainAfter('x...', 0.25)]).toEqual([251, undefined]);
 });
 
@@ -38,7 +38,7 @@ it('calls that are still open count as good ones', () => {
   expect(certainAfter('x', 0.05, 100)).toBe(16);
 });
 
-it("a detection persists until cleared, and clearing resets the evidence", () => {
+it('a detection persists until cleared, and clearing resets the evidence', () => {
   const evidence = new Evidence();
   certainAfter('x', 0.05, 0, evidence);
   for (let i = 0; i < 200; i++) evidence.add(false, 0.05);

@@ -36,7 +36,7 @@ function growthAt(steps: readonly Step[], bounds?: Partial<PaceBounds>): number 
   return callsOf(steps) / callsOf(steps.slice(0, -1)) - 1;
 }
 
-describe("the adaptive pace during degradation", () => {
+describe('the adaptive pace during degradation', () => {
   it.each<[string, Step, number]>([
     ['what was served, by the gradient', { gradient: 0.5, served: 80 }, 40],
     ['what was served, by its share of what was sent', { served: 60 }, 36],
@@ -49,16 +49,16 @@ describe("the adaptive pace during degradation", () => {
     expect(callsAfter([{ verdict: 'slow', ...step }])).toBeCloseTo(calls);
   });
 
-  it("does not rise while a queue drains, and falls if it limits concurrency", () => {
+  it('does not rise while a queue drains, and falls if it limits concurrency', () => {
     const steps = [HALVING, { ...HALVING, served: 400 }];
     expect([callsAfter(steps), callsAfter(steps, AT_ONCE)]).toEqual([50, 25]);
   });
 
-  it("falls to a fifth when more calls were sent and none was served", () => {
+  it('falls to a fifth when more calls were sent and none was served', () => {
     expect(callsAfter([HALVING, { verdict: 'slow', served: 0 }])).toBe(10);
   });
 
-  it("never falls below one concurrent call or minPercent of the configured limit", () => {
+  it('never falls below one concurrent call or minPercent of the configured limit', () => {
     expect(callsAfter([{ ...HALVING, sent: 1, served: 1 }], AT_ONCE)).toBe(1);
     expect(callsAfter([HALVING], { minPercent: 7 })).toBe(70);
   });
@@ -68,12 +68,12 @@ describe("the adaptive pace during degradation", () => {
     ['key', 80, 120],
     ['key', 1_000, 1_000],
     ['shared', 1_000, 120],
-  ] as const)("under a limit for %s of %i calls allows %i in total, given prior usage of 120", (scope, written, whole) => {
+  ] as const)('under a limit for %s of %i calls allows %i in total, given prior usage of 120', (scope, written, whole) => {
     const steps = [{ sent: 500 }, { sent: 120 }, HALVING, { ...HALVING, sent: 300 }];
     expect(paceAfter(steps).wholeOf({ ...BOUNDS, scope, written })).toBe(whole);
   });
 
-  it("reports its latest cause", () => {
+  it('reports its latest cause', () => {
     const failing: Step = { verdict: 'failing' };
     expect([paceAfter([HALVING, failing]).trouble, paceAfter([failing, HALVING]).trouble]).toEqual([
       'failing',
@@ -81,12 +81,12 @@ describe("the adaptive pace during degradation", () => {
     ]);
   });
 
-  it("stays unchanged while recovery is uncertain", () => {
+  it('stays unchanged while recovery is uncertain', () => {
     expect(callsAfter([HALVING, { verdict: 'unsure' }])).toBe(50);
   });
 });
 
-describe("the adaptive pace after recovery", () => {
+describe('the adaptive pace after recovery', () => {
   const served = (calls: number, ms = 1_000): Step => ({ ...HALVING, served: calls, ms });
 
   it.each([
@@ -94,11 +94,11 @@ describe("the adaptive pace after recovery", () => {
     ['after the first step', [served(80), served(60)], 60],
     ['in the time of all later steps', [served(80), served(60), served(40, 3_000)], 45],
     ['in the last trouble', [served(80), served(80), {}, served(60)], 60],
-  ])("resumes at 95 percent of the throughput served %s", (_, steps, calls) => {
+  ])('resumes at 95 percent of the throughput served %s', (_, steps, calls) => {
     expect(callsAfter([...steps, {}])).toBeCloseTo(0.95 * calls);
   });
 
-  it("does not decrease on recovery", () => {
+  it('does not decrease on recovery', () => {
     expect(callsAfter([served(0), {}])).toBe(20);
   });
 
@@ -118,40 +118,40 @@ describe("the adaptive pace after recovery", () => {
   it.each([
     [118_999, 0.005],
     [119_000, 0.02],
-  ])("treats slower responses as queueing for only two minutes: after %i ms and a second", (ms, growth) => {
+  ])('treats slower responses as queueing for only two minutes: after %i ms and a second', (ms, growth) => {
     const queueing = { isQueueing: true };
     const steps = [HALVING, {}, HALVING, { ...queueing, ms }, queueing, {}];
     expect(growthAt(steps)).toBeCloseTo(growth, 6);
   });
 
-  it("starts the two-minute period when pacing begins", () => {
+  it('starts the two-minute period when pacing begins', () => {
     const steps = [{ ms: 120_000 }, { room: 0.5 }, {}].map((step) => ({ ...step, isQueueing: true }));
     expect(growthAt([...steps, {}])).toBeCloseTo(0.005, 6);
   });
 
-  it("grows from near zero as fast as from a quarter of the prior usage", () => {
+  it('grows from near zero as fast as from a quarter of the prior usage', () => {
     expect(callsAfter([{ ...HALVING, sent: 200 }, HALVING, {}], AT_ONCE)).toBeCloseTo(25 + 0.005 * 50);
   });
 });
 
-describe("adaptive pacing", () => {
+describe('adaptive pacing', () => {
   /** Sets the pace to 100 after a usage of 100. */
   const WHOLE = { written: 100, minPercent: 100 };
 
-  it("ends at the configured limit, and for a rate only once a tenth is unused", () => {
+  it('ends at the configured limit, and for a rate only once a tenth is unused', () => {
     expect(callsAfter([HALVING], { ...WHOLE, ...AT_ONCE })).toBeUndefined();
     expect([90, 89].map((sent) => callsAfter([{ ...HALVING, sent }], WHOLE))).toEqual([100, undefined]);
   });
 
-  it("ends only at the prior usage if that exceeded the configured limit", () => {
+  it('ends only at the prior usage if that exceeded the configured limit', () => {
     expect(callsAfter([HALVING], { ...AT_ONCE, written: 40 })).toBe(50);
   });
 
-  it("does not end at a per-key limit", () => {
+  it('does not end at a per-key limit', () => {
     expect(callsAfter([HALVING], { ...WHOLE, ...AT_ONCE, scope: 'key' })).toBe(100);
   });
 
-  it("ends slowly when the configured rate is fully used", () => {
+  it('ends slowly when the configured rate is fully used', () => {
     expect(callsAfter([HALVING, {}, {}, {}], WHOLE)).toBeCloseTo(100 * 1.005 ** 2);
   });
 
@@ -160,11 +160,11 @@ describe("adaptive pacing", () => {
     [{}, { sent: 101 }, 200],
     [{ sent: 101 }, {}, 200],
     [{}, { verdict: 'unsure' }, 200],
-  ])("ends at twice the prior (%o) and current (%o) usage when healthy: %s is left", (before, now, calls) => {
+  ])('ends at twice the prior (%o) and current (%o) usage when healthy: %s is left', (before, now, calls) => {
     expect(callsAfter([before, HALVING, now], { minPercent: 20 })).toBe(calls);
   });
 
-  it("ends when lifted, and discards the throughput measured during degradation", () => {
+  it('ends when lifted, and discards the throughput measured during degradation', () => {
     const pace = paceAfter([HALVING, HALVING]);
     pace.lift();
     expect(pace.calls).toBeUndefined();
@@ -173,12 +173,12 @@ describe("adaptive pacing", () => {
   });
 });
 
-describe("provider headroom", () => {
+describe('provider headroom', () => {
   it.each([
     [1, undefined],
     [0.5, 50],
     [-1, 30],
-  ])("of %d times the usage sets the pace to %s", (room, calls) => {
+  ])('of %d times the usage sets the pace to %s', (room, calls) => {
     expect(callsAfter([{ room }])).toBe(calls);
   });
 

@@ -6,7 +6,7 @@ import { DROPS, FROM_MS, RATE, runServers, servedIn, specOf } from './scenarios.
 
 const seed = 1;
 
-describe("when a shared target loses 60 % of its capacity", () => {
+describe('when a shared target loses 60 % of its capacity', () => {
   it.each([
     ['an objective', undefined],
     ['its usual latency', ''],
@@ -24,7 +24,7 @@ describe("when a shared target loses 60 % of its capacity", () => {
     expect(slowS).toBeLessThanOrEqual(8);
   });
 
-  it("Background yields to Normal", () => {
+  it('Background yields to Normal', () => {
     const [normal = 0, background = 0] = runClasses(seed, [
       ['Normal', 25],
       ['Background', 65],
@@ -32,14 +32,14 @@ describe("when a shared target loses 60 % of its capacity", () => {
     expect(normal).toBeGreaterThan(2 * background);
   });
 
-  it("Critical shrinks too when no other priority can yield", () => {
+  it('Critical shrinks too when no other priority can yield', () => {
     const { slowS, servedPercent } = runClasses(seed, [['Critical', 90]]);
     expect(slowS).toBeLessThanOrEqual(20);
     expect(servedPercent).toBeGreaterThanOrEqual(94);
   });
 });
 
-it("Background loses few calls in a brief, slight slowdown", () => {
+it('Background loses few calls in a brief, slight slowdown', () => {
   const workMs = (nowMs: number): number => (nowMs >= FROM_MS && nowMs < FROM_MS + 500 ? 450 : 200);
   const spec = specOf(RATE, 'latency: {objective: 400ms}').replace('{', '{priority: Background, ');
   const { targets, processes } = runServers({ seed, spec, sidecars: 2, ms: FROM_MS + 6_000 }, [
@@ -52,13 +52,13 @@ it("Background loses few calls in a brief, slight slowdown", () => {
 it.each([
   'Critical',
   'Background',
-])("a single process without shared limits adapts normally at priority %s", (priority) => {
+])('a single process without shared limits adapts normally at priority %s', (priority) => {
   const visitsOf = (spec: string) =>
     runServers({ seed, spec, ms: FROM_MS + 5_000 }, [DROPS]).targets[0].visits;
   expect(visitsOf(specOf().replace('{', `{priority: ${priority}, `))).toEqual(visitsOf(specOf()));
 });
 
-describe("backoff is deferred to lower priorities", () => {
+describe('backoff is deferred to lower priorities', () => {
   /**
    * `seconds` has `x` for each degraded second and `.` for each healthy one. The result has `w` where the sidecar
    * waits.
@@ -70,7 +70,7 @@ describe("backoff is deferred to lower priorities", () => {
     );
   }
 
-  it("for longer the further a priority is above Normal", () => {
+  it('for longer the further a priority is above Normal', () => {
     const weights = [WEIGHTS.Critical, WEIGHTS.High, WEIGHTS.Normal, WEIGHTS.Background];
     expect(weights.map((weight) => waitsOf(weight, 'xxxxxx'))).toEqual([
       'wwwwxx',
@@ -80,7 +80,7 @@ describe("backoff is deferred to lower priorities", () => {
     ]);
   });
 
-  it("for a bounded time under intermittent degradation, and again after a healthy period", () => {
+  it('for a bounded time under intermittent degradation, and again after a healthy period', () => {
     expect(waitsOf(WEIGHTS.High, 'x.x.x.x.......x')).toBe('w.w.x.x.......w');
   });
 });

@@ -10,28 +10,28 @@ function roomOf(...limits: (readonly [perMinute: number, before: number, after: 
   return room.take();
 }
 
-describe("provider headroom", () => {
-  it("is the refill rate divided by total usage when only the 10 percent reserve remains", () => {
+describe('provider headroom', () => {
+  it('is the refill rate divided by total usage when only the 10 percent reserve remains', () => {
     expect(roomOf([6_000, 700, 600])).toBeCloseTo(100 / 200);
   });
 
-  it("includes quota above the reserve, spread over ten seconds", () => {
+  it('includes quota above the reserve, spread over ten seconds', () => {
     expect(roomOf([6_000, 1_700, 1_600])).toBeCloseTo(1);
   });
 
-  it("is ample while more than half of the quota remains, however fast it falls", () => {
+  it('is ample while more than half of the quota remains, however fast it falls', () => {
     expect(roomOf([6_000, 6_000, 3_100])).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it("is unknown if a server always reports the same values", () => {
+  it('is unknown if a server always reports the same values', () => {
     expect(roomOf([6_000, 0, 0], [60_000, 9_000, 9_000])).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it("is the minimum across the separately tracked limits of several models", () => {
+  it('is the minimum across the separately tracked limits of several models', () => {
     expect(roomOf([600_000, 590_000, 590_000], [6_000, 700, 600], [60_000, 6_000, 6_000])).toBeCloseTo(0.5);
   });
 
-  it("caps the rate once half of the limit is used, unless refill exceeds usage", () => {
+  it('caps the rate once half of the limit is used, unless refill exceeds usage', () => {
     expect([3_000, 3_001].map((remaining) => isLow({ name: 'tokens', perMinute: 6_000, remaining }))).toEqual(
       [true, false],
     );
@@ -58,7 +58,7 @@ describe("provider headroom", () => {
     ]);
   });
 
-  it("is tracked for at most 256 limits", () => {
+  it('is tracked for at most 256 limits', () => {
     const others = (length: number) => Array.from({ length }, (_, at) => [at, at, at] as const);
     expect([255, 256].map((count) => roomOf([6_000, 700, 600], ...others(count)))).toEqual([
       expect.closeTo(0.5),

@@ -70,7 +70,7 @@ class Watched {
   }
 }
 
-describe("a measurement step", () => {
+describe('a measurement step', () => {
   it.each([
     ['400 ms with six answers', 400, (target: Watched) => target.answer(6, 0)],
     ['400 ms with six answers and failures', 400, (target: Watched) => target.answer(5, 0).failCalls(1)],
@@ -93,14 +93,14 @@ describe("a measurement step", () => {
   it.each([
     [false, 20, 16],
     [true, 6, 6],
-  ])("counts calls per second or peak concurrency (%s)", (isAtOnce, sent, served) => {
+  ])('counts calls per second or peak concurrency (%s)', (isAtOnce, sent, served) => {
     const target = new Watched(OBJECTIVE).answer(6, 100).answer(2, 20);
     target.send(2);
     expect(target.step(380, isAtOnce)).toMatchObject({ sent, served, latencyMs: 80, gradient: 200 / 80 });
     expect(target.step(5_000, isAtOnce)).toMatchObject({ sent: isAtOnce ? 2 : 0, latencyMs: 0, gradient: 0 });
   });
 
-  it("ignores the latency of untimed responses", () => {
+  it('ignores the latency of untimed responses', () => {
     const target = new Watched(OBJECTIVE);
     const calls = target.send(6);
     for (const call of calls) target.health.served(call, false, target.nowMs + 900);
@@ -112,21 +112,21 @@ describe("a measurement step", () => {
     [0, 215, true],
     [30, 223, false],
     [30, 225, true],
-  ])("detects queueing at 7 percent plus noise above a 200 ± %i ms baseline: nine of %i ms, %s", (spreadMs, ms, isQueueing) => {
+  ])('detects queueing at 7 percent plus noise above a 200 ± %i ms baseline: nine of %i ms, %s', (spreadMs, ms, isQueueing) => {
     expect(new Watched().learn('find', spreadMs).answer(9, ms).step()?.isQueueing).toBe(isQueueing);
   });
 });
 
-describe("failure detection", () => {
+describe('failure detection', () => {
   it.each([
     [undefined, 5],
     [50, 20],
-  ])("triggers with an objective of %s percent after %i consecutive failures", (errorPercent, count) => {
+  ])('triggers with an objective of %s percent after %i consecutive failures', (errorPercent, count) => {
     const verdictOf = (failures: number) => new Watched({ errorPercent }).failCalls(failures).verdict(5_000);
     expect([count - 1, count].map(verdictOf)).toEqual(['well', 'failing']);
   });
 
-  it("requires more failures while other calls are in flight", () => {
+  it('requires more failures while other calls are in flight', () => {
     const verdictOf = (open: number) => {
       const target = new Watched();
       target.send(open);
@@ -135,7 +135,7 @@ describe("failure detection", () => {
     expect([1, 2].map(verdictOf)).toEqual(['failing', 'well']);
   });
 
-  it("triggers on the next response once in-flight calls are cancelled", () => {
+  it('triggers on the next response once in-flight calls are cancelled', () => {
     const target = new Watched();
     const open = target.send(2);
     target.failCalls(5);
@@ -143,20 +143,20 @@ describe("failure detection", () => {
     expect(target.answer(1, 0).verdict()).toBe('failing');
   });
 
-  it("does not trigger if successes offset the failures", () => {
+  it('does not trigger if successes offset the failures', () => {
     expect(new Watched().failCalls(4).answer(80, 0).failCalls(4).verdict()).toBe('well');
   });
 
-  it("takes precedence over slowness", () => {
+  it('takes precedence over slowness', () => {
     expect(new Watched(OBJECTIVE).answer(5, 201).failCalls(5).verdict()).toBe('failing');
   });
 });
 
-describe("slowness detection", () => {
+describe('slowness detection', () => {
   it.each([
     [95, 5],
     [50, 20],
-  ])("triggers with a %i percent objective after %i slow responses from any tools", (percentile, count) => {
+  ])('triggers with a %i percent objective after %i slow responses from any tools', (percentile, count) => {
     const verdictOf = (answers: number, ms: number) => {
       const target = new Watched({ latency: { objectiveMs: 200, percentile } });
       for (let i = 0; i < answers; i++) target.answer(1, ms, `tool${i % 2}`);
@@ -169,19 +169,19 @@ describe("slowness detection", () => {
     ]);
   });
 
-  it("triggers on overdue calls before any response arrives", () => {
+  it('triggers on overdue calls before any response arrives', () => {
     const target = new Watched({ latency: { objectiveMs: 1_000, percentile: 95 } });
     target.send(5);
     expect([target.verdict(1_000), target.verdict(0)]).toEqual([undefined, 'slow']);
   });
 
-  it("ignores cancelled calls", () => {
+  it('ignores cancelled calls', () => {
     const target = new Watched(OBJECTIVE);
     for (const call of target.send(5)) target.health.ended(call);
     expect(target.verdict(5_000)).toBe('well');
   });
 
-  it("ignores a few consecutive slow calls in a burst", () => {
+  it('ignores a few consecutive slow calls in a burst', () => {
     const target = new Watched(OBJECTIVE);
     const calls = target.send(200);
     const slow = calls.filter((_, at) => at % 25 === 0);
@@ -193,7 +193,7 @@ describe("slowness detection", () => {
     expect(target.serve(slow, 300).verdict()).toBe('well');
   });
 
-  it("uses a separate baseline for each tool", () => {
+  it('uses a separate baseline for each tool', () => {
     const verdictOf = (ms: number, tool: string) => new Watched().learn().answer(6, ms, tool).verdict();
     expect([verdictOf(301, 'find'), verdictOf(300, 'find'), verdictOf(9_000, 'report')]).toEqual([
       'slow',
@@ -202,13 +202,13 @@ describe("slowness detection", () => {
     ]);
   });
 
-  it("ignores calls sent before a baseline existed", () => {
+  it('ignores calls sent before a baseline existed', () => {
     const target = new Watched();
     const early = target.send(6);
     expect(target.learn().serve(early, 0).verdict()).toBe('well');
   });
 
-  it("tracks baselines for at most 64 tools", () => {
+  it('tracks baselines for at most 64 tools', () => {
     const verdictBehind = (others: number) => {
       const target = new Watched();
       for (let i = 0; i < others; i++) target.answer(1, 0, `tool${i}`);
@@ -217,13 +217,13 @@ describe("slowness detection", () => {
     expect([63, 64].map(verdictBehind)).toEqual(['slow', 'well']);
   });
 
-  it("applies an objective to any number of tools", () => {
+  it('applies an objective to any number of tools', () => {
     const target = new Watched(OBJECTIVE);
     for (let i = 0; i < 64; i++) target.answer(1, 0, `tool${i}`);
     expect(target.answer(5, 201).verdict()).toBe('slow');
   });
 
-  it("tracks at most the newest 10,000 pending calls", () => {
+  it('tracks at most the newest 10,000 pending calls', () => {
     const verdictBefore = (others: number) => {
       const target = new Watched(OBJECTIVE);
       target.send(5);
@@ -237,14 +237,14 @@ describe("slowness detection", () => {
   it.each([
     ['its limit is shrunk', (target: Watched) => Object.assign(target.health, { isUnusual: true })],
     ['it is found slow', (target: Watched) => target.answer(5, 301).step(0)],
-  ])("uses the baseline from before %s", (_, trouble) => {
+  ])('uses the baseline from before %s', (_, trouble) => {
     const target = new Watched().learn();
     trouble(target);
     expect(target.answer(100, 2_000).step()?.gradient).toBeLessThan(0.2);
   });
 });
 
-describe("a degradation", () => {
+describe('a degradation', () => {
   /** A target that was just detected as failing. */
   function troubled(): Watched {
     const target = new Watched(OBJECTIVE).failCalls(5);
@@ -265,13 +265,13 @@ describe("a degradation", () => {
     expect(target.verdict(5_000)).toBe(verdict);
   });
 
-  it("continues while recovery is uncertain, and one failure after recovery does not restart it", () => {
+  it('continues while recovery is uncertain, and one failure after recovery does not restart it', () => {
     const target = troubled();
     const verdicts = [1, 1, 0, 1].map((failures) => target.failCalls(failures).verdict(5_000));
     expect(verdicts).toEqual(['unsure', 'unsure', 'well', 'well']);
   });
 
-  it("accumulates failures while recovery is uncertain", () => {
+  it('accumulates failures while recovery is uncertain', () => {
     const target = troubled();
     expect([3, 2].map((failures) => target.failCalls(failures).verdict(5_000))).toEqual([
       'unsure',
@@ -283,7 +283,7 @@ describe("a degradation", () => {
     ['fail', (target: Watched, calls: SentCall[]) => target.fail(calls)],
     ['are slow', (target: Watched, calls: SentCall[]) => target.serve(calls, 900)],
     ['are served', (target: Watched, calls: SentCall[]) => target.serve(calls, 0)],
-  ])("is neither extended nor ended by calls that were sent before its detection and %s", (_, end) => {
+  ])('is neither extended nor ended by calls that were sent before its detection and %s', (_, end) => {
     const target = new Watched(OBJECTIVE).answer(5, 400);
     const old = target.send(20);
     expect(target.verdict(0)).toBe('slow');
@@ -322,11 +322,11 @@ describe('a slower latency is accepted', () => {
     expect(accepts(steps)).toBe(letters);
   });
 
-  it("only if there is no latency objective", () => {
+  it('only if there is no latency objective', () => {
     expect(accepts([at(0), at(5_000)], new Watched(OBJECTIVE))).toBe('..');
   });
 
-  it("as the new baseline, which ends the degradation", () => {
+  it('as the new baseline, which ends the degradation', () => {
     const target = new Watched().learn();
     expect(target.answer(10, 600).verdict()).toBe('slow');
     accepts([at(0), at(5_000)], target);

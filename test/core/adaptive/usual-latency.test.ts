@@ -16,8 +16,8 @@ function learned(batches: number, latencyMs: number): UsualLatency {
   return usual;
 }
 
-describe("the baseline latency", () => {
-  it("is established after 100 responses", () => {
+describe('the baseline latency', () => {
+  it('is established after 100 responses', () => {
     const usual = learned(1, 200);
     answer(usual, 49, 200, 10_000);
     expect([usual.slowMs, usual.meanMs]).toEqual([UNKNOWN, UNKNOWN]);
@@ -25,7 +25,7 @@ describe("the baseline latency", () => {
     expect([usual.slowMs, usual.meanMs]).toEqual([300, 200]);
   });
 
-  it("tolerates responses that are less than 50 ms slower", () => {
+  it('tolerates responses that are less than 50 ms slower', () => {
     expect(learned(2, 10).slowMs).toBe(60);
   });
 
@@ -35,7 +35,7 @@ describe("the baseline latency", () => {
     expect([usual.slowMs, usual.meanMs, usual.spreadMs]).toEqual([1.5 * 480, 255, 480 - 255]);
   });
 
-  it("has zero spread when outliers raise the mean above it", () => {
+  it('has zero spread when outliers raise the mean above it', () => {
     const usual = learned(1, 200);
     answer(usual, 49, 200, 10_000);
     answer(usual, 1, 5_200, 10_000);
@@ -45,14 +45,14 @@ describe("the baseline latency", () => {
   it.each([
     [1_799, UNKNOWN],
     [1_800, 300],
-  ])("is learned only after observing calls for four times that latency: from 1000 to %i", (nowMs, slowMs) => {
+  ])('is learned only after observing calls for four times that latency: from 1000 to %i', (nowMs, slowMs) => {
     const usual = new UsualLatency();
     answer(usual, 1, 200, 1_200);
     answer(usual, 99, 200, nowMs);
     expect(usual.slowMs).toBe(slowMs);
   });
 
-  it("is not learned from a degraded target", () => {
+  it('is not learned from a degraded target', () => {
     const usual = learned(2, 200);
     for (let i = 0; i < 100; i++) usual.add(900, false, 20_000);
     expect(usual.slowMs).toBe(300);
@@ -71,18 +71,18 @@ describe("the baseline latency", () => {
   });
 });
 
-describe("a newly accepted baseline", () => {
+describe('a newly accepted baseline', () => {
   it.each([
     [900, 900],
     [100, 200],
-  ])("comes from the latest responses, unless they are faster: %i ms", (latencyMs, usualMs) => {
+  ])('comes from the latest responses, unless they are faster: %i ms', (latencyMs, usualMs) => {
     const usual = learned(20, 200);
     for (let i = 0; i < 50; i++) usual.add(latencyMs, false, 10_000);
     usual.accept();
     expect([usual.slowMs, usual.meanMs]).toEqual([1.5 * usualMs, usualMs]);
   });
 
-  it("adapts as fast as a newly learned one", () => {
+  it('adapts as fast as a newly learned one', () => {
     const usual = learned(20, 900);
     usual.accept();
     answer(usual, 50, 300, 10_000);

@@ -50,13 +50,13 @@ describe('a watched call', () => {
     [429, 'failing', 10],
     [499, undefined, 0],
     [500, 'failing', 10],
-  ])("with a late %i marks its target %s, and its Retry-After is honoured %i times in 10", (status, cause, pauses) => {
+  ])('with a late %i marks its target %s, and its Retry-After is honoured %i times in 10', (status, cause, pauses) => {
     const play = answered(answerOf(status, { retryAfterMs: 7 }), 900);
     expect(causeAfter(play)).toBe(cause);
     expect(call(createWatch(), play)).toEqual(Array(pauses).fill(7));
   });
 
-  it("requests no pause without Retry-After", () => {
+  it('requests no pause without Retry-After', () => {
     expect(call(createWatch(), answered(answerOf(503)))).toEqual([]);
   });
 
@@ -68,7 +68,7 @@ describe('a watched call', () => {
     expect(causeAfter((call) => call.end(ending, undefined, 900))).toBe(cause);
   });
 
-  it("to a model is timed only if it streams, up to its first token", () => {
+  it('to a model is timed only if it streams, up to its first token', () => {
     const streaming = (firstMs: number) => (call: WatchedCall) => {
       call.time();
       call.served(firstMs);
@@ -78,7 +78,7 @@ describe('a watched call', () => {
     expect(plays.map((play) => causeAfter(play, { kind: 'LLM' }))).toEqual([undefined, undefined, 'slow']);
   });
 
-  it("to a model reports no latency if untimed, even alongside a timed call", () => {
+  it('to a model reports no latency if untimed, even alongside a timed call', () => {
     const watch = createWatch();
     call(watch, answered(answerOf(200), 900), { kind: 'LLM' });
     call(watch, answered(answerOf(200), 100));
@@ -86,13 +86,13 @@ describe('a watched call', () => {
     expect(watch.health.step(false, 1_000)?.latencyMs).toBe(100);
   });
 
-  it("is identified by its model or tool", () => {
+  it('is identified by its model or tool', () => {
     const kindOf = (kind: Call['kind']) =>
       new WatchedCall(createCall({ kind, tool: 't' }), [], () => undefined, 0).kind;
     expect([kindOf('LLM'), kindOf('HTTP')]).toEqual(['m', 't']);
   });
 
-  it("counts as one failure even if reported repeatedly", () => {
+  it('counts as one failure even if reported repeatedly', () => {
     const watch = createWatch();
     const failing = new WatchedCall(createCall(), [watch], () => undefined, 0);
     for (let i = 0; i < 10; i++) failing.fail();
@@ -103,7 +103,7 @@ describe('a watched call', () => {
     [200, 429, undefined],
     [400, 429, 'failing'],
     [200, 500, 'failing'],
-  ])("after another key got %i, with status %i marks its target %s", (other, status, cause) => {
+  ])('after another key got %i, with status %i marks its target %s', (other, status, cause) => {
     const watch = createWatch();
     call(watch, (call) => {
       call.answered(answerOf(other), 2, 0);
@@ -116,7 +116,7 @@ describe('a watched call', () => {
   it.each([
     ['alone', false, 'ceiling'],
     ['beside a key with room', true, undefined],
-  ])("reports when a provider limit is nearly exhausted: %s", (_, hasOther, cause) => {
+  ])('reports when a provider limit is nearly exhausted: %s', (_, hasOther, cause) => {
     const watch = createWatch();
     if (hasOther) watch.keys.hasRoom(2, 0);
     const plenty = { name: 'requests', perMinute: 60, remaining: 60 };
@@ -127,7 +127,7 @@ describe('a watched call', () => {
   });
 });
 
-describe("an upstream watcher", () => {
+describe('an upstream watcher', () => {
   /** A watch that has seen ten failures in one second. */
   function failed(watch = createWatch()): TargetWatch {
     causeAfter(answered(answerOf(500)), {}, watch);
@@ -135,7 +135,7 @@ describe("an upstream watcher", () => {
   }
   const quotasOf = ({ addedRules }: TargetWatch) => addedRules.map(({ limit, quota }) => `${limit} ${quota}`);
 
-  it("adds no rules while the upstream is healthy", () => {
+  it('adds no rules while the upstream is healthy', () => {
     const watch = createWatch();
     expect([watch.step(NORMAL, 100), watch.step(NORMAL, 5_000), watch.health.isUnusual]).toEqual([
       false,
@@ -197,7 +197,7 @@ describe("an upstream watcher", () => {
     expect(quotasOf(watch)).toEqual([`limit:shrunk ${quota}`]);
   });
 
-  it("reports the start and the end of a pause once each", () => {
+  it('reports the start and the end of a pause once each', () => {
     const watch = createWatch();
     watch.pausedUntilMs = 300;
     expect([watch.step(NORMAL, 299), quotasOf(watch)]).toEqual([false, ['limit:paused 0']]);
@@ -213,26 +213,26 @@ describe("an upstream watcher", () => {
     ]);
   });
 
-  it("signals a rule change when its pace changes", () => {
+  it('signals a rule change when its pace changes', () => {
     const watch = createWatch();
     call(watch, answered(answerOf(500)));
     expect(watch.step(NORMAL, 1_000)).toBe(true);
   });
 
-  it("counts concurrent calls, not calls per second, under a max", () => {
+  it('counts concurrent calls, not calls per second, under a max', () => {
     const watch = createWatch({ unit: 'Concurrency', shape: { capacity: 5, limit: 0, windowMs: 0 } });
     expect(quotasOf(failed(watch))).toEqual(['limit:shrunk 1']);
   });
 
-  it("caps its fraction at 1 when usage exceeded the configured limit", () => {
+  it('caps its fraction at 1 when usage exceeded the configured limit', () => {
     expect(failed(createWatch({ quota: 2 })).adaptation).toMatchObject({ share: 1, cause: 'failing' });
   });
 
-  it("keeps minPercent of a per-user limit that exceeds the usage", () => {
+  it('keeps minPercent of a per-user limit that exceeds the usage', () => {
     expect(quotasOf(failed(createWatch({ per: ['user'] })))).toEqual(['limit:shrunk 100']);
   });
 
-  it("restores the limit once a slower latency is accepted", () => {
+  it('restores the limit once a slower latency is accepted', () => {
     const watch = createWatch();
     watch.health.target = { ...TARGET, latency: undefined };
     const causes = Array.from({ length: 25 }, (_, second) => {

@@ -70,7 +70,7 @@ class Process {
 }
 
 describe('a call is watched', () => {
-  it("only while an adaptive limit exists", () => {
+  it('only while an adaptive limit exists', () => {
     const processes = [new Process(PLAIN), new Process(PLAIN, adapting())];
     expect(processes.map(({ limits }) => limits.isOn)).toEqual([false, true]);
     expect(processes.map((process) => process.send() !== undefined)).toEqual([false, true]);
@@ -80,7 +80,7 @@ describe('a call is watched', () => {
     ['no target has its upstream', { upstream: 'openrouter' }],
     ['the limit does not name its upstream', { upstream: 'other' }],
     ['its upstream would be a glob', { upstream: 'opena*' }],
-  ])("unless %s", (_, call) => {
+  ])('unless %s', (_, call) => {
     expect(new Process(PLAIN, adapting([targetOf('opena*'), targetOf('other')])).send(call)).toBeUndefined();
   });
 
@@ -91,14 +91,14 @@ describe('a call is watched', () => {
     expect(process.limits.watch(createCall({ isFromModel: true }), decision.chain, COST, 0)).toBeUndefined();
   });
 
-  it("for at most 64 upstreams per limit", () => {
+  it('for at most 64 upstreams per limit', () => {
     const process = new Process(adapting());
     for (let i = 0; i < 65; i++) process.send({ upstream: `open${i}` });
     expect(process.limits.adaptations.map(({ upstream }) => upstream).slice(63)).toEqual(['open63']);
   });
 });
 
-describe("degradation", () => {
+describe('degradation', () => {
   it('adds a rule for its upstream to the configured ones, and is reported once', () => {
     const process = new Process(PLAIN, adapting());
     const reported: unknown[] = [];
@@ -183,7 +183,7 @@ describe('a pause', () => {
   it.each([
     ['no limit', PLAIN],
     ['no target', adapting([targetOf('other')])],
-  ])("is not triggered by a call in flight when a new policy arrived with %s for it", (_, rule) => {
+  ])('is not triggered by a call in flight when a new policy arrived with %s for it', (_, rule) => {
     const process = new Process(adapting());
     const open = process.send();
     process.apply(rule);

@@ -52,14 +52,14 @@ class Keeper {
   }
 }
 
-it("identical requests are merged, and the approval goes to a single claim, even if repeated", () => {
+it('identical requests are merged, and the approval goes to a single claim, even if repeated', () => {
   const keeper = new Keeper();
   expect([keeper.consult('a'), keeper.consult('b')]).toEqual(['open 1', 'open 1']);
   keeper.answer('1', true);
   expect(['b', 'a', 'b'].map((claim) => keeper.consult(claim))).toEqual(['yes 1', 'open 2', 'yes 1']);
 });
 
-it("never approves more calls than a person did, in any order of events", () => {
+it('never approves more calls than a person did, in any order of events', () => {
   const event = fc.tuple(fc.constantFrom('consult', 'giveBack', 'yes', 'no'), fc.integer({ min: 1, max: 4 }));
   fc.assert(
     fc.property(fc.array(event, { size: 'large' }), (events) => {
@@ -99,7 +99,7 @@ it('a verdict can be changed until an approval is used', () => {
   expect([keeper.consult('a'), keeper.answer('1', false).outcome]).toEqual(['yes 1', 'used']);
 });
 
-it("a verdict removes the arguments from the stored list, which stays readable", () => {
+it('a verdict removes the arguments from the stored list, which stays readable', () => {
   const keeper = new Keeper();
   keeper.consult('a');
   keeper.answer('1', false);
@@ -107,7 +107,7 @@ it("a verdict removes the arguments from the stored list, which stays readable",
   expect(JSON.stringify(keeper.list)).not.toContain('500');
 });
 
-it("a request and its verdict expire 24 hours after creation", () => {
+it('a request and its verdict expire 24 hours after creation', () => {
   const keeper = new Keeper();
   keeper.consult('a');
   keeper.wallMs = REQUEST_MS - 1;
@@ -116,7 +116,7 @@ it("a request and its verdict expire 24 hours after creation", () => {
   expect([keeper.answer('1', true).outcome, keeper.consult('a')]).toEqual(['unknown', 'open 2']);
 });
 
-it("a budget request expires with its period", () => {
+it('a budget request expires with its period', () => {
   const keeper = new Keeper();
   keeper.consult('a', budgetUntil(10));
   keeper.wallMs = 10;
@@ -136,7 +136,7 @@ it.each([
   expect(keeper.consult('a', budgetUntil(undefined))).toBe('open 2');
 });
 
-it("a budget approval applies once to all calls, with no new request while the top-up is pending", () => {
+it('a budget approval applies once to all calls, with no new request while the top-up is pending', () => {
   const keeper = new Keeper();
   const question = budgetUntil(undefined);
   keeper.consult('a', question);
@@ -153,7 +153,7 @@ it.each([
   [budgetUntil(9), false, '5', 'only with a yes for a budget'],
   [budgetUntil(9), true, '0', 'above 0'],
   [budgetUntil(9), true, '-1', 'dollars'],
-])("an invalid amount leaves the request undecided: %#", (question, isYes, amount, problem) => {
+])('an invalid amount leaves the request undecided: %#', (question, isYes, amount, problem) => {
   const keeper = new Keeper();
   keeper.consult('a', question);
   expect(keeper.answer('1', isYes, amount)).toEqual({
@@ -163,7 +163,7 @@ it.each([
   expect(keeper.consult('a', question)).toBe('open 1');
 });
 
-it("the list is bounded, and one agent cannot fill it", () => {
+it('the list is bounded, and one agent cannot fill it', () => {
   const keeper = new Keeper();
   const fill = (agent: string, calls: number): number =>
     Array.from({ length: calls }, (_, at) => keeper.consult('c', { ...CALL, agent }, agent + at)).filter(
@@ -179,7 +179,7 @@ it("the list is bounded, and one agent cannot fill it", () => {
 it.each([
   ['tool calls', CALL, [16, 12, 9, 7, 5]],
   ['budgets of the cluster', { ...budgetUntil(undefined), policy: '/all' }, [4, 3, 3, 2, 1]],
-])("one team member cannot exhaust the capacity for %s, even in a stored list", (_, question, counts) => {
+])('one team member cannot exhaust the capacity for %s, even in a stored list', (_, question, counts) => {
   const keeper = new Keeper();
   const fill = (user: string): number =>
     Array.from({ length: 20 }, (_, at) =>
@@ -189,7 +189,7 @@ it.each([
   expect(parseApprovals(JSON.parse(JSON.stringify(keeper.list)))).toEqual(keeper.list);
 });
 
-it("one namespace cannot fill the list under a cluster budget", () => {
+it('one namespace cannot fill the list under a cluster budget', () => {
   const keeper = new Keeper();
   const ask = (namespace: string, agent: string): string =>
     keeper.consult('c', { ...budgetUntil(undefined), policy: '/all', namespace, agent }, agent);
@@ -197,7 +197,7 @@ it("one namespace cannot fill the list under a cluster budget", () => {
   expect(ask('b', 'other')).toBe(`open ${MAX_OPEN_OF_AGENT + 1}`);
 });
 
-it("only the claim that holds an approval can release it to the next", () => {
+it('only the claim that holds an approval can release it to the next', () => {
   const keeper = new Keeper();
   keeper.consult('a');
   keeper.answer('1', true);
@@ -207,7 +207,7 @@ it("only the claim that holds an approval can release it to the next", () => {
   expect([keeper.consult('b'), keeper.consult('a')]).toEqual(['yes 1', 'open 2']);
 });
 
-it("decided requests free capacity for new ones", () => {
+it('decided requests free capacity for new ones', () => {
   const keeper = new Keeper();
   for (let at = 0; at < MAX_OPEN_OF_AGENT; at += 1) keeper.consult('c', CALL, String(at));
   expect(keeper.consult('c')).toBe('full ');

@@ -143,7 +143,7 @@ function play(shape: BucketShape, steps: readonly Step[], check: (pair: Pair) =>
 }
 
 describe('a token bucket', () => {
-  it("matches a full replay of its charges, refunds, debt and limit changes", () => {
+  it('matches a full replay of its charges, refunds, debt and limit changes', () => {
     fc.assert(
       fc.property(anyShape, fc.array(anyStep, { maxLength: 60 }), (shape, steps) => {
         play(shape, steps, ({ level, reference, nowMs }) => expect(level).toBe(reference.level(nowMs)));
@@ -166,7 +166,7 @@ describe('a token bucket', () => {
     expect(table.levelOf(slot)).toBe(later);
   });
 
-  it("refunds nothing that was reserved before its limit was lowered below its usage", () => {
+  it('refunds nothing that was reserved before its limit was lowered below its usage', () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 1_000, limit: 1_000, windowMs: 1_000 }, 1_000, 0);
     const before = chargeMarked(table, slot, 1_000);
@@ -179,7 +179,7 @@ describe('a token bucket', () => {
     expect(table.levelOf(slot)).toBe(5);
   });
 
-  it("never allows more than its largest capacity plus refill, however often its limit changes", () => {
+  it('never allows more than its largest capacity plus refill, however often its limit changes', () => {
     const sizes = fc.array(
       fc.record({ capacity: fc.integer({ min: 1, max: 50 }), limit: fc.integer({ min: 0, max: 5 }) }),
       { minLength: 2, maxLength: 4 },
@@ -210,7 +210,7 @@ describe('a token bucket', () => {
     );
   });
 
-  it("gains nothing from lowering and raising its limit before its usage has refilled", () => {
+  it('gains nothing from lowering and raising its limit before its usage has refilled', () => {
     const table = new BucketTable();
     const large = { capacity: 1_000, limit: 1_000, windowMs: 1_000 };
     const slot = allocateBucket(table, large, 0, 0);
@@ -243,7 +243,7 @@ describe('a token bucket', () => {
     );
   });
 
-  it("returns the minimum sufficient wait, to the millisecond", () => {
+  it('returns the minimum sufficient wait, to the millisecond', () => {
     fc.assert(
       fc.property(
         anyShape,
@@ -268,13 +268,13 @@ describe('a token bucket', () => {
     { shape: { capacity: 10, limit: 0, windowMs: 1_000 }, amount: 1, level: 0 },
     { shape: { capacity: 10, limit: 5, windowMs: 1_000 }, amount: 11, level: 10 },
     { shape: { capacity: 10, limit: 0, windowMs: 0 }, amount: 1, level: 0 },
-  ])("returns an infinite wait when the cost can never fit: $shape", ({ shape, amount, level }) => {
+  ])('returns an infinite wait when the cost can never fit: $shape', ({ shape, amount, level }) => {
     const table = new BucketTable();
     const slot = allocateBucket(table, shape, level, 0);
     expect(waitMsFor(table, slot, amount, 0)).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it("does not refill when the clock moves backwards", () => {
+  it('does not refill when the clock moves backwards', () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 10, limit: 1, windowMs: 1 }, 0, 100);
     table.refill(slot, 105);
@@ -292,7 +292,7 @@ describe('a token bucket', () => {
 });
 
 describe('a gauge', () => {
-  it("keeps units in use until they are released, regardless of time", () => {
+  it('keeps units in use until they are released, regardless of time', () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 2, limit: 0, windowMs: 0 }, 2, 0);
     const first = chargeMarked(table, slot, 1);
@@ -315,7 +315,7 @@ describe('a gauge', () => {
 });
 
 describe('a table of buckets', () => {
-  it("keeps bucket states separate as it grows and reuses rows", () => {
+  it('keeps bucket states separate as it grows and reuses rows', () => {
     fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 1_000 }), { minLength: 300, maxLength: 700 }),

@@ -76,7 +76,7 @@ describe('a budget', () => {
     expect(world.level).toBe(10);
   });
 
-  it("does not reset when the clock moves backwards", () => {
+  it('does not reset when the clock moves backwards', () => {
     const world = new BudgetWorld(10);
     world.passHours(1);
     world.reserve(10);
@@ -88,7 +88,7 @@ describe('a budget', () => {
     expect(world.level).toBe(10);
   });
 
-  it("gets no refund from a call of an earlier period", () => {
+  it('gets no refund from a call of an earlier period', () => {
     const world = new BudgetWorld(10);
     world.reserve(8);
     world.passHours(1);
@@ -116,7 +116,7 @@ describe('a budget', () => {
     expect(world.level).toBe(5);
   });
 
-  it("carries over no debt when lowered below its usage", () => {
+  it('carries over no debt when lowered below its usage', () => {
     const world = new BudgetWorld(10);
     world.reserve(9);
     world.setLimit(4);
@@ -125,7 +125,7 @@ describe('a budget', () => {
     expect(world.level).toBe(4);
   });
 
-  it("conservatively drops a call older than the periods that it tracks", () => {
+  it('conservatively drops a call older than the periods that it tracks', () => {
     const world = new BudgetWorld(10);
     world.reserve(10);
     for (let hour = 0; hour <= MAX_CLOSED; hour++) world.passHours(1);
@@ -134,7 +134,7 @@ describe('a budget', () => {
     expect(world.level).toBe(6);
   });
 
-  it("returns a wait until the period ends, or until its debt is repaid", () => {
+  it('returns a wait until the period ends, or until its debt is repaid', () => {
     const world = new BudgetWorld(10);
     world.reserve(10);
     setWallClock(world.table, 0, 20 * 60_000);

@@ -71,7 +71,7 @@ function play({ shape, calls, ends }: Schedule, check: (level: number, truth: nu
 }
 
 describe('a refund', () => {
-  it("leaves the same level as charging the actual cost up front", () => {
+  it('leaves the same level as charging the actual cost up front', () => {
     fc.assert(
       fc.property(scheduleOf({ minLength: 1, maxLength: MAX_CLASSES }), (schedule) => {
         play(schedule, (level, truth) => expect(level).toBe(truth));
@@ -80,7 +80,7 @@ describe('a refund', () => {
     );
   });
 
-  it("never exceeds the exact refund, however many calls are open", () => {
+  it('never exceeds the exact refund, however many calls are open', () => {
     fc.assert(
       fc.property(scheduleOf({ minLength: 3 * MAX_CLASSES, maxLength: 400 }), (schedule) => {
         play(schedule, (level, truth) => expect(level).toBeLessThanOrEqual(truth));
@@ -89,7 +89,7 @@ describe('a refund', () => {
     );
   });
 
-  it("is too small by at most 1/16 of the bucket, and never too large, when its history overflows", () => {
+  it('is too small by at most 1/16 of the bucket, and never too large, when its history overflows', () => {
     fc.assert(
       fc.property(
         fc.record({
@@ -120,7 +120,7 @@ describe('a refund', () => {
     );
   });
 
-  it("stays exact for an old hanging call while other calls complete", () => {
+  it('stays exact for an old hanging call while other calls complete', () => {
     const table = new BucketTable();
     const shape = { capacity: 1_000, limit: 1, windowMs: 1_000 };
     const slot = allocateBucket(table, shape, 1_000, 0);

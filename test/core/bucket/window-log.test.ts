@@ -107,7 +107,7 @@ const play = (steps: readonly Step[], check: (pair: Pair) => void): void => {
   }
 };
 
-describe("a sliding-window log bucket", () => {
+describe('a sliding-window log bucket', () => {
   const anySteps = fc.array(anyStep, { minLength: 30, maxLength: 80 });
 
   it("always reports the last window's charges as usage, accounting for refunds", () => {
@@ -121,7 +121,7 @@ describe("a sliding-window log bucket", () => {
     );
   });
 
-  it("returns the minimum sufficient wait, to the millisecond", () => {
+  it('returns the minimum sufficient wait, to the millisecond', () => {
     fc.assert(
       fc.property(anySteps, fc.integer({ min: 1, max: 9 }), (steps, most) => {
         play(steps, ({ table, slot, capacity, reference, nowMs }) => {
@@ -135,13 +135,13 @@ describe("a sliding-window log bucket", () => {
     );
   });
 
-  it("never exceeds its capacity", () => {
+  it('never exceeds its capacity', () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 2, limit: 2, windowMs: WINDOW_MS, side: 'Log' }, 2, 0);
     expect(waitMsFor(table, slot, 3, 0)).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it("that starts below capacity is full one window later", () => {
+  it('that starts below capacity is full one window later', () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 5, limit: 5, windowMs: WINDOW_MS, side: 'Log' }, 2, 7);
     expect(waitMsFor(table, slot, 5, 7)).toBe(WINDOW_MS);
@@ -150,10 +150,10 @@ describe("a sliding-window log bucket", () => {
   });
 });
 
-describe("a bucket switched to or from strict mode", () => {
+describe('a bucket switched to or from strict mode', () => {
   const even = { capacity: 10, limit: 10, windowMs: WINDOW_MS };
 
-  it("keeps its usage", () => {
+  it('keeps its usage', () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, even, 10, 0);
     chargeMarked(table, slot, 6);
@@ -166,7 +166,7 @@ describe("a bucket switched to or from strict mode", () => {
     expect(table.levelOf(slot)).toBe(10);
   });
 
-  it("does not refund earlier calls", () => {
+  it('does not refund earlier calls', () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, even, 10, 0);
     const before = chargeMarked(table, slot, 10);

@@ -69,8 +69,8 @@ const add = (units: number, id = 'gift') => act({ kind: 'add', units }, { id });
 const undo = (of = 'gift') => act({ kind: 'undo', of });
 const standing = () => [...decider.standingsByKey(RULE, nowMs, createCall({ user: 'ada' }))][0]?.standing;
 
-describe("a top-up", () => {
-  it("applies to one key, may exceed the limit, and leaves spending unchanged", () => {
+describe('a top-up', () => {
+  it('applies to one key, may exceed the limit, and leaves spending unchanged', () => {
     for (const user of ['ada', 'grace']) spend(100, user);
     expect(add(500)).toEqual({ outcome: 'done', units: 500, limit: 100, extra: 500, spent: 100, left: 500 });
     expect(standing()).toMatchObject({ remaining: 500, extra: 500, usedPercent: 0 });
@@ -81,7 +81,7 @@ describe("a top-up", () => {
     ['unspent', 0, 100],
     ['spent', 150, 100],
     ['overrun', 170, 80],
-  ])("expires with its period and creates no debt in the next: %s", (_, used, left) => {
+  ])('expires with its period and creates no debt in the next: %s', (_, used, left) => {
     add(50);
     spend(1, 'ada', used);
     pass(HOUR_MS);
@@ -90,7 +90,7 @@ describe("a top-up", () => {
     expect(standing()?.remaining ?? 100).toBe(left);
   });
 
-  it("is idempotent and persists across sweeps and crashes", () => {
+  it('is idempotent and persists across sweeps and crashes', () => {
     add(50);
     pass(60_000);
     expect(add(50)).toMatchObject({ outcome: 'repeated', extra: 50 });
@@ -98,14 +98,14 @@ describe("a top-up", () => {
     expect(add(70)).toMatchObject({ outcome: 'repeated', units: 50, extra: 50 });
   });
 
-  it("persists across a graceful shutdown, even if nothing was spent", () => {
+  it('persists across a graceful shutdown, even if nothing was spent', () => {
     add(50);
     disk.save(decider.durable?.exact(nowMs) ?? expect.unreachable());
     start();
     expect(standing()?.remaining).toBe(150);
   });
 
-  it("does not count as saved until the write completes", () => {
+  it('does not count as saved until the write completes', () => {
     disk.isFull = true;
     add(50);
     expect(decider.budgets.isSaved(bucketOf('ada'), nowMs)).toBe(false);
@@ -114,7 +114,7 @@ describe("a top-up", () => {
     expect(decider.budgets.isSaved(bucketOf('ada'), nowMs)).toBe(true);
   });
 
-  it("is not reapplied by a retry in the next period or after its record is dropped", () => {
+  it('is not reapplied by a retry in the next period or after its record is dropped', () => {
     add(1);
     for (let i = 0; i < MAX_ENTRIES; i++) {
       pass(1);
@@ -133,14 +133,14 @@ describe("a top-up", () => {
     expect([spend(31), spend(30)]).toEqual([false, true]);
   });
 
-  it("releases a held call immediately", () => {
+  it('releases a held call immediately', () => {
     decide(100);
     expect(decide(40, 'ada', 1_000).kind).toBe('hold');
     add(40);
     expect(decider.wake(nowMs).map(({ decision }) => decision.kind)).toEqual(['allow']);
   });
 
-  it("does not hide the end of the period from callers", () => {
+  it('does not hide the end of the period from callers', () => {
     add(50);
     spend(150);
     expect(decide(120)).toMatchObject({ denial: { class: 'DEFERRED', waitMs: HOUR_MS } });
@@ -159,7 +159,7 @@ describe("a top-up", () => {
 });
 
 describe('a reset', () => {
-  it("restores the full limit regardless of debt and top-ups", () => {
+  it('restores the full limit regardless of debt and top-ups', () => {
     add(50);
     spend(1, 'ada', 170);
     expect(act({ kind: 'reset' })).toMatchObject({ units: 120, spent: 170, left: 100 });
@@ -167,7 +167,7 @@ describe('a reset', () => {
     expect(standing()).toMatchObject({ usedPercent: 0, resetMs: 0 });
   });
 
-  it("ignores later refunds from open calls", () => {
+  it('ignores later refunds from open calls', () => {
     spend(30);
     const open = decide(70);
     act({ kind: 'reset' });
@@ -177,14 +177,14 @@ describe('a reset', () => {
 });
 
 describe('an undo', () => {
-  it("revokes the unspent amount only once", () => {
+  it('revokes the unspent amount only once', () => {
     add(50);
     spend(120);
     expect(undo()).toMatchObject({ outcome: 'done', units: 30, extra: 20, left: 0 });
     expect([undo().outcome, undo('other').outcome]).toEqual(['spent', 'no-such-act']);
   });
 
-  it("does not reduce the limit or a later top-up", () => {
+  it('does not reduce the limit or a later top-up', () => {
     add(50);
     expect(undo()).toMatchObject({ units: 50, left: 100 });
     add(10, 'first');
@@ -237,7 +237,7 @@ describe('a correction', () => {
     expect(decider.wake(nowMs).map(({ decision }) => decision.kind)).toEqual(['allow']);
   });
 
-  it("gives no refund once an idle reset may have occurred", () => {
+  it('gives no refund once an idle reset may have occurred', () => {
     start({ ...RULE, idleMs: 60_000 });
     spend(60);
     pass(30_000);
@@ -270,7 +270,7 @@ describe('a correction', () => {
     expect(standing()?.remaining).toBe(95);
   });
 
-  it("charges overruns to a rate but does not refund it", () => {
+  it('charges overruns to a rate but does not refund it', () => {
     const rate = ruleOf('rate', { capacity: 100, limit: 100, windowMs: HOUR_MS });
     start(rate);
     spend(60);
@@ -279,7 +279,7 @@ describe('a correction', () => {
     expect([spend(11), spend(10)]).toEqual([false, true]);
   });
 
-  it("charges an overrun to the overflow bucket if the key has no bucket of its own", () => {
+  it('charges an overrun to the overflow bucket if the key has no bucket of its own', () => {
     for (let user = 0; user < BOUNDS.maxKeysPerAgent; user++) spend(1, `user-${user}`);
     spend(60);
     correct(30);

@@ -21,16 +21,16 @@ it.each([{ held: 20 }, { leased: 20 }, { spent: 120 }])('an undo leaves what is 
   expect(after([ADD, UNDO], given)?.units).toBe(20);
 });
 
-it("a second undo does not reduce earlier top-ups", () => {
+it('a second undo does not reduce earlier top-ups', () => {
   expect(after([ADD, UNDO, UNDO], { spent: 0 })?.units).toBe(0);
 });
 
-it("resets are distinguished from top-ups, even when undone", () => {
+it('resets are distinguished from top-ups, even when undone', () => {
   expect(after([{ kind: 'reset' }, ADD])).toMatchObject({ units: 150, resetUnits: 100 });
   expect(after([{ kind: 'reset' }, ADD, UNDO])).toMatchObject({ units: 50, resetUnits: 0 });
 });
 
-it("stored top-ups round-trip, and those with a missing field are rejected", () => {
+it('stored top-ups round-trip, and those with a missing field are rejected', () => {
   const extras = after([ADD]) as Extras;
   const lacking = (whole: object): object[] =>
     Object.keys(whole).map((name) => ({ ...whole, [name]: undefined }));

@@ -36,7 +36,7 @@ const ESTIMATE: TokenEstimate = {
 };
 
 describe('the cost of a call', () => {
-  it("to a tool is one tool call plus its typical run time in each reservation mode", () => {
+  it('to a tool is one tool call plus its typical run time in each reservation mode', () => {
     const cost = createToolCost({ learnedMs: 300, strictMs: 1_000 });
     const counted = { Requests: 1, ToolCalls: 1, Concurrency: 1, Sessions: 1 };
     expect(blockOf(cost, LEARNED)).toEqual({ ...counted, ComputeSeconds: 300 });
@@ -46,13 +46,13 @@ describe('the cost of a call', () => {
     expect(cost[NOTHING]).toBe(0);
   });
 
-  it("that is only counted is one request, one slot and one session in every reservation mode", () => {
+  it('that is only counted is one request, one slot and one session in every reservation mode', () => {
     for (const block of Object.values(BLOCKS)) {
       expect(blockOf(createRequestCost(), block)).toEqual({ Requests: 1, Concurrency: 1, Sessions: 1 });
     }
   });
 
-  it("to a model includes tokens for each reservation mode, and dollars if it has a price", () => {
+  it('to a model includes tokens for each reservation mode, and dollars if it has a price', () => {
     const cost = createModelCost(ESTIMATE, {
       learned: 1,
       strict: 2,
@@ -80,13 +80,13 @@ describe('the cost of a call', () => {
     expect(blockOf(createModelCost(ESTIMATE, undefined), STRICT).USD).toBeUndefined();
   });
 
-  it("counts the full output cap as known under Strict only if the cap is certain", () => {
+  it('counts the full output cap as known under Strict only if the cap is certain', () => {
     const cost = createModelCost({ ...ESTIMATE, outputBounded: true }, undefined);
     expect(blockOf(cost, KNOWN_STRICT)).toMatchObject({ OutputTokens: 4_000, TotalTokens: 4_080 });
     expect(blockOf(cost, KNOWN_LEARNED).OutputTokens).toBeUndefined();
   });
 
-  it("is a bounded integer for any input", () => {
+  it('is a bounded integer for any input', () => {
     const strict = { input: 10.2, cacheReads: 0, output: Number.POSITIVE_INFINITY };
     const cost = createModelCost({ ...ESTIMATE, strict, outputBounded: true }, undefined);
     expect(blockOf(cost, STRICT)).toMatchObject({ InputTokens: 11, OutputTokens: 1e15, TotalTokens: 1e15 });

@@ -3,11 +3,11 @@ import { countedTokens, wholeInputTokens } from '../../../core/call/counted-toke
 
 const USAGE = { inputTokens: 10, cacheReadTokens: 1_000, cacheWriteTokens: 200, outputTokens: 7 };
 
-test("cache writes count as input, and cache reads are counted separately", () => {
+test('cache writes count as input, and cache reads are counted separately', () => {
   expect(countedTokens(USAGE)).toEqual({ input: 210, cacheReads: 1_000, output: 7 });
 });
 
-test("total input includes every kind of input token", () => {
+test('total input includes every kind of input token', () => {
   expect(wholeInputTokens(USAGE)).toBe(1_210);
 });
 

@@ -70,7 +70,7 @@ function countingCall(given: Partial<Call>): { call: Call; reads: () => number }
 }
 
 describe('a limit with an expression', () => {
-  it("applies exactly to the calls that satisfy it, regardless of cached chains", () => {
+  it('applies exactly to the calls that satisfy it, regardless of cached chains', () => {
     const rules = MEANT.map(([rule]) => rule);
     fc.assert(
       fc.property(fc.array(calls, { minLength: 1, maxLength: 60 }), (made) => {
@@ -85,7 +85,7 @@ describe('a limit with an expression', () => {
     );
   });
 
-  it("shares one chain among calls with the same result, so memory stays bounded", () => {
+  it('shares one chain among calls with the same result, so memory stays bounded', () => {
     const { chains } = createChains([
       createRule({ shape: SHAPE, match: { when: 'call.path.startsWith("/a")' } }),
     ]);
@@ -124,7 +124,7 @@ describe('a limit with an expression', () => {
     }
   });
 
-  it("is discarded with its policy set", () => {
+  it('is discarded with its policy set', () => {
     const ruleOf = (when: string) => createRule({ shape: SHAPE, match: { when } });
     const { chains } = createChains([ruleOf('call.path == "/a"')]);
     const call = createCall({ path: '/a' });

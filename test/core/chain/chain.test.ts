@@ -80,8 +80,8 @@ function expectFresh(steps: readonly Step[], bounds: { maxBuckets: number; maxKe
   }
 }
 
-describe("the chain cache", () => {
-  it("never returns a freed bucket and stays bounded", () => {
+describe('the chain cache', () => {
+  it('never returns a freed bucket and stays bounded', () => {
     fc.assert(
       fc.property(
         fc.array(anyStep, { maxLength: 100 }),
@@ -95,7 +95,7 @@ describe("the chain cache", () => {
     );
   });
 
-  it("keeps a chain until buckets are freed", () => {
+  it('keeps a chain until buckets are freed', () => {
     const { buckets, keys, chains } = createChains(KEYED);
     const chain = chains.chainOf(createCall(), 0);
     for (const slot of chain.slots) buckets.chargeMore(slot, 1);
@@ -145,7 +145,7 @@ describe('a chain', () => {
     { match: { models: ['unknown'] }, applies: true },
     { match: { upstreams: ['bill*'] }, applies: true },
     { match: { upstreams: ['bill*'], tools: ['mail'] }, applies: false },
-  ])("includes a rule only when all of its match conditions are met: $match", ({ match, applies }) => {
+  ])('includes a rule only when all of its match conditions are met: $match', ({ match, applies }) => {
     const rule = createRule({ shape: SHAPE, match });
     const call = createCall({
       kind: 'HTTP',
@@ -162,7 +162,7 @@ describe('a chain', () => {
     { kind: 'HTTP', toolNames: ['search'], applies: true },
     { kind: 'Tool', toolNames: ['search'], applies: true },
     { kind: 'LLM', toolNames: [], applies: false },
-  ] as const)("includes a rule of kind Tool only for tool calls: $kind $toolNames", ({
+  ] as const)('includes a rule of kind Tool only for tool calls: $kind $toolNames', ({
     kind,
     toolNames,
     applies,
@@ -205,7 +205,7 @@ describe('a chain', () => {
     { names: ['mail', 'search'], restricted: [], allowed: ['search'], forbidden: true },
     { names: ['search'], restricted: ['search'], allowed: ['search'], forbidden: true },
     { names: [], restricted: ['*'], allowed: [], forbidden: false },
-  ])("denies a tool by any of its names, but allows it only by the first: $names", ({
+  ])('denies a tool by any of its names, but allows it only by the first: $names', ({
     names,
     restricted,
     allowed,

@@ -267,7 +267,7 @@ function expectNoInfluence(
 }
 
 describe('a reservation', () => {
-  it("succeeds only if its cost fits every enforced bucket, and charges them atomically", () => {
+  it('succeeds only if its cost fits every enforced bucket, and charges them atomically', () => {
     fc.assert(fc.property(fourRules(fc.boolean()), stepsOf(150), expectReferences), { numRuns: 500 });
   });
 
@@ -303,7 +303,7 @@ describe('a reservation', () => {
     );
   });
 
-  it("reports every insufficient bucket with its shortfall and minimum wait", () => {
+  it('reports every insufficient bucket with its shortfall and minimum wait', () => {
     const world = new EngineWorld(
       [1_000, 2_000, 4_000].map((windowMs) =>
         createRule({ shape: { capacity: 10, limit: 10, windowMs }, unit: 'TotalTokens' }),
@@ -330,7 +330,7 @@ describe('a Shadow rule', () => {
     });
   });
 
-  it("is reported if it would have denied the call", () => {
+  it('is reported if it would have denied the call', () => {
     const shape = { capacity: 1, limit: 1, windowMs: 1_000 };
     const rules = [createRule({ shape }), createRule({ shape, shadow: true })];
     const table = new BucketTable();
@@ -399,7 +399,7 @@ describe('settling', () => {
     expect(world.levels()).toEqual([10 - charged]);
   });
 
-  it("releases concurrency slots regardless of usage, never exceeds the maximum, and ends at zero", () => {
+  it('releases concurrency slots regardless of usage, never exceeds the maximum, and ends at zero', () => {
     fc.assert(fc.property(fc.integer({ min: 1, max: 5 }), fc.array(fc.nat()), expectGauge));
   });
 });
@@ -421,15 +421,15 @@ describe('a top-up', () => {
     expect(world.levels()).toEqual([-3]);
   });
 
-  it("is refunded as of the time when it was charged", () => {
+  it('is refunded as of the time when it was charged', () => {
     fc.assert(fc.property(fourRules(fc.boolean()), flowingSteps, expectToppedUpReferences), { numRuns: 500 });
   });
 
-  it("never leaves a bucket above its reference level, however often a call is topped up", () => {
+  it('never leaves a bucket above its reference level, however often a call is topped up', () => {
     fc.assert(fc.property(fourRules(fc.constant(false)), flowingSteps, expectNeverAbove), { numRuns: 400 });
   });
 
-  it("extends the deadline after which a call is overdue", () => {
+  it('extends the deadline after which a call is overdue', () => {
     const world = oneBucket(10, 1);
     const silent = world.reserve([0], 1);
     const flowing = world.reserve([0], 1);

@@ -58,7 +58,7 @@ function spend(tokens: number, user = 'ada'): boolean {
 }
 
 describe('a key under resetAfterIdle', () => {
-  it("is evicted from memory and disk, so new keys keep getting their own budgets", () => {
+  it('is evicted from memory and disk, so new keys keep getting their own budgets', () => {
     for (let round = 0; round < 5; round++) {
       expect(['a', 'b', 'c'].map((user) => spend(100, user + round))).toEqual([true, true, true]);
       pass(LATEST_MS);
@@ -70,7 +70,7 @@ describe('a key under resetAfterIdle', () => {
     }
   });
 
-  it("is kept alive by denied calls, even across crashes", () => {
+  it('is kept alive by denied calls, even across crashes', () => {
     spend(100);
     for (let round = 0; round < 5; round++) {
       wallMs += HOUR_MS - 1;
@@ -86,7 +86,7 @@ describe('a key under resetAfterIdle', () => {
     expect([spend(100), spend(1)]).toEqual([true, false]);
   });
 
-  it("is kept if its last call arrived before the process detected a system sleep", () => {
+  it('is kept if its last call arrived before the process detected a system sleep', () => {
     wallMs += 9 * HOUR_MS;
     spend(100);
     pass(HOUR_MS - 1);
@@ -96,7 +96,7 @@ describe('a key under resetAfterIdle', () => {
   it.each([
     ['added', FOR_GOOD, RULE],
     ['changed', { ...RULE, idleMs: 60_000 }, RULE],
-  ])("gets its full idle time from when the field is %s", (_, before, after) => {
+  ])('gets its full idle time from when the field is %s', (_, before, after) => {
     start(before);
     spend(100);
     wallMs += 9 * HOUR_MS;
@@ -115,7 +115,7 @@ describe('a key under resetAfterIdle', () => {
   });
 });
 
-describe("an idle key under a control plane", () => {
+describe('an idle key under a control plane', () => {
   const rule = { ...RULE, failureMode: 'Closed', idleMs: 60_000 } as const;
   const tryAll = (world: SharedWorld): number => {
     world.call(0, { user: 'ada', units: 100 });

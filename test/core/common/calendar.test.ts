@@ -65,7 +65,7 @@ describe('a calendar period', () => {
     expect((found.endMs - found.startMs) / HOUR_MS).toBe(hours);
   });
 
-  it("contains its timestamp and ends where the next one begins", () => {
+  it('contains its timestamp and ends where the next one begins', () => {
     const moments = fc.integer({ min: Date.UTC(2000, 0), max: Date.UTC(2060, 0) });
     fc.assert(
       fc.property(
@@ -95,7 +95,7 @@ describe('a calendar period', () => {
     expect([startMs, endMs]).toEqual([Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY]);
   });
 
-  it("uses its maximum possible length as its duration", () => {
+  it('uses its maximum possible length as its duration', () => {
     const spans = fc.integer({ min: 0, max: 400 * 24 * HOUR_MS });
     fc.assert(
       fc.property(
@@ -134,7 +134,7 @@ describe('a time zone', () => {
     'Mars/Crater',
     '',
     '+01:00',
-  ])("is valid if periods can be computed in it: %j", (timeZone) => {
+  ])('is valid if periods can be computed in it: %j', (timeZone) => {
     const findPeriod = (): unknown => periodAt({ period: 'Day', timeZone }, 0);
     if (isTimeZone(timeZone)) findPeriod();
     else expect(findPeriod).toThrow(RangeError);

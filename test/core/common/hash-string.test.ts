@@ -19,7 +19,7 @@ describe('hashString', () => {
     expect(hashString(text)).toBe(hash);
   });
 
-  it("matches a BigInt implementation for any byte string", () => {
+  it('matches a BigInt implementation for any byte string', () => {
     const bytes = fc.array(fc.nat({ max: 255 })).map((codes) => String.fromCharCode(...codes));
     fc.assert(fc.property(bytes, (text) => hashString(text) === dumbHash(text)));
   });

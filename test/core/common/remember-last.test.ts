@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 
-it("a memoized function returns the same results and reruns only when an argument changes", () => {
+it('a memoized function returns the same results and reruns only when an argument changes', () => {
   const argumentLists = fc.array(fc.array(fc.constantFrom('a', 'b', undefined), { maxLength: 2 }));
   fc.assert(
     fc.property(argumentLists, (lists) => {

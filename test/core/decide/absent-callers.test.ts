@@ -19,7 +19,7 @@ function flood(decider: Decider, everyMs: number, untilMs: number): number {
   return longestMs;
 }
 
-describe("denied callers that never retry", () => {
+describe('denied callers that never retry', () => {
   it.each([
     ['20 a second', RULE, 50, 200],
     ['500 a second, more than are remembered', RULE, 2, 200],
@@ -28,7 +28,7 @@ describe("denied callers that never retry", () => {
     expect(flood(createDecider([rule]), everyMs, 24_000)).toBeLessThanOrEqual(mostMs);
   });
 
-  it("do not lengthen the wait at the owner of a shared limit", () => {
+  it('do not lengthen the wait at the owner of a shared limit', () => {
     const world = new SharedWorld({ seed: 1, rule: RULE, sidecars: 2 });
     for (const at of [0, 1]) world.keepCalling(at, 10);
     world.run(20_000);
@@ -37,7 +37,7 @@ describe("denied callers that never retry", () => {
     expect(Math.max(...waits)).toBeLessThanOrEqual(2_000);
   });
 
-  it("do not reorder retrying callers, who are denied at most once more", () => {
+  it('do not reorder retrying callers, who are denied at most once more', () => {
     const decider = createDecider([RULE]);
     flood(decider, 50, 20_000);
     const agenda = new Agenda();
@@ -57,7 +57,7 @@ describe("denied callers that never retry", () => {
     expect(Math.max(...announced.map(({ length }) => length))).toBe(2);
   });
 
-  it("do not displace other callers while they are few", () => {
+  it('do not displace other callers while they are few', () => {
     const decider = createDecider([RULE]);
     const come = (hash: number, nowMs: number) => waitOf(decider.decide(tokenRequest(1, hash), nowMs)) ?? 0;
     const dues = Array.from({ length: 212 }, (_, hash) => come(hash, 0));

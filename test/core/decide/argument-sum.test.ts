@@ -47,7 +47,7 @@ it.each([
   expect(readSummand({ order: { total } }, 'order.total')).toBe(millionths);
 });
 
-it("rejects values that a server could parse as a different amount", () => {
+it('rejects values that a server could parse as a different amount', () => {
   const values = [-1, -1e-9, '-1', '', ' 1', '1e3', '0x10', '1,000', true, null, [1], {}, Number.NaN];
   const others = [undefined, UNREADABLE_ARGS, { Amount: 1 }, { amount: 1, AMOUNT: 900 }];
   for (const args of [...values.map((amount) => ({ amount })), ...others])
@@ -55,14 +55,14 @@ it("rejects values that a server could parse as a different amount", () => {
   expect(readSummand({ a: [1] }, 'a.length')).toBeUndefined();
 });
 
-it("adds decimals exactly and does not wait for refunds from open calls", () => {
+it('adds decimals exactly and does not wait for refunds from open calls', () => {
   const { refund } = start(sum('amount', 'budget: {limit: "0.3", period: Total}'));
   expect([0.1, 0.2, 0.000001, 0, 0.31].map((amount) => outcomeOf(refund({ amount })))).toEqual([
     ...['allow', 'allow', 'BUDGET_EXHAUSTED amount', 'allow', 'REQUEST_EXCEEDS_LIMIT amount'],
   ]);
 });
 
-it("sums two arguments separately and charges neither if one does not fit", () => {
+it('sums two arguments separately and charges neither if one does not fit', () => {
   const { refund } = start(sum('amount', total(100)), sum('items', total(3)));
   const calls = [
     [10, 2],
@@ -76,7 +76,7 @@ it("sums two arguments separately and charges neither if one does not fit", () =
   ]);
 });
 
-it("charges a call that ran, whatever its outcome, and refunds one that did not", () => {
+it('charges a call that ran, whatever its outcome, and refunds one that did not', () => {
   const { decider, refund } = start(sum('amount', total(10)));
   decider.settle(allowedOf(refund({ amount: 10 })).reservation, UNSENT, 0);
   decider.settle(allowedOf(refund({ amount: 6 })).reservation, actualOf({ kind: 'ran', ranMs: 0 }), 0);
@@ -95,7 +95,7 @@ it('holds a call until a rate has room for its argument, even if limits change m
   expect(decider.wake(1_000).map(({ decision }) => decision.kind)).toEqual(['allow']);
 });
 
-it("only records denials in Shadow mode", () => {
+it('only records denials in Shadow mode', () => {
   const { refund } = start(sum('amount', `mode: Shadow, ${total(5)}`));
   const reasons = [{ amount: 5 }, { amount: 1 }, {}].map((args) => allowedOf(refund(args)).shadow?.reason);
   expect(reasons).toEqual([undefined, 'BUDGET_EXHAUSTED', 'ARGUMENT_NOT_SUMMED']);

@@ -25,7 +25,7 @@ function meanOf(values: readonly number[]): number {
   return values.reduce((sum, each) => sum + each, 0) / values.length;
 }
 
-describe("a learned budget exhausted by concurrent streams", () => {
+describe('a learned budget exhausted by concurrent streams', () => {
   it.each([
     { workload: 'code', most: 3.5, mean: 0.5, sizes: SMALL },
     { workload: 'chat', most: 3.5, mean: 0.5, sizes: SIZES },
@@ -33,7 +33,7 @@ describe("a learned budget exhausted by concurrent streams", () => {
     { workload: 'thinking', most: 7, mean: 1.5, sizes: SMALL },
     { workload: 'essays', most: 30, mean: 9, sizes: SMALL },
     { workload: 'mixed', most: 30, mean: 9, sizes: SIZES },
-  ] as const)("for $workload overshoots by at most $most average calls and denies no call early", ({
+  ] as const)('for $workload overshoots by at most $most average calls and denies no call early', ({
     workload,
     most,
     mean,
@@ -48,7 +48,7 @@ describe("a learned budget exhausted by concurrent streams", () => {
   });
 });
 
-describe("a strict budget exhausted by concurrent streams", () => {
+describe('a strict budget exhausted by concurrent streams', () => {
   it.each([
     'code',
     'chat',
@@ -56,7 +56,7 @@ describe("a strict budget exhausted by concurrent streams", () => {
     'thinking',
     'essays',
     'mixed',
-  ] as const)("for %s is never exceeded, leaves at most 3 average calls, and truncates few responses", (workload) => {
+  ] as const)('for %s is never exceeded, leaves at most 3 average calls, and truncates few responses', (workload) => {
     const ends = endsOf('Strict', workload, SMALL, 6);
     const over = ends.map((end) => end.over);
     expect(Math.max(...over)).toBeLessThanOrEqual(0);
@@ -66,7 +66,7 @@ describe("a strict budget exhausted by concurrent streams", () => {
 });
 
 describe('a budget of 100 calls for 128 streams', () => {
-  it("would overshoot if charged afterwards, and be underused if the maximum output were reserved", () => {
+  it('would overshoot if charged afterwards, and be underused if the maximum output were reserved', () => {
     const size = [{ calls: 100, streams: 128 }];
     const meanOver = (law: Law): number => meanOf(endsOf(law, 'agent', size).map(({ over }) => over));
     expect(meanOver('afterwards')).toBeGreaterThan(50);

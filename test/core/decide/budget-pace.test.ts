@@ -66,8 +66,8 @@ class Process {
   }
 }
 
-describe("a paced budget", () => {
-  it("allows its head start immediately, then reports the wait and the reason", () => {
+describe('a paced budget', () => {
+  it('allows its head start immediately, then reports the wait and the reason', () => {
     const process = new Process(pacedOf());
     expect(process.spend(600)).toBe(true);
     const denial = process.denialOf(50);
@@ -75,7 +75,7 @@ describe("a paced budget", () => {
     expect(toMessage(denial)).toContain('left 0, requested 50. That is the pace of the limit');
   });
 
-  it("carries unspent amounts forward within a period, but not into the next", () => {
+  it('carries unspent amounts forward within a period, but not into the next', () => {
     const process = new Process(pacedOf());
     process.pass(30 * MINUTE_MS);
     expect([process.spend(3_601), process.spend(3_600)]).toEqual([false, true]);
@@ -90,7 +90,7 @@ describe("a paced budget", () => {
     expect(process.denialOf(700)).toMatchObject({ reason: 'BUDGET_EXHAUSTED', waitMs: 2 * MINUTE_MS });
   });
 
-  it("is not exhausted while open calls may refund enough", () => {
+  it('is not exhausted while open calls may refund enough', () => {
     const process = new Process(pacedOf({ reserve: 'Strict' }));
     const unknown = (tokens: number) => ({ cost: costOf({ OutputTokens: tokens }, {}) });
     process.spend(100);
@@ -98,7 +98,7 @@ describe("a paced budget", () => {
     expect(process.denialOf(5_500)).toMatchObject({ reason: 'PACE_EXCEEDED', waitMs: 50 * MINUTE_MS });
   });
 
-  it("makes a top-up available immediately and does not count its spending as debt", () => {
+  it('makes a top-up available immediately and does not count its spending as debt', () => {
     const rule = pacedOf();
     const process = new Process(rule);
     process.spend(600);
@@ -144,7 +144,7 @@ describe("a paced budget", () => {
     expect(process.decider.wake(6_000)).toMatchObject([{ decision: { kind: 'allow' } }]);
   });
 
-  it("makes a call wait only for its typical cost when its reservation is larger", () => {
+  it('makes a call wait only for its typical cost when its reservation is larger', () => {
     const process = new Process(pacedOf());
     process.spend(600);
     const cost = Array.from(costOf({ OutputTokens: 400 }, {})).with(TYPICAL + UNIT_INDEX.OutputTokens, 100);
@@ -153,7 +153,7 @@ describe("a paced budget", () => {
     expect(process.open(0, { cost }).kind).toBe('allow');
   });
 
-  it("lowers a strict cap to the accrued amount, but not to the end-of-budget minimum", () => {
+  it('lowers a strict cap to the accrued amount, but not to the end-of-budget minimum', () => {
     const process = new Process(pacedOf({ reserve: 'Strict' }));
     const price = { inputMicros: 0, outputMicrosPerMTok: 0 };
     const output = { tokens: 4_000, least: 100, leastBeside: 700, isKept: true, price };
@@ -169,12 +169,12 @@ describe("a paced budget", () => {
     expect(standings).toMatchObject([{ usedPercent: 10, remaining: 5_400 }]);
   });
 
-  it("allows the call in Shadow mode and records what it would have done", () => {
+  it('allows the call in Shadow mode and records what it would have done', () => {
     const decision = new Process(pacedOf({ shadow: true })).open(700);
     expect(decision).toMatchObject({ kind: 'allow', shadow: { reason: 'PACE_EXCEEDED', waitMs: MINUTE_MS } });
   });
 
-  it("continues after a restart, even if pacing was just added", () => {
+  it('continues after a restart, even if pacing was just added', () => {
     const { headStartPercent: _, ...unpaced } = pacedOf();
     const before = new Process(unpaced);
     before.spend(2_000);
@@ -183,11 +183,11 @@ describe("a paced budget", () => {
   });
 });
 
-describe("sidecars under a paced budget", () => {
+describe('sidecars under a paced budget', () => {
   const rule = pacedOf({ failureMode: 'Closed', maxWaitMs: 2_000 });
   const dueAt = (ms: number): number => 600 + (100 * ms) / MINUTE_MS;
 
-  it.each([1, 2, 3])("never jointly exceed the pace despite lost messages and crashes: seed %i", (seed) => {
+  it.each([1, 2, 3])('never jointly exceed the pace despite lost messages and crashes: seed %i', (seed) => {
     const world = new SharedWorld({ seed, rule, sidecars: 5, faults: { lost: 20, doubled: 20, late: 20 } });
     for (let at = 0; at < 5; at++)
       world.keepCalling(at, 0.3, () => ({ units: world.choices.between(1, 20) }));
@@ -207,7 +207,7 @@ describe("sidecars under a paced budget", () => {
     expect(world.calls.map(({ reason }) => reason)).toContain('PACE_EXCEEDED');
   });
 
-  it("return their shares when pacing is enabled", () => {
+  it('return their shares when pacing is enabled', () => {
     const { headStartPercent: _, ...unpaced } = rule;
     const world = new SharedWorld({ seed: 1, rule: unpaced, sidecars: 3 });
     for (let at = 0; at < 3; at++) world.keepCalling(at, 1, () => ({ units: 5 }));

@@ -108,7 +108,7 @@ describe('on random policies and calls', () => {
   });
 });
 
-describe("a limit keyed by a list claim", () => {
+describe('a limit keyed by a list claim', () => {
   const ONE_EACH = createRule({ per, shape: budgetOf(1) });
 
   it('has one bucket for all users without groups', () => {
@@ -137,7 +137,7 @@ describe("a limit keyed by a list claim", () => {
     expect(decider.counts.keys.trusted).toBe(5);
   });
 
-  it("denies only matching calls when a claim is omitted, and only records it in Shadow mode", () => {
+  it('denies only matching calls when a claim is omitted, and only records it in Shadow mode', () => {
     const dollars = createRule({ per, unit: 'USD', shape: budgetOf(5) });
     const call = callOf([], 'omitted');
     const paid = tokenRequest(1, 0, { call, cost: costOf({ USD: 1 }) });
@@ -178,7 +178,7 @@ describe("a limit keyed by a list claim", () => {
     expect(kinds).toEqual(['allow', 'allow', 'deny']);
   });
 
-  it("requests approval for the list member whose budget is exhausted", () => {
+  it('requests approval for the list member whose budget is exhausted', () => {
     const rule = { ...ONE_EACH, needsApproval: true } as const;
     const decider = createDecider([rule]);
     decider.settle(allowedOf(decide(decider, callOf(['b']))).reservation, undefined, 0);

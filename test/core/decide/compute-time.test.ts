@@ -91,7 +91,7 @@ class World {
 }
 
 describe('a limit on compute time', () => {
-  it("reserves one second, charges each additional second, and settles with the actual run time", () => {
+  it('reserves one second, charges each additional second, and settles with the actual run time', () => {
     const rule = totalRule(60);
     const decider = createDecider([rule]);
     const { reservation } = allowedOf(decider.decide(toolRequest(), 0));
@@ -108,7 +108,7 @@ describe('a limit on compute time', () => {
     expect(leftOf(decider, rule, 9_000)).toBe(56_900);
   });
 
-  it("refunds the unused time of a short call, and everything for an unsent call", () => {
+  it('refunds the unused time of a short call, and everything for an unsent call', () => {
     const rule = totalRule(60);
     const decider = createDecider([rule]);
     const short = allowedOf(decider.decide(toolRequest(), 0));
@@ -118,7 +118,7 @@ describe('a limit on compute time', () => {
     expect(leftOf(decider, rule, 40)).toBe(59_960);
   });
 
-  it("does not charge non-tool calls, however long they run", () => {
+  it('does not charge non-tool calls, however long they run', () => {
     const rule = totalRule(2);
     const decider = createDecider([rule]);
     const request = { ...tokenRequest(0, 1), cost: createRequestCost(), call: createCall() };
@@ -127,7 +127,7 @@ describe('a limit on compute time', () => {
     expect(leftOf(decider, rule, 60_000)).toBe(2_000);
   });
 
-  it("lets a running tool go into debt, which is repaid before the next call", () => {
+  it('lets a running tool go into debt, which is repaid before the next call', () => {
     const rule = timeRule({ limit: 2, window: '2s' });
     const decider = createDecider([rule]);
     const { reservation } = allowedOf(decider.decide(toolRequest(), 0));
@@ -163,7 +163,7 @@ describe('a limit on compute time', () => {
     expect(createDecider([strict]).decide(toolRequest({ cost: slow }), 0).kind).toBe('allow');
   });
 
-  it("charges exactly the total run time, in any completion order and between ticks", () => {
+  it('charges exactly the total run time, in any completion order and between ticks', () => {
     fc.assert(
       fc.property(fc.array(anyStep, { maxLength: 60 }), (steps) => {
         const world = new World();

@@ -52,8 +52,8 @@ function denialOf(decision: Decision) {
   return decision.denial;
 }
 
-describe("a call over budget", () => {
-  it("is allowed once the period ends", () => {
+describe('a call over budget', () => {
+  it('is allowed once the period ends', () => {
     apply(budgetOf(100));
     pass(HOUR_MS - 30_000);
     expect(call(100).kind).toBe('allow');
@@ -65,7 +65,7 @@ describe("a call over budget", () => {
     expect(call(1).kind).toBe('allow');
   });
 
-  it("is DEFERRED if the wait is long", () => {
+  it('is DEFERRED if the wait is long', () => {
     apply(budgetOf(100));
     call(100);
     expect(denialOf(call(1))).toMatchObject({
@@ -83,14 +83,14 @@ describe("a call over budget", () => {
     expect(denialOf(call(1)).class).toBe('EXHAUSTED');
   });
 
-  it("is too large if no period can fit it, and forbidden by a zero budget", () => {
+  it('is too large if no period can fit it, and forbidden by a zero budget', () => {
     apply(budgetOf(100));
     expect(denialOf(call(101))).toMatchObject({ class: 'TOO_LARGE' });
     apply(budgetOf(0));
     expect(denialOf(call(1))).toMatchObject({ class: 'FORBIDDEN', reason: 'LIMIT_IS_ZERO' });
   });
 
-  it("gets a deterministic retry jitter of up to five seconds", () => {
+  it('gets a deterministic retry jitter of up to five seconds', () => {
     apply(budgetOf(100));
     call(100);
     const waits = [0, 2 ** 30, 2 ** 31, 2 ** 32 - 1].map(
@@ -100,7 +100,7 @@ describe("a call over budget", () => {
     expect(denialOf(call(1, { callerHash: () => 2 ** 31 })).waitMs).toBe(HOUR_MS + 2_500);
   });
 
-  it("is held in arrival order until the period ends if its limit allows that", () => {
+  it('is held in arrival order until the period ends if its limit allows that', () => {
     apply(budgetOf(100, { maxWaitMs: 2_000 }));
     pass(HOUR_MS - 1_500);
     call(100);
@@ -134,7 +134,7 @@ describe("a call over budget", () => {
     ]);
   });
 
-  it("is allowed uncharged in Shadow mode and recorded as a would-be denial", () => {
+  it('is allowed uncharged in Shadow mode and recorded as a would-be denial', () => {
     apply(budgetOf(100, { shadow: true }));
     call(100);
     const decision = call(1);
@@ -145,7 +145,7 @@ describe("a call over budget", () => {
   });
 });
 
-describe("a call blocked by open reservations on a learned budget", () => {
+describe('a call blocked by open reservations on a learned budget', () => {
   /** A call that reserves 60 tokens, of which 10 are certain, and typically uses 20. */
   const learned = (given: Partial<DecideRequest> = {}): Decision => {
     const cost = Array.from(costOf({ TotalTokens: 60 }, { TotalTokens: 10 }));
@@ -176,7 +176,7 @@ describe("a call blocked by open reservations on a learned budget", () => {
     expect(woken()).toEqual(['deny']);
   });
 
-  it("is told to retry when one may have settled, and is never denied as exhausted", () => {
+  it('is told to retry when one may have settled, and is never denied as exhausted', () => {
     apply(budgetOf(100, { maxWaitMs: 0 }));
     learned();
     const denial = denialOf(learned());
@@ -184,7 +184,7 @@ describe("a call blocked by open reservations on a learned budget", () => {
     expect(denial.waitMs).toBeLessThanOrEqual(30_000);
   });
 
-  it("gets a wait in whole milliseconds, as the owner protocol requires", () => {
+  it('gets a wait in whole milliseconds, as the owner protocol requires', () => {
     apply(budgetOf(100, { maxWaitMs: 0 }));
     for (const tookMs of [700, 1_001]) {
       const ended = learned();
@@ -195,7 +195,7 @@ describe("a call blocked by open reservations on a learned budget", () => {
     expect(denialOf(learned()).waitMs).toBe(761);
   });
 
-  it("is denied until the next period once too little remains for a typical call", () => {
+  it('is denied until the next period once too little remains for a typical call', () => {
     apply(budgetOf(100, { maxWaitMs: 2_000 }));
     const first = learned();
     if (first.kind !== 'allow') throw new Error('it fits');
@@ -203,7 +203,7 @@ describe("a call blocked by open reservations on a learned budget", () => {
     expect(denialOf(learned())).toMatchObject({ reason: 'BUDGET_EXHAUSTED', waitMs: HOUR_MS });
   });
 
-  it("is allowed once no other call is open and a typical call fits", () => {
+  it('is allowed once no other call is open and a typical call fits', () => {
     apply(budgetOf(100, { maxWaitMs: 2_000 }));
     settle(learned(), 60);
     const last = learned();
@@ -214,13 +214,13 @@ describe("a call blocked by open reservations on a learned budget", () => {
     expect(woken()).toEqual(['allow']);
   });
 
-  it("is never allowed under Strict", () => {
+  it('is never allowed under Strict', () => {
     apply(budgetOf(100, { reserve: 'Strict' }));
     settle(learned(), 75);
     expect(denialOf(learned())).toMatchObject({ reason: 'BUDGET_EXHAUSTED' });
   });
 
-  it("ignores reservations from the previous period", () => {
+  it('ignores reservations from the previous period', () => {
     apply(budgetOf(100, { maxWaitMs: 2_000 }));
     const old = learned();
     pass(HOUR_MS);
@@ -232,7 +232,7 @@ describe("a call blocked by open reservations on a learned budget", () => {
 });
 
 describe('a stream that runs over the end of a period', () => {
-  it("is charged to the period in which it began, and any excess to the next", () => {
+  it('is charged to the period in which it began, and any excess to the next', () => {
     const rule = budgetOf(100);
     apply(rule);
     const decision = call(40);

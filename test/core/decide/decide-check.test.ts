@@ -132,8 +132,8 @@ function takeBoth(
   expect(seen ?? said).toEqual(said);
 }
 
-describe("a dry-run check", () => {
-  it("matches the real decision and has no side effects", () => {
+describe('a dry-run check', () => {
+  it('matches the real decision and has no side effects', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), fc.array(call, { maxLength: 5 }), (steps, looks) => {
         const [looking, reference] = [new Conversation(), new Conversation()];
@@ -158,7 +158,7 @@ describe("a dry-run check", () => {
     expect(decider.counts.held).toBe(0);
   });
 
-  it("accounts for held calls ahead of a call that would fit", () => {
+  it('accounts for held calls ahead of a call that would fit', () => {
     const decider = createDecider(RULES.slice(0, 1));
     allowedOf(decider.decide(tokenRequest(19, 1), 0));
     expect(decider.decide(tokenRequest(3, 2, { hold: { maxHoldMs: 60_000 } }), 0).kind).toBe('hold');
@@ -168,7 +168,7 @@ describe("a dry-run check", () => {
     expect(seen).toEqual(['hold', 'deny']);
   });
 
-  it("returns a denial without limits before policies are loaded", () => {
+  it('returns a denial without limits before policies are loaded', () => {
     const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 });
     expect(decider.check(tokenRequest(1, 0), 0)).toMatchObject({
       kind: 'deny',
@@ -179,7 +179,7 @@ describe("a dry-run check", () => {
 });
 
 describe('a reservation', () => {
-  it("that is renewed is charged as reserved at its own deadline, independently of others", () => {
+  it('that is renewed is charged as reserved at its own deadline, independently of others', () => {
     const decider = createDecider(RULES);
     const slot = { cost: costOf({ Concurrency: 1 }) };
     const [short, long, plain] = [1, 2, 3].map(

@@ -209,7 +209,7 @@ describe('held calls', () => {
     shape: { capacity: 1, limit: 0, windowMs: 0 },
   });
 
-  it("acquire a freed concurrency slot before any new call can", () => {
+  it('acquire a freed concurrency slot before any new call can', () => {
     const decider = createDecider([oneAtATime]);
     const first = allowedOf(decider.decide(request(1), 0));
     const held = heldOf(decider.decide(request(1), 10));
@@ -228,7 +228,7 @@ describe('held calls', () => {
     expect(kinds(decider, 15 * 60_000)).toEqual(['allow']);
   });
 
-  it("are retried immediately when the call ahead of them times out", () => {
+  it('are retried immediately when the call ahead of them times out', () => {
     const decider = createDecider([RULE]);
     const first = allowedOf(decider.decide(request(10), 0));
     heldOf(decider.decide(request(10), 0));
@@ -239,7 +239,7 @@ describe('held calls', () => {
     expect(kinds(decider, 2_000)).toEqual(['deny', 'allow']);
   });
 
-  it("wait on the last bucket to have capacity, whichever queue they started in", () => {
+  it('wait on the last bucket to have capacity, whichever queue they started in', () => {
     const rules = [createRule({ ...HOLD, limit: 'tokens', shape: SHAPE }), { ...oneAtATime, limit: 'calls' }];
     const decider = createDecider(rules);
     const first = allowedOf(decider.decide(request(10), 0));
@@ -251,7 +251,7 @@ describe('held calls', () => {
     ]);
   });
 
-  it("do not block a call that costs the bucket nothing", () => {
+  it('do not block a call that costs the bucket nothing', () => {
     const decider = createDecider([RULE, createRule({ limit: 'all', shape: SHAPE })]);
     decider.decide(request(10), 0);
     decider.decide(request(10), 0);
@@ -296,7 +296,7 @@ describe('a call is held', () => {
     expect(holding.decide(request(1), 0).kind).toBe('hold');
   });
 
-  it("behind other held calls, whose costs count towards its wait", () => {
+  it('behind other held calls, whose costs count towards its wait', () => {
     // The same rate over a window that is longer than the wait.
     const decider = createDecider([{ ...RULE, shape: { capacity: 10, limit: 100, windowMs: 10_000 } }]);
     decider.decide(request(10), 0);
@@ -313,7 +313,7 @@ describe('a call is held', () => {
     expect([1, 2, 3].map(() => decider.decide(request(1), 0).kind)).toEqual(['hold', 'hold', 'deny']);
   });
 
-  it("only if it can be served, even behind other calls of its session", () => {
+  it('only if it can be served, even behind other calls of its session', () => {
     fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 10 }), { minLength: 2, maxLength: 30 }),
@@ -375,7 +375,7 @@ describe('a call is held', () => {
     ]);
   });
 
-  it("while its queue has room, even if another caller floods it", () => {
+  it('while its queue has room, even if another caller floods it', () => {
     const decider = createDecider([
       createRule({ ...HOLD, maxWaitMs: 60_000, shape: { capacity: 1, limit: 1_000, windowMs: 1_000 } }),
     ]);
@@ -397,14 +397,14 @@ describe('a held call under new policies', () => {
     return decider;
   }
 
-  it("is allowed immediately when its limit is removed", () => {
+  it('is allowed immediately when its limit is removed', () => {
     const decider = hold();
     decider.apply({ revision: 2, rules: [], tools: [] }, 1);
     expect(decider.nextWakeMs()).toBeLessThanOrEqual(1);
     expect(kinds(decider, 1)).toEqual(['allow']);
   });
 
-  it("is allowed immediately when its limit is raised enough", () => {
+  it('is allowed immediately when its limit is raised enough', () => {
     const decider = hold();
     decider.apply({ revision: 2, rules: [{ ...RULE, shape: { ...SHAPE, capacity: 20 } }], tools: [] }, 1);
     expect(kinds(decider, 1)).toEqual(['allow']);
@@ -451,7 +451,7 @@ describe('a held call under new policies', () => {
     expect(decider.counts.held).toBe(0);
   });
 
-  it("is denied if it now exceeds a limit that does not hold calls", () => {
+  it('is denied if it now exceeds a limit that does not hold calls', () => {
     const decider = hold();
     const denying = createRule({
       limit: 'deny',
@@ -499,7 +499,7 @@ describe('a held call under new policies', () => {
   });
 });
 
-describe("a held call that now exceeds a limit that does not hold calls", () => {
+describe('a held call that now exceeds a limit that does not hold calls', () => {
   it('is denied at its turn, not held longer', () => {
     const decider = createDecider([
       createRule({

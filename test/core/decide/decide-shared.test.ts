@@ -16,7 +16,7 @@ describe('a call under a shared limit', () => {
     expect(decider.decide(tokenRequest(60, 1, { terms: granted }), 0).kind).toBe('allow');
   });
 
-  it("is charged and settled only against local limits once granted", () => {
+  it('is charged and settled only against local limits once granted', () => {
     const decider = createDecider([own, shared]);
     const { reservation, chain } = allowedOf(decider.decide(tokenRequest(60, 1, { terms: granted }), 0));
     const remaining = () => decider.standings.ofChain(chain, 0).map((standing) => standing.remaining);
@@ -64,14 +64,14 @@ describe('a call under a shared limit', () => {
   });
 });
 
-describe("a shared limit enforced locally while its owner is unavailable", () => {
+describe('a shared limit enforced locally while its owner is unavailable', () => {
   const alone = (...rules: LimitRule[]): Extract<SharedTerms, { kind: 'granted' }> => ({
     kind: 'granted',
     rules: new Set(),
     alone: new Set(rules.map(({ id }) => id)),
   });
 
-  it("is charged locally with its own amounts, alongside limits that owners granted", () => {
+  it('is charged locally with its own amounts, alongside limits that owners granted', () => {
     const other = createRule({ ...shared, limit: 'other', id: 'other' });
     const decider = createDecider([shared, other]);
     const terms = { ...alone(shared), rules: new Set([other.id]) } as const;
@@ -82,14 +82,14 @@ describe("a shared limit enforced locally while its owner is unavailable", () =>
     });
   });
 
-  it("still lets a call reserve from the owners of other limits", () => {
+  it('still lets a call reserve from the owners of other limits', () => {
     const other = createRule({ ...shared, limit: 'other', id: 'other' });
     const decider = createDecider([shared, other]);
     const decision = decider.decide(tokenRequest(60, 1, { terms: alone(shared) }), 0);
     expect(decision).toEqual({ kind: 'needs-owner', rules: [other] });
   });
 
-  it("continues from the level that its owner last reported", () => {
+  it('continues from the level that its owner last reported', () => {
     const decider = createDecider([shared]);
     decider.noteShared(createCall(), new Map([[shared.id, 20]]), 0);
     const request = tokenRequest(50, 1, { terms: alone(shared) });
@@ -100,7 +100,7 @@ describe("a shared limit enforced locally while its owner is unavailable", () =>
   it.each([
     ['concurrency', { capacity: 2, limit: 0, windowMs: 0 }, 'Concurrency', [0]],
     ['a strict window', { capacity: 2, limit: 2, windowMs: 1_000, side: 'Log' }, 'Requests', [0, 2]],
-  ] as const)("allows its full amount when it counts %s, regardless of other sidecars", (...given) => {
+  ] as const)('allows its full amount when it counts %s, regardless of other sidecars', (...given) => {
     const [, limits, unit, saidLeft] = given;
     const rule = createRule({ shape: limits, unit, shared: true });
     const decider = createDecider([rule]);
@@ -130,7 +130,7 @@ describe("a shared limit enforced locally while its owner is unavailable", () =>
 });
 
 describe('an owner', () => {
-  it("evaluates the requested rules without checking their match conditions", () => {
+  it('evaluates the requested rules without checking their match conditions', () => {
     const others = createRule({ limit: 'others', shape, match: { models: ['gpt-*'] } });
     const decider = createDecider([own, others]);
     const request = tokenRequest(60, 1, { terms: { kind: 'requested', rules: [others.id, 'unknown'] } });

@@ -127,7 +127,7 @@ describe('callers denied together', () => {
     );
   });
 
-  it("pass on time if they retry up to a tenth of the shortest interval late, for any burst", () => {
+  it('pass on time if they retry up to a tenth of the shortest interval late, for any burst', () => {
     fc.assert(
       fc.property(allDenied, (crowd) => {
         const placeMs = msOf(crowd.rule, Math.min(...crowd.amounts));
@@ -145,7 +145,7 @@ describe('callers denied together', () => {
     );
   });
 
-  it("pass on time when calls are briefly held first", () => {
+  it('pass on time when calls are briefly held first', () => {
     fc.assert(
       fc.property(allDenied, fc.constantFrom(100, 2_000, 60_000), (given, maxWaitMs) => {
         const crowd = { ...given, rule: withRoomForAll({ ...given.rule, maxWaitMs }, given.amounts) };
@@ -176,7 +176,7 @@ describe('callers denied together', () => {
     expect(send(crowd, (waitMs) => waitMs).map(({ announcedMs }) => announcedMs)).toEqual([[1, 3], [], [2]]);
   });
 
-  it("keep their retry time if they retry early, without delaying others", () => {
+  it('keep their retry time if they retry early, without delaying others', () => {
     fc.assert(
       fc.property(anyCrowd, fc.array(fc.nat(), { maxLength: 50 }), (crowd, early) => {
         const decider = createDecider([crowd.rule]);
@@ -215,7 +215,7 @@ describe('an announced wait', () => {
     { minLength: 1, maxLength: 3 },
   );
 
-  it("is sufficient when there are no other callers", () => {
+  it('is sufficient when there are no other callers', () => {
     fc.assert(
       fc.property(
         anyRules,
@@ -272,7 +272,7 @@ describe('an announced wait', () => {
     });
   });
 
-  it("stops growing once a thousand callers are queued", () => {
+  it('stops growing once a thousand callers are queued', () => {
     const decider = createDecider([
       createRule({ shape: { capacity: 1, limit: 1, windowMs: 1_000 }, unit: 'TotalTokens' }),
     ]);
@@ -286,7 +286,7 @@ describe('an announced wait', () => {
     expect(Math.max(...withoutPosition)).toBeLessThanOrEqual((MAX_PROMISES + 2) * 1_200);
   });
 
-  describe("when calls are held", () => {
+  describe('when calls are held', () => {
     /** A token a second with a capacity of ten. No call is held for longer than three seconds. */
     const rule = createRule({
       shape: { capacity: 10, limit: 10, windowMs: 10_000 },
@@ -309,7 +309,7 @@ describe('an announced wait', () => {
       });
     });
 
-    it("that was too short gives an on-time retry priority over new calls", () => {
+    it('that was too short gives an on-time retry priority over new calls', () => {
       const decider = createDecider([rule]);
       decider.decide(tokenRequest(10, 0), 0);
       expect(waitOf(come(decider, 1, 0))).toBe(5_000);

@@ -17,7 +17,7 @@ function admitted(decider: Decider, amount: number, nowMs: number, call: Partial
 }
 
 describe('a decision', () => {
-  it("is UNAVAILABLE before policies load, with a per-caller wait of 1 to 5 s", () => {
+  it('is UNAVAILABLE before policies load, with a per-caller wait of 1 to 5 s', () => {
     const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 });
     const waits = [0, 2 ** 31, 2 ** 32 - 1].map((hash) => {
       const decision = decider.decide(tokenRequest(1, hash), 0);
@@ -27,7 +27,7 @@ describe('a decision', () => {
     expect(waits).toEqual([1_000, 3_000, 4_999]);
   });
 
-  it("allows a call that matches no limits", () => {
+  it('allows a call that matches no limits', () => {
     const decider = createDecider([]);
     expect(decider.decide(tokenRequest(1e15, 0), 0)).toMatchObject({ kind: 'allow', shadow: undefined });
   });
@@ -67,7 +67,7 @@ describe('a decision', () => {
     expect(remaining).toEqual([92, 2]);
   });
 
-  it("lists the limit with the longest wait first", () => {
+  it('lists the limit with the longest wait first', () => {
     const decider = createDecider([
       createRule({ limit: 'short', unit: 'TotalTokens', shape: { ...MINUTE, windowMs: 1_000 } }),
       createRule({ limit: 'long', unit: 'Requests', shape: { capacity: 1, limit: 1, windowMs: 60_000 } }),
@@ -112,7 +112,7 @@ describe('a decision', () => {
     expect(decision.kind === 'deny' ? decision.denial.reason : undefined).toBe(reason);
   });
 
-  it("under a limit of 0 forbids only the calls that consume its unit", () => {
+  it('under a limit of 0 forbids only the calls that consume its unit', () => {
     const decider = createDecider([
       createRule({ unit: 'ToolCalls', shape: { capacity: 0, limit: 0, windowMs: 60_000 } }),
     ]);
@@ -166,7 +166,7 @@ describe('a decision', () => {
     });
   });
 
-  it("under a concurrency limit estimates the wait as queue position times mean call duration", () => {
+  it('under a concurrency limit estimates the wait as queue position times mean call duration', () => {
     const decider = createDecider([
       createRule({ unit: 'Concurrency', shape: { capacity: 2, limit: 0, windowMs: 0 } }),
     ]);
@@ -217,10 +217,10 @@ describe('a settlement', () => {
   });
 });
 
-describe("limit statuses", () => {
+describe('limit statuses', () => {
   const rule = createRule({ unit: 'TotalTokens', per: ['user'], shape: MINUTE, warnAt: [50, 80] });
 
-  it("report the remaining amount, the usage and the time until full", () => {
+  it('report the remaining amount, the usage and the time until full', () => {
     const decider = createDecider([rule]);
     const decision = allowedOf(decider.decide(tokenRequest(4, 0), 0));
     expect(decider.standings.ofChain(decision.chain, 6_000)).toEqual([
@@ -239,7 +239,7 @@ describe("limit statuses", () => {
     ]);
   });
 
-  it("identify the limit with the least remaining capacity", () => {
+  it('identify the limit with the least remaining capacity', () => {
     const decider = createDecider([
       createRule({ limit: 'wide', unit: 'TotalTokens', shape: { ...MINUTE, capacity: 100 } }),
       createRule({ limit: 'tight', unit: 'TotalTokens', shape: MINUTE }),
@@ -435,7 +435,7 @@ function expectNothingLeft(moments: readonly Moment[]): void {
 }
 
 describe('a decider', () => {
-  it("decides every call once, keeps reservations until settled, and leaks nothing", () => {
+  it('decides every call once, keeps reservations until settled, and leaks nothing', () => {
     fc.assert(fc.property(fc.array(anyMoment, { maxLength: 100 }), expectNothingLeft), { numRuns: 300 });
   });
 });

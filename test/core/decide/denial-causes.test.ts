@@ -51,7 +51,7 @@ describe('a denial behind held calls', () => {
     );
   });
 
-  it("cites the held calls as the cause if no limit is exhausted", () => {
+  it('cites the held calls as the cause if no limit is exhausted', () => {
     expect(toMessage(behindTwo('new'))).toContain(
       'left 2000, requested 26. Its burst allows at most 3000 at once. 2 other calls are ahead of this one.',
     );
@@ -59,7 +59,7 @@ describe('a denial behind held calls', () => {
 });
 
 describe('a denial', () => {
-  it("counts the denied callers that are due to retry first", () => {
+  it('counts the denied callers that are due to retry first', () => {
     const decider = createDecider([CALLS]);
     decider.decide(tokenRequest(1, 0), 0);
     const ahead = [1, 2, 3, 2].map(
@@ -68,7 +68,7 @@ describe('a denial', () => {
     expect(ahead).toEqual([undefined, 1, 2, 1]);
   });
 
-  it("reports the reservations of running calls, and later their debt", () => {
+  it('reports the reservations of running calls, and later their debt', () => {
     const decider = createDecider([TOKENS]);
     const cost = costOf({ TotalTokens: 2_500 }, { TotalTokens: 500 });
     const { reservation } = allowedOf(decider.decide(tokenRequest(0, 0, { cost }), 0));

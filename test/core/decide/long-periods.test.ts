@@ -88,7 +88,7 @@ function play(calendar: Calendar, steps: readonly Step[]): void {
 }
 
 describe('a budget of a quarter or a year', () => {
-  it("keeps spending and top-ups across restarts until its period ends", () => {
+  it('keeps spending and top-ups across restarts until its period ends', () => {
     const calendars = fc.record({
       period: fc.constantFrom('Quarter', 'Year'),
       timeZone: fc.constantFrom('UTC', 'America/New_York', 'Asia/Kathmandu', 'Pacific/Auckland'),
@@ -103,7 +103,7 @@ describe('a budget of a quarter or a year', () => {
     });
   });
 
-  it("accrues over all 366 days of a leap year when paced", () => {
+  it('accrues over all 366 days of a leap year when paced', () => {
     const newYearMs = Date.UTC(2028, 0);
     const process = start(ruleOf({ period: 'Year', timeZone: 'UTC' }, { headStartPercent: 1 }), newYearMs);
     expect(process.spend(366, newYearMs).kind).toBe('allow');
@@ -111,7 +111,7 @@ describe('a budget of a quarter or a year', () => {
     expect(process.spend(100, newYearMs + DAY_MS).kind).toBe('allow');
   });
 
-  it("makes a call wait until the period ends, however long that takes", () => {
+  it('makes a call wait until the period ends, however long that takes', () => {
     const newYearMs = Date.UTC(2028, 0);
     const process = start(ruleOf({ period: 'Year', timeZone: 'UTC' }), newYearMs);
     process.spend(LIMIT, newYearMs);

@@ -63,7 +63,7 @@ it(`${USERS} users a day are each let through up to their limit per hour and the
   expect(ask(0, DAY_MS - 1)).toBe('deny');
 });
 
-it("a denial caused by users sharing a bucket reports the sharing and the bound", () => {
+it('a denial caused by users sharing a bucket reports the sharing and the bound', () => {
   const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 2, maxChains: 10 });
   const rule = createRule({ per: ['user'], shape: { capacity: 1, limit: 1, windowMs: HOUR_MS } });
   decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);

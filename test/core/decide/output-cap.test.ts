@@ -49,15 +49,15 @@ function capOf(decision: Decision): number | undefined {
   return allowedOf(decision).cap?.tokens;
 }
 
-describe("the output cap under a strict budget", () => {
-  it("is unchanged while it fits, then lowered to the unreserved remainder", () => {
+describe('the output cap under a strict budget', () => {
+  it('is unchanged while it fits, then lowered to the unreserved remainder', () => {
     const decider = createDecider([budgetOf(1_510)]);
     expect(capOf(decider.decide(requestOf(), 0))).toBeUndefined();
     expect(capOf(decider.decide(requestOf(), 0))).toBe(490);
     expect(decider.decide(requestOf(), 0).kind).toBe('hold');
   });
 
-  it("is not lowered below the p99 length while an open call may refund enough", () => {
+  it('is not lowered below the p99 length while an open call may refund enough', () => {
     const decider = createDecider([budgetOf(1_110)]);
     const first = allowedOf(decider.decide(requestOf(), 0));
     // 100 are free: enough for 90 tokens.
@@ -66,7 +66,7 @@ describe("the output cap under a strict budget", () => {
     expect(decider.wake(1).map(({ decision }) => capOf(decision))).toEqual([600]);
   });
 
-  it("may fall to the p90 length when no refunds are pending; below that the budget is exhausted", () => {
+  it('may fall to the p90 length when no refunds are pending; below that the budget is exhausted', () => {
     const decider = createDecider([budgetOf(1_010)]);
     const use = (tokens: number): void => {
       const { reservation } = allowedOf(
@@ -81,7 +81,7 @@ describe("the output cap under a strict budget", () => {
     expect(decider.decide(requestOf(), 0)).toMatchObject({ denial: { reason: 'BUDGET_EXHAUSTED' } });
   });
 
-  it("is set by the tightest strict limit", () => {
+  it('is set by the tightest strict limit', () => {
     const output = budgetOf(300, { unit: 'OutputTokens', limit: 'output' });
     const decider = createDecider([
       budgetOf(500),
@@ -91,14 +91,14 @@ describe("the output cap under a strict budget", () => {
     expect(capOf(decider.decide(requestOf(), 0))).toBe(300);
   });
 
-  it("is added to a call that has none, even if the call fits", () => {
+  it('is added to a call that has none, even if the call fits', () => {
     const decider = createDecider([budgetOf(5_000)]);
     const request = requestOf();
     const output = request.output && { ...request.output, isKept: false };
     expect(capOf(decider.decide({ ...request, output }, 0))).toBe(1_000);
   });
 
-  it("makes a call too large only if the minimum useful cap can never fit", () => {
+  it('makes a call too large only if the minimum useful cap can never fit', () => {
     expect(createDecider([budgetOf(59)]).decide(requestOf(), 0)).toMatchObject({
       denial: { class: 'TOO_LARGE', violations: [{ requested: 60 }] },
     });
@@ -106,20 +106,20 @@ describe("the output cap under a strict budget", () => {
   });
 });
 
-describe("the output cap", () => {
+describe('the output cap', () => {
   it.each([
     ['a learned budget', { reserve: 'Learned' }],
     ['a budget in Shadow', { shadow: true }],
     ['a strict budget of input', { unit: 'InputTokens' }],
-  ] as const)("is unaffected by %s", (_, given) => {
+  ] as const)('is unaffected by %s', (_, given) => {
     const decider = createDecider([budgetOf(500, given)]);
     const request = requestOf({ cost: costOf({ TotalTokens: 1_010 }, { TotalTokens: 10 }) });
     expect(decider.decide(request, 0)).toMatchObject({ kind: 'allow', cap: undefined, shadow: undefined });
   });
 });
 
-describe("a call whose output cannot be capped", () => {
-  it("is forbidden only by strict token and dollar limits", () => {
+describe('a call whose output cannot be capped', () => {
+  it('is forbidden only by strict token and dollar limits', () => {
     const decide = (given: Partial<LimitRule>): Decision =>
       createDecider([budgetOf(5_000, given)]).decide(requestOf({ isUnbounded: true }), 0);
     expect(decide({})).toMatchObject({ denial: { class: 'FORBIDDEN', reason: 'COST_NOT_BOUNDED' } });

@@ -73,7 +73,7 @@ describe.each(KINDS)('under a %s', (_, rule) => {
     expect(process.use(undefined)).toEqual([0, 5]);
   });
 
-  it("usage is preserved when an override begins, is edited and expires", () => {
+  it('usage is preserved when an override begins, is edited and expires', () => {
     const process = new Process(rule);
     expect(process.use(team('a'))).toEqual([5, 5]);
     process.edit(withOverrides(rule, [team('a'), 20]));
@@ -88,7 +88,7 @@ describe.each(KINDS)('under a %s', (_, rule) => {
     expect(process.use(team('b'))).toEqual([5, 5]);
   });
 
-  it("overflow keys share the lowest nonzero amount, and a key with amount 0 gets nothing", () => {
+  it('overflow keys share the lowest nonzero amount, and a key with amount 0 gets nothing', () => {
     const process = new Process(withOverrides(rule, [team('rogue'), 0], [team('big'), 20], [team('low'), 2]));
     for (const name of ['a', 'b', 'c']) process.use(team(name), 1);
     expect(process.use(team('rogue'))).toEqual([0, 0]);
@@ -97,7 +97,7 @@ describe.each(KINDS)('under a %s', (_, rule) => {
   });
 });
 
-it("a key that leaves an overflow bucket inherits its usage, not its level", () => {
+it('a key that leaves an overflow bucket inherits its usage, not its level', () => {
   const process = new Process(withOverrides(BUDGET, [team('big'), 20], [team('r*'), 0]));
   for (const name of ['r1', 'r2', 'r3']) process.use(team(name));
   expect(process.use(team('big'), 3)).toEqual([3]);

@@ -82,8 +82,8 @@ function checkStop(world: CrashingProcess): void {
     expect(after.get(name)?.remaining ?? rule.shape.capacity).toBe(remaining);
 }
 
-describe("persisted usage", () => {
-  it("never exceeds a budget in any period, despite crashes or a full disk", () => {
+describe('persisted usage', () => {
+  it('never exceeds a budget in any period, despite crashes or a full disk', () => {
     fc.assert(
       fc.property(fc.array(steps, { maxLength: 80 }), (list) => {
         const world = new CrashingProcess([ruleOf('budget', budgetOf(200))]);
@@ -95,7 +95,7 @@ describe("persisted usage", () => {
     );
   });
 
-  it("of a slow-refilling bucket survives a crash, which costs at most one step", () => {
+  it('of a slow-refilling bucket survives a crash, which costs at most one step', () => {
     fc.assert(
       fc.property(fc.array(steps, { maxLength: 80 }), (list) => {
         const world = new CrashingProcess([ruleOf('slow', { capacity: 300, limit: 200, windowMs: HOUR_MS })]);
@@ -109,13 +109,13 @@ describe("persisted usage", () => {
     );
   });
 
-  it("excludes fast-refilling buckets", () => {
+  it('excludes fast-refilling buckets', () => {
     const world = new CrashingProcess([ruleOf('fast', { capacity: 100, limit: 100, windowMs: 60_000 })]);
     expect(world.call('ada', 50)).toBe(true);
     expect(world.disk.writes).toBe(0);
   });
 
-  it("includes a limit once it is edited to refill slowly", () => {
+  it('includes a limit once it is edited to refill slowly', () => {
     const disk = new Disk();
     const decider = new Decider(BOUNDS, { saved: disk.records });
     const ruleWith = (capacity: number): LimitRule =>
@@ -135,7 +135,7 @@ describe("persisted usage", () => {
   it.each([
     ['the process runs', [100, 100]],
     ['it is down', [1_000, 100]],
-  ])("creates no debt when the limit is lowered while %s, and is not refunded when it is raised", (_, capacities) => {
+  ])('creates no debt when the limit is lowered while %s, and is not refunded when it is raised', (_, capacities) => {
     const disk = new Disk();
     const limitTo = (decider: Decider, capacity: number): number => {
       const rule = ruleOf('day', { capacity, limit: capacity, windowMs: 24 * HOUR_MS });
@@ -153,7 +153,7 @@ describe("persisted usage", () => {
     expect(limitTo(new Decider(BOUNDS, { saved: disk.records }), 1_000)).toBe(0);
   });
 
-  it("is saved again when the refill rate increases", () => {
+  it('is saved again when the refill rate increases', () => {
     const decider = new Decider(BOUNDS, { saved: [] });
     const ruleWith = (limit: number): LimitRule => ruleOf('r', { capacity: 1_000, limit, windowMs: HOUR_MS });
     decider.apply({ revision: 1, rules: [ruleWith(1)], tools: [] }, 0);
@@ -174,7 +174,7 @@ describe("persisted usage", () => {
     expect(world.disk.writes).toBeLessThan(30);
   });
 
-  it("is deleted from disk when its bucket is full again", () => {
+  it('is deleted from disk when its bucket is full again', () => {
     const world = new CrashingProcess([ruleOf('budget', budgetOf(100))]);
     world.call('ada', 50);
     world.settle(0, 1);
@@ -183,7 +183,7 @@ describe("persisted usage", () => {
     expect(world.disk.records).toEqual([]);
   });
 
-  it("is restored into the current period after the clock moved backwards", () => {
+  it('is restored into the current period after the clock moved backwards', () => {
     const disk = new Disk();
     const rule = ruleOf('budget', budgetOf(100));
     const start = (wallMs: number): Decider => {

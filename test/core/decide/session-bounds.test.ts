@@ -21,7 +21,7 @@ function boundsOf(sessions: string) {
   return { apply, call };
 }
 
-it("denies only the session whose first call is older than maxAge", () => {
+it('denies only the session whose first call is older than maxAge', () => {
   const { call } = boundsOf('{maxAge: 1h}');
   expect([call(5), call(HOUR_MS + 4), call(HOUR_MS + 5)]).toEqual([undefined, undefined, 'SESSION_TOO_OLD']);
   for (const other of [{ session: 't' }, { agent: 'b' }, { user: 'ann', userVerified: true }])
@@ -29,7 +29,7 @@ it("denies only the session whose first call is older than maxAge", () => {
   expect(call(2 * HOUR_MS, { user: 'only said' })).toBe('SESSION_TOO_OLD');
 });
 
-it("allows tool calls in the response to a call that is already running", () => {
+it('allows tool calls in the response to a call that is already running', () => {
   const { call } = boundsOf('{maxAge: 1h}');
   call(0);
   expect(call(HOUR_MS, { isFromModel: true })).toBeUndefined();
@@ -42,7 +42,7 @@ it('keeps the age of a session when the policy changes', () => {
   expect([call(HOUR_MS), call(2 * HOUR_MS)]).toEqual([undefined, 'SESSION_TOO_OLD']);
 });
 
-it("evicts a session only after many others have called more recently", () => {
+it('evicts a session only after many others have called more recently', () => {
   const { call } = boundsOf('{maxAge: 1h}');
   const others = (count: number, name: string): void => {
     for (let i = 0; i < count; i++) call(0, { session: `${name}${i}` });

@@ -49,7 +49,7 @@ it("other callers cannot spend a verified user's session limit by sending its id
   expect([spend(), spend({ user: 'ann', userVerified: true })]).toEqual([3, 3]);
 });
 
-it("a later run on the same machine continues the session, even as another agent", () => {
+it('a later run on the same machine continues the session, even as another agent', () => {
   const first = start(planned(specOf('session')));
   first.spend({}, 2);
   expect(start(planned(specOf('session')), first.save()).spend({ pod: 'later', agent: 'b' })).toBe(1);

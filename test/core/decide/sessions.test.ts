@@ -100,7 +100,7 @@ class World {
 }
 
 describe('a limit on sessions', () => {
-  it("allows all calls of active sessions, and new sessions only up to the limit in any window", () => {
+  it('allows all calls of active sessions, and new sessions only up to the limit in any window', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 5 }), anyCalls, (limit, calls) => {
         const world = new World(limit);
@@ -112,7 +112,7 @@ describe('a limit on sessions', () => {
     );
   });
 
-  it("reports when the least recently active session expires", () => {
+  it('reports when the least recently active session expires', () => {
     const decider = createDecider([sessionRule(2)]);
     decider.decide(requestOf('a'), 0);
     decider.decide(requestOf('b'), 1_000);
@@ -131,7 +131,7 @@ describe('a limit on sessions', () => {
     expect(waitOf(decider.decide(requestOf('b'), 11_000))).toBe(1_000);
   });
 
-  it("staggers the retry times of denied sessions as slots become free", () => {
+  it('staggers the retry times of denied sessions as slots become free', () => {
     const decider = createDecider([sessionRule(2)]);
     decider.decide(requestOf('a'), 0);
     decider.decide(requestOf('b'), 4_000);
@@ -160,7 +160,7 @@ describe('a limit on sessions', () => {
     expect(decider.wake(17_000)).toMatchObject([{ decision: { kind: 'allow' } }]);
   });
 
-  it("treats a session that returns exactly at expiry as new, despite simultaneous arrivals", () => {
+  it('treats a session that returns exactly at expiry as new, despite simultaneous arrivals', () => {
     const decider = createDecider([sessionRule(1)]);
     decider.decide(requestOf('a'), 0);
     expect(decider.decide(requestOf('a'), WINDOW_MS).kind).toBe('allow');
@@ -174,7 +174,7 @@ describe('a limit on sessions', () => {
     expect(decider.decide(requestOf('t', { user: 'bob' }), 0).kind).toBe('deny');
   });
 
-  it("does not activate a session that another limit denies", () => {
+  it('does not activate a session that another limit denies', () => {
     const calls = createRule({ limit: 'calls', shape: { capacity: 1, limit: 1, windowMs: 60_000 } });
     const decider = createDecider([sessionRule(2), calls]);
     decider.decide(requestOf('a'), 0);
@@ -193,14 +193,14 @@ describe('a limit on sessions', () => {
     expect(allowedOf(decider.decide(requestOf('b'), 10_000)).shadow).toBeUndefined();
   });
 
-  it("of 0 forbids all calls", () => {
+  it('of 0 forbids all calls', () => {
     const rule = sessionRule(0, { onLimit: undefined, warnAt: [] });
     expect(createDecider([rule]).decide(requestOf('a'), 0)).toMatchObject({
       denial: { class: 'FORBIDDEN', reason: 'LIMIT_IS_ZERO' },
     });
   });
 
-  it("keeps active sessions when its amount changes", () => {
+  it('keeps active sessions when its amount changes', () => {
     const decider = createDecider([sessionRule(3)]);
     for (const session of ['a', 'b', 'c']) decider.decide(requestOf(session), 0);
     decider.apply({ revision: 2, rules: [sessionRule(1)], tools: [] }, 1);
@@ -229,7 +229,7 @@ describe('a limit on sessions', () => {
     expect(isDurable({ ...sessionRule(20).shape, windowMs: 3_600_000 })).toBe(false);
   });
 
-  it("does not retain denied or inactive sessions", () => {
+  it('does not retain denied or inactive sessions', () => {
     const decider = createDecider([sessionRule(3)]);
     for (let i = 0; i < 5_000; i++) {
       const decision = decider.decide(requestOf(`s${i}`), 0);

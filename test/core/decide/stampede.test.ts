@@ -42,7 +42,7 @@ function stampede(client: Partial<HoldPolicy>) {
 }
 
 describe('a thousand agents that start in the same second', () => {
-  it("are held, never denied, and finish in 10 s if they send a deadline", () => {
+  it('are held, never denied, and finish in 10 s if they send a deadline', () => {
     const { allowedMs, denials } = stampede({ hasKnownTimeout: true, prefersHold: true });
     expect(denials).toBe(0);
     expect(allowedMs).toHaveLength(AGENTS);
@@ -50,7 +50,7 @@ describe('a thousand agents that start in the same second', () => {
     expect(mostInASecond(allowedMs)).toBe(100);
   });
 
-  it("finish in 15 s if they send no deadline and retry on time", () => {
+  it('finish in 15 s if they send no deadline and retry on time', () => {
     const { allowedMs, denials } = stampede({});
     expect(denials).toBeGreaterThan(0);
     expect(allowedMs).toHaveLength(AGENTS);

@@ -75,7 +75,7 @@ describe('callers denied together on a strict limit', () => {
     );
   });
 
-  it("all pass if they retry up to a tenth of an interval late", () => {
+  it('all pass if they retry up to a tenth of an interval late', () => {
     fc.assert(
       fc.property(anyCrowd, fc.array(fc.nat({ max: 1_000 }), { minLength: 1 }), (crowd, latePermille) => {
         const lateMs = (0.1 * WINDOW_MS) / crowd.limit;
@@ -103,7 +103,7 @@ function expectToPass(
 }
 
 describe('the wait that a strict limit announces', () => {
-  it("is sufficient for a single caller, even when unsent calls are refunded", () => {
+  it('is sufficient for a single caller, even when unsent calls are refunded', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 10 }),

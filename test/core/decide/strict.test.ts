@@ -177,7 +177,7 @@ describe('a strict limit', () => {
     );
   });
 
-  it("too large to track requests individually is enforced in every window", () => {
+  it('too large to track requests individually is enforced in every window', () => {
     fc.assert(
       fc.property(fc.integer({ min: 101, max: 130 }), anySteps, (limit, steps) => {
         const { calls, nowMs } = playCounts(strictRule('Requests', limit), steps);
@@ -187,7 +187,7 @@ describe('a strict limit', () => {
     );
   });
 
-  it("on tokens is enforced in every window, however much of each reservation is used", () => {
+  it('on tokens is enforced in every window, however much of each reservation is used', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 2, max: 300 }),
@@ -205,7 +205,7 @@ describe('a strict limit', () => {
     );
   });
 
-  it("allows the full limit as a burst in each window when calls are tracked individually", () => {
+  it('allows the full limit as a burst in each window when calls are tracked individually', () => {
     const wait = { kind: 'wait', elapsedMs: WINDOW_MS } as const;
     const burst = { kind: 'call', amount: 1, times: 50 } as const;
     const { calls } = playCounts(strictRule('Requests', 40), [burst, wait, burst, wait, burst]);
@@ -214,7 +214,7 @@ describe('a strict limit', () => {
     expect(playCounts(strictRule('Requests', 40), [burst, early, burst]).calls.length).toBe(40);
   });
 
-  it("denies a call as too large if its maximum cost exceeds the bucket, even if its known cost fits", () => {
+  it('denies a call as too large if its maximum cost exceeds the bucket, even if its known cost fits', () => {
     const { calls, refused } = playTokens(strictRule('TotalTokens', 100), [
       { kind: 'call', amount: 21, times: 1 },
       { kind: 'call', amount: 20, times: 1 },
@@ -223,14 +223,14 @@ describe('a strict limit', () => {
     expect(calls.length).toBe(1);
   });
 
-  it("reports the full limit, and the bucket size as the per-call maximum", () => {
+  it('reports the full limit, and the bucket size as the per-call maximum', () => {
     const rule = strictRule('TotalTokens', 100, { burst: 40 });
     expect(rule).toMatchObject({ quota: 100, shape: { capacity: 40, limit: 60 }, reserve: 'Strict' });
     const { refused } = playTokens(rule, [{ kind: 'call', amount: 41, times: 1 }]);
     expect(refused).toMatchObject([{ denial: { violations: [{ quota: 100, maxPerCall: 40 }] } }]);
   });
 
-  it("keeps usage when a limit becomes strict or outgrows the window log", () => {
+  it('keeps usage when a limit becomes strict or outgrows the window log', () => {
     const loose = ruleOf({ rates: [{ limit: 50, window: '1s' }] });
     const decider = createDecider([loose]);
     const request = tokenRequest(0, 1);

@@ -81,7 +81,7 @@ it.each<[string, Limit[]]>([
   ['a rate and calls at once', [rate(100), slot(100)]],
   ['a fast rate and long calls', [rate(20), slot(1_000)]],
   ['three limits', [rate(100), tokens(100), slot(100)]],
-])("under %s neither a call that needs every limit nor the other calls are starved", (_, limits) => {
+])('under %s neither a call that needs every limit nor the other calls are starved', (_, limits) => {
   const [ofAll = 0, ...others] = play(limits, [{ needs: limits, clients: 1, fromMs: 500 }, ...fill(limits)]);
   const turns = limits.map(({ everyMs }) => RUN_MS / everyMs);
   expect(ofAll).toBeGreaterThan(Math.min(...turns) / 3);

@@ -144,7 +144,7 @@ function heapBytes(): number {
 }
 
 describe(`${FLOOD} unverified users at one agent`, () => {
-  it("do not exhaust memory, affect verified users or loosen any limit", async ({ annotate }) => {
+  it('do not exhaust memory, affect verified users or loosen any limit', async ({ annotate }) => {
     const world = new World();
     const emptyBytes = heapBytes();
     const grownBytes: number[] = [];

@@ -63,14 +63,14 @@ describe.each([
     expect(process.allowed(2, { agent: 'other' })).toBe(2);
   });
 
-  it("keeps usage if edited between two runs", () => {
+  it('keeps usage if edited between two runs', () => {
     const disk = new Disk();
     new Process(before, disk).allowed(3);
     expect(new Process(after, disk).allowed(20)).toBe(left);
   });
 });
 
-it("editing a window back and forth grants no extra capacity", () => {
+it('editing a window back and forth grants no extra capacity', () => {
   const process = new Process([rate(5, HOUR_MS)]);
   const allowed = [DAY_MS, HOUR_MS, MINUTE_MS, DAY_MS, HOUR_MS].map((windowMs) => {
     process.edit([rate(5, windowMs)]);
@@ -79,7 +79,7 @@ it("editing a window back and forth grants no extra capacity", () => {
   expect(allowed).toEqual([2, 2, 1, 0, 0]);
 });
 
-it("a newly added rate starts full", () => {
+it('a newly added rate starts full', () => {
   const process = new Process([rate(9, HOUR_MS)]);
   process.allowed(3);
   process.edit([rate(9, HOUR_MS), rate(4, DAY_MS)]);

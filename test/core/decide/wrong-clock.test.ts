@@ -92,7 +92,7 @@ describe.each([
     expect(spentOn(days)).toEqual(spent);
   });
 
-  it("resets at most two extra times, however the clock jumps", () => {
+  it('resets at most two extra times, however the clock jumps', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 2, max: 30 }), { maxLength: 12 }), (jumps) => {
         const spent = spentOn([0, ...jumps.flatMap((day) => [day, 0])]);
@@ -101,7 +101,7 @@ describe.each([
     );
   });
 
-  it("expires when idle by the corrected clock, not because a slow clock catches up", () => {
+  it('expires when idle by the corrected clock, not because a slow clock catches up', () => {
     const shape = { ...DAILY.shape, calendar: { period: 'Total', timeZone: 'UTC' } } as const;
     const rule = { ...DAILY, shape, idleMs: DAY_MS };
     const spend = (days: readonly number[]): number[] => {
@@ -120,7 +120,7 @@ describe.each([
 
 it.each([
   1, 365,
-])("a budget that is unused while the clock is %i days ahead does not reset on each jump", (day) => {
+])('a budget that is unused while the clock is %i days ahead does not reset on each jump', (day) => {
   const machine = new Machine(false);
   const spent = Array.from({ length: 6 }, () => machine.spendOn(0) + machine.spendOn(day, 0));
   expect(spent).toEqual([5, 5, 5, 0, 0, 0]);

@@ -16,7 +16,7 @@ const LONGEST = {
 };
 
 describe('toBackpressure', () => {
-  it("includes the binding limit, reason, wait and amounts", () => {
+  it('includes the binding limit, reason, wait and amounts', () => {
     const policy = { namespace: 'agents', name: 'code-review', limit: 'output', revision: 7 };
     const limit = { unit: 'output_tokens', quota: 50_000, windowSeconds: 60, remaining: 200, requested: 900 };
     expect(toBackpressure(sampleDenial(), CONTEXT)).toEqual({
@@ -37,7 +37,7 @@ describe('toBackpressure', () => {
     });
   });
 
-  it("always has the same keys, with null for missing values", () => {
+  it('always has the same keys, with null for missing values', () => {
     const full = Object.keys(toBackpressure(sampleDenial(), CONTEXT));
     for (const [denyClass, reason] of CARRIED) {
       const bare = toBackpressure(denialOf(denyClass, reason, 0), CONTEXT);
@@ -52,7 +52,7 @@ describe('toBackpressure', () => {
     expect([object.limit, object.violations]).toEqual([null, []]);
   });
 
-  it("reports the maximum size for an oversized call: the bucket size, or else the quota", () => {
+  it('reports the maximum size for an oversized call: the bucket size, or else the quota', () => {
     const inBucket = denialOf('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', 1);
     expect(toBackpressure(inBucket, CONTEXT).alternatives).toEqual([{ kind: 'reduce', maxUnits: 10_000 }]);
     const inQuota = { ...inBucket, violations: [sampleViolation({ requested: 60_000 })] };
@@ -60,7 +60,7 @@ describe('toBackpressure', () => {
     expect(toBackpressure(sampleDenial(), CONTEXT).alternatives).toEqual([]);
   });
 
-  it("does not claim \"not executed\" if the upstream received the call", () => {
+  it('does not claim "not executed" if the upstream received the call', () => {
     expect(toBackpressure(denialOf('UPSTREAM_FAILED', 'UPSTREAM_BROKEN', 0), CONTEXT).executed).toBeNull();
     expect(toBackpressure(denialOf('UPSTREAM_FAILED', 'UPSTREAM_UNREACHABLE', 0), CONTEXT).executed).toBe(
       false,
@@ -72,7 +72,7 @@ describe('toBackpressure', () => {
     expect(object.policy).toEqual({ ...LONGEST.policy, limit: LONGEST.limit });
   });
 
-  it("drops violations before truncating a name", () => {
+  it('drops violations before truncating a name', () => {
     const many = (nameLength: number) =>
       Array.from({ length: 12 }, () =>
         sampleViolation({ policy: { namespace: 'agents', name: 'p'.repeat(nameLength), revision: 7 } }),
@@ -88,7 +88,7 @@ describe('toBackpressure', () => {
     ]);
   });
 
-  it("marks a truncated name", () => {
+  it('marks a truncated name', () => {
     const violations = [sampleViolation({ limit: 'l'.repeat(300) })];
     expect(toBackpressure(sampleDenial({ violations }), CONTEXT).policy?.limit).toBe(`${'l'.repeat(252)}~`);
   });
@@ -104,7 +104,7 @@ describe('toBackpressure', () => {
     );
   });
 
-  it("contains only integers", () => {
+  it('contains only integers', () => {
     fc.assert(
       fc.property(anyDenial, (denial) => {
         const { limit, retryAfterMs, attempt } = toBackpressure(denial, { ...CONTEXT, attempt: Number.NaN });

@@ -22,7 +22,7 @@ const EXPECTED: Readonly<Record<DenyClass, string>> = {
 };
 
 describe('DENY_CLASS_RULES', () => {
-  it.each(DENY_CLASSES)("%s has the specified status, code and retry rules", (denyClass) => {
+  it.each(DENY_CLASSES)('%s has the specified status, code and retry rules', (denyClass) => {
     const { httpStatus, grpcCode, retryAfter, shouldRetry } = DENY_CLASS_RULES[denyClass];
     const wait = retryAfter.kind === 'none' ? 'none' : retryAfter.inMs ? 'seconds+ms' : 'seconds';
     expect(`${httpStatus} ${grpcCode} ${wait} ${shouldRetry}`).toBe(EXPECTED[denyClass]);
@@ -44,7 +44,7 @@ describe('REASON_RULES', () => {
     expect(REASONS.filter((reason) => mayCarry(denyClass, reason))).not.toEqual([]);
   });
 
-  it("allows a wait-based reason to be either THROTTLED or DEFERRED", () => {
+  it('allows a wait-based reason to be either THROTTLED or DEFERRED', () => {
     for (const reason of REASONS) expect(mayCarry('DEFERRED', reason)).toBe(mayCarry('THROTTLED', reason));
   });
 });
@@ -58,7 +58,7 @@ describe('httpStatusOf', () => {
 });
 
 describe('executedOf', () => {
-  it("returns \"not executed\" unless the upstream received the call", () => {
+  it('returns "not executed" unless the upstream received the call', () => {
     const unknown = REASONS.filter((reason) => executedOf(reason) !== false);
     expect(unknown).toEqual(['INTERRUPTED', 'UPSTREAM_TIMEOUT', 'UPSTREAM_BROKEN']);
   });

@@ -84,7 +84,7 @@ describe('toMessage', () => {
     ['Quarter', 7_948_800, 'dollars per quarter'],
     ['Year', 31_622_400, 'dollars per year'],
     ['Total', 0, 'dollars in total'],
-  ] as const)("shows a budget period of one %s by name, not in seconds", (period, windowSeconds, words) => {
+  ] as const)('shows a budget period of one %s by name, not in seconds', (period, windowSeconds, words) => {
     const budget = sampleViolation({ limit: 'budget', unit: 'USD', period, windowSeconds });
     expect(toMessage(sampleDenial({ class: 'DEFERRED', violations: [budget] }))).toContain(
       `code-review/budget (${words}): `,
@@ -114,11 +114,11 @@ describe('toMessage', () => {
       { limit: 'q:paused', quota: 0, debt: 5 },
       'for code-review/q:paused: the upstream is failing or has asked for a pause, so calls to it are paused. The call was',
     ],
-  ])("explains the cause when it is %s", (_, changes, words) => {
+  ])('explains the cause when it is %s', (_, changes, words) => {
     expect(toMessage(sampleDenial({ violations: [sampleViolation(changes)] }))).toContain(words);
   });
 
-  it("includes the detail as a sentence when amounts are not the cause", () => {
+  it('includes the detail as a sentence when amounts are not the cause', () => {
     const text = toMessage({
       ...denialOf('INVALID', 'MALFORMED_REQUEST', 0),
       detail: 'messages is missing',
@@ -134,7 +134,7 @@ describe('toMessage', () => {
     }
   });
 
-  it("makes clients that parse a THROTTLED message wait long enough and keep retrying", () => {
+  it('makes clients that parse a THROTTLED message wait long enough and keep retrying', () => {
     fc.assert(
       fc.property(anyDenial, ({ waitMs, violations }) => {
         const denial = sampleDenial({ waitMs, violations });
@@ -152,7 +152,7 @@ describe('toMessage', () => {
     'billing',
     'usage-quota',
     'credit-balance',
-  ])("includes the policy name %s only in non-retryable denials", (name) => {
+  ])('includes the policy name %s only in non-retryable denials', (name) => {
     const violations = [sampleViolation({ policy: { namespace: 'agents', name, revision: 1 } })];
     expect(toMessage(sampleDenial({ violations }))).toMatch(
       /^Rate limit reached for this call \(output tokens/,
@@ -160,7 +160,7 @@ describe('toMessage', () => {
     expect(toMessage(sampleDenial({ class: 'DEFERRED', violations }))).toContain(name);
   });
 
-  it("omits the detail from retryable denials, because its wording could stop client retries", () => {
+  it('omits the detail from retryable denials, because its wording could stop client retries', () => {
     const text = toMessage(sampleDenial({ violations: [], detail: 'The quota is exhausted.' }));
     expect(text).toBe('Rate limit reached. The call was not executed. Please try again in 3.2s.');
   });
@@ -195,7 +195,7 @@ describe('toMessage', () => {
     ['OutputTokens', 'at most 10 output tokens, for example with max_tokens 10 or less.'],
     ['TotalTokens', 'at most 10 total tokens by shortening the input or lowering max_tokens.'],
     ['ToolCalls', 'at most 10 tool calls.'],
-  ])("explains how to make a call fit a limit of %s", (unit, advice) => {
+  ])('explains how to make a call fit a limit of %s', (unit, advice) => {
     const violations = [sampleViolation({ unit, quota: 10 })];
     const text = toMessage({ ...denialOf('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', 1), violations });
     expect(text).toContain(advice);

@@ -22,7 +22,7 @@ function read(value: string): { name: unknown; parameters: Record<string, unknow
 }
 
 describe('toLimitText', () => {
-  it.each(UNITS)("maps %s to a registered or vendor-prefixed unit", (unit) => {
+  it.each(UNITS)('maps %s to a registered or vendor-prefixed unit', (unit) => {
     const { policy } = toLimitText({ name: 'a', unit, quota: 5, windowSeconds: 60 });
     const registered = { Requests: 'requests', Concurrency: 'concurrent-requests' };
     const quotaUnit = read(policy)[0]?.parameters.qu;
@@ -30,13 +30,13 @@ describe('toLimitText', () => {
     else expect(quotaUnit).toMatch(/^flyball:[a-z_]+$/);
   });
 
-  it("omits the window for limits without one", () => {
+  it('omits the window for limits without one', () => {
     expect(SLOTS.policy).toBe('"code-review/slots";q=10;qu="concurrent-requests"');
   });
 });
 
 describe('toRateLimitFields', () => {
-  it("writes the IETF draft fields and any applicable warnings", () => {
+  it('writes the IETF draft fields and any applicable warnings', () => {
     const fields = toRateLimitFields([
       { text: OUTPUT, remaining: 8000.9, resetSeconds: 9.2, warnUsedPercent: 84 },
       { text: SLOTS, remaining: 3, resetSeconds: undefined, warnUsedPercent: undefined },
@@ -61,16 +61,16 @@ describe('toRateLimitFields', () => {
     );
   });
 
-  it("omits all fields when there is no limit", () => {
+  it('omits all fields when there is no limit', () => {
     expect(toRateLimitFields([])).toEqual({ policy: '', rateLimit: '', warning: '' });
   });
 
-  it("reports debt as zero remaining", () => {
+  it('reports debt as zero remaining', () => {
     const state = { text: OUTPUT, remaining: -300, resetSeconds: 4, warnUsedPercent: undefined };
     expect(toRateLimitFields([state]).rateLimit).toBe('"code-review/output";r=0;t=4');
   });
 
-  it("is well-formed for any input and lists limits in the same order in both fields", () => {
+  it('is well-formed for any input and lists limits in the same order in both fields', () => {
     fc.assert(
       fc.property(fc.array(anyLimit, { minLength: 1, maxLength: 8 }), (limits) => {
         const fields = toRateLimitFields(limits.map(({ state }) => state));

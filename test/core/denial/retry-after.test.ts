@@ -20,7 +20,7 @@ describe('toRetryAfter', () => {
     expect(toRetryAfter(waitMs)).toEqual({ seconds, ms });
   });
 
-  it("returns positive integers, and the wait in seconds is never the shorter one", () => {
+  it('returns positive integers, and the wait in seconds is never the shorter one', () => {
     fc.assert(
       fc.property(anyWaitMs, (waitMs) => {
         const { seconds, ms } = toRetryAfter(waitMs);

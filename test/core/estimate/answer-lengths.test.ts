@@ -44,8 +44,8 @@ function taught(answers: readonly number[]): AnswerLengths {
   return learned;
 }
 
-describe("the expected response length", () => {
-  it("matches its definition for any length generated so far", () => {
+describe('the expected response length', () => {
+  it('matches its definition for any length generated so far', () => {
     fc.assert(
       fc.property(fc.array(lengths, { maxLength: 60 }), lengths, (answers, seen) => {
         const plain = new PlainLengths();
@@ -64,16 +64,16 @@ describe("the expected response length", () => {
     expect(taught(Array.from({ length: 300 }, () => 200)).expected(0)).toBeLessThan(200);
   });
 
-  it("accounts for a few long responses among thousands of short ones", () => {
+  it('accounts for a few long responses among thousands of short ones', () => {
     const answers = Array.from({ length: 5_000 }, (_, i) => (i % 100 === 0 ? 15_000 : 100));
     expect(taught(answers).expected(5_000)).toBeGreaterThan(12_000);
   });
 });
 
-describe("learned state", () => {
+describe('learned state', () => {
   const learned = taught([100, 300, 300, 9_000]);
 
-  it("can be restored in another instance", () => {
+  it('can be restored in another instance', () => {
     const later = new AnswerLengths();
     later.resume(learned.learned);
     for (const seen of [0, 200, 5_000]) expect(later.expected(seen)).toBe(learned.expected(seen));
@@ -86,7 +86,7 @@ describe("learned state", () => {
       { ...learned.learned, ended: learned.learned.reached.map((calls) => calls + 1) },
     ],
     ['no numbers', { ...learned.learned, reached: learned.learned.reached.map(() => Number.NaN) }],
-  ])("is ignored if invalid: %s", (_, broken) => {
+  ])('is ignored if invalid: %s', (_, broken) => {
     const later = new AnswerLengths();
     later.resume(broken);
     expect(later.expected(0)).toBe(new AnswerLengths().expected(0));
@@ -94,7 +94,7 @@ describe("learned state", () => {
 });
 
 describe('a quantile', () => {
-  it("is within one step of the true response length quantile", () => {
+  it('is within one step of the true response length quantile', () => {
     const answers = Array.from({ length: 2_000 }, (_, i) => 1 + ((i * 7_919) % 1_000));
     const learned = taught(answers);
     for (const share of [0.5, 0.9]) {

@@ -71,8 +71,8 @@ function learnTimes(estimator: Estimator, times: number, call: EstimateInput, us
   for (let i = 0; i < times; i++) estimator.learn(call, usage);
 }
 
-describe("an estimate, for any training history", () => {
-  test("has finite integer amounts with known <= learned <= strict", () => {
+describe('an estimate, for any training history', () => {
+  test('has finite integer amounts with known <= learned <= strict', () => {
     fc.assert(
       fc.property(histories, calls, (history, call) => {
         const estimate = taught(history).estimate(call);
@@ -87,7 +87,7 @@ describe("an estimate, for any training history", () => {
     );
   });
 
-  test("is monotonic in every feature of the body", () => {
+  test('is monotonic in every feature of the body', () => {
     // PROSE has every feature and nothing else.
     const keys = Object.keys(PROSE) as (keyof InputFeatures)[];
     const more = fc.record(Object.fromEntries(keys.map((key) => [key, fc.nat(5_000)])));
@@ -125,7 +125,7 @@ describe("an estimate, for any training history", () => {
     );
   });
 
-  test("depends only on the calls that it learned from", () => {
+  test('depends only on the calls that it learned from', () => {
     fc.assert(
       fc.property(histories, calls, (history, call) => {
         const [one, other] = [taught(history), taught(history)];
@@ -136,14 +136,14 @@ describe("an estimate, for any training history", () => {
   });
 });
 
-describe("implausible usage", () => {
+describe('implausible usage', () => {
   test.each<[string, Partial<Usage>]>([
     ['no input at all', { inputTokens: 0 }],
     ['a negative count', { inputTokens: 100, outputTokens: -1 }],
     ['a negative input', { inputTokens: -100, cacheReadTokens: 300 }],
     ['not a number', { cacheWriteTokens: Number.NaN }],
     ['infinite output', { outputTokens: Number.POSITIVE_INFINITY }],
-  ])("%s is ignored", (_name, part) => {
+  ])('%s is ignored', (_name, part) => {
     const estimator = new Estimator();
     expect(estimator.learn(CALL, { ...toUsage(1_000), ...part })).toBeUndefined();
     expect(estimator.estimate(CALL)).toEqual(new Estimator().estimate(CALL));
@@ -151,7 +151,7 @@ describe("implausible usage", () => {
 });
 
 describe('learn', () => {
-  test("returns the predicted / actual ratio from before the update", () => {
+  test('returns the predicted / actual ratio from before the update', () => {
     const estimator = new Estimator();
     const before = estimator.expectedInput(CALL);
     expect(estimator.learn(CALL, toUsage(500))).toBeCloseTo(before / 500, 10);
@@ -173,7 +173,7 @@ describe('learn', () => {
     expect(cached.estimate(CALL).strict.input).toBe(plain.estimate(CALL).strict.input);
   });
 
-  test("applies to all models of a family and no others", () => {
+  test('applies to all models of a family and no others', () => {
     const estimator = new Estimator();
     learnTimes(estimator, 30, { ...CALL, model: 'gpt-4o-mini' }, toUsage(2_500));
     const cold = new Estimator().expectedInput(CALL);
@@ -187,7 +187,7 @@ describe('learn', () => {
 describe('the learned input of an agent that reads from caches', () => {
   const cachedUsage = { inputTokens: 40, cacheReadTokens: 950, cacheWriteTokens: 10, outputTokens: 100 };
 
-  test("converges to the uncached fraction, while the strict estimate stays at the full input", () => {
+  test('converges to the uncached fraction, while the strict estimate stays at the full input', () => {
     const estimator = new Estimator();
     learnTimes(estimator, 100, CALL, cachedUsage);
     const { learned, strict } = estimator.estimate(CALL);
@@ -196,7 +196,7 @@ describe('the learned input of an agent that reads from caches', () => {
     expect(strict.input).toBeGreaterThanOrEqual(1_000);
   });
 
-  test("stays at the full input after only a few cache reads", () => {
+  test('stays at the full input after only a few cache reads', () => {
     const estimator = new Estimator();
     learnTimes(estimator, 10, CALL, cachedUsage);
     expect(estimator.estimate(CALL).learned.input).toBeGreaterThanOrEqual(1_000);
@@ -214,7 +214,7 @@ describe('the learned input of an agent that reads from caches', () => {
     expect(covered / 800).toBeGreaterThanOrEqual(0.85);
   });
 
-  test("is the full input for another agent, and stays so without cache reads", () => {
+  test('is the full input for another agent, and stays so without cache reads', () => {
     const estimator = new Estimator();
     learnTimes(estimator, 100, CALL, cachedUsage);
     learnTimes(estimator, 100, { ...CALL, agent: 'plain' }, toUsage(1_000));
@@ -222,7 +222,7 @@ describe('the learned input of an agent that reads from caches', () => {
     expect(estimator.estimate({ ...CALL, agent: 'plain' }).learned.input).toBeGreaterThanOrEqual(1_000);
   });
 
-  test("has no known minimum cost, so a cached prompt of any size may pass", () => {
+  test('has no known minimum cost, so a cached prompt of any size may pass', () => {
     const estimator = new Estimator();
     const long = toCall({ ...PROSE, proseBytes: 4_000_000 });
     expect(estimator.estimate(long).known.input).toBeGreaterThan(30_000);
@@ -232,7 +232,7 @@ describe('the learned input of an agent that reads from caches', () => {
 });
 
 describe('a body that was not scanned', () => {
-  test("is estimated from its size with a known cost of zero, since it may be all inline data", () => {
+  test('is estimated from its size with a known cost of zero, since it may be all inline data', () => {
     const estimate = new Estimator().estimate({ ...CALL, features: undefined, bodyBytes: 40_000_000 });
     expect(estimate.learned.input).toBeGreaterThan(8_000_000);
     expect(estimate.known.input).toBe(0);
@@ -242,7 +242,7 @@ describe('a body that was not scanned', () => {
 /** The reservation for a pair's first call: twice the expected response length with no history. */
 const COLD_OUTPUT_TOKENS = 4_938;
 
-describe("the output estimate", () => {
+describe('the output estimate', () => {
   const cases: [string, Partial<EstimateInput>, { learned: number; strict: number; bounded: boolean }][] = [
     ['nothing', {}, { learned: COLD_OUTPUT_TOKENS, strict: UNBOUNDED_OUTPUT_TOKENS, bounded: false }],
     [
@@ -264,7 +264,7 @@ describe("the output estimate", () => {
     ],
   ];
 
-  test.each(cases)("for a new agent-model pair, where %s is known", (_name, part, expected) => {
+  test.each(cases)('for a new agent-model pair, where %s is known', (_name, part, expected) => {
     const { learned, strict, outputBounded } = new Estimator().estimate({ ...CALL, ...part });
     expect({ learned: learned.output, strict: strict.output, bounded: outputBounded }).toEqual(expected);
   });
@@ -282,7 +282,7 @@ describe("the output estimate", () => {
     expect(outputOf({ model: 'gpt-4o-mini' })).toBe(COLD_OUTPUT_TOKENS);
   });
 
-  test("grows during a response to the tokens received plus twice the expected remainder", () => {
+  test('grows during a response to the tokens received plus twice the expected remainder', () => {
     const estimator = new Estimator();
     learnTimes(estimator, 300, CALL, toUsage(1_000, 200));
     expect(estimator.heldOutput(CALL, 0)).toBe(estimator.estimate(CALL).learned.output);
@@ -295,7 +295,7 @@ describe("the output estimate", () => {
     expect(estimator.heldOutput({ ...CALL, maxOutputTokens: 100 }, 200)).toBe(200);
   });
 
-  test("for a typical call is the median, unaffected by outliers", () => {
+  test('for a typical call is the median, unaffected by outliers', () => {
     const estimator = new Estimator();
     for (let i = 0; i < 300; i++) estimator.learn(CALL, toUsage(1_000, i % 10 === 0 ? 50_000 : 200));
     const { typical } = estimator.estimate(CALL);
@@ -313,7 +313,7 @@ describe("the output estimate", () => {
     expect(estimator.unseenOutput(CALL, 10_000)).toBeGreaterThan(1_900);
   });
 
-  test("is zero for embeddings", () => {
+  test('is zero for embeddings', () => {
     expect(new Estimator().estimate({ ...CALL, maxOutputTokens: 0 }).typical.output).toBe(0);
   });
 
@@ -336,7 +336,7 @@ describe("the output estimate", () => {
 describe('memory', () => {
   const agentCall = (i: number): EstimateInput => ({ ...CALL, agent: `agent-${i}` });
 
-  test("evicts the least recently updated agent-model pair", () => {
+  test('evicts the least recently updated agent-model pair', () => {
     const estimator = new Estimator();
     for (let i = 0; i < MOST_PAIRS; i++) learnTimes(estimator, 30, agentCall(i), toUsage(1_000, 10));
     estimator.learn(agentCall(0), toUsage(1_000, 10));
@@ -365,7 +365,7 @@ describe('memory', () => {
     expect(estimator.estimate(lonely).learned.output).toBeLessThan(COLD_OUTPUT_TOKENS);
   });
 
-  test("families beyond the bound share one entry, which still learns and does not lower estimates", () => {
+  test('families beyond the bound share one entry, which still learns and does not lower estimates', () => {
     const estimator = new Estimator();
     const family = (i: number): EstimateInput => ({ ...CALL, model: `family${i}x` });
     for (let i = 0; i < MOST_FAMILIES; i++) learnTimes(estimator, 30, family(i), toUsage(2_000));
@@ -378,7 +378,7 @@ describe('memory', () => {
   });
 });
 
-describe("input that a request only references", () => {
+describe('input that a request only references', () => {
   const POINTING = toCall({ ...PROSE, references: 1 });
   const usage = (inputTokens: number): Usage => ({
     inputTokens,
@@ -396,7 +396,7 @@ describe("input that a request only references", () => {
     expect(pointing.known).toEqual(shown.known);
   });
 
-  test("matches the length of the provider-stored conversation, independent of other conversations", () => {
+  test('matches the length of the provider-stored conversation, independent of other conversations', () => {
     const estimator = new Estimator();
     const unseen = (call: Partial<EstimateInput>): number =>
       estimator.expectedInput({ ...POINTING, ...call }) - estimator.expectedInput(CALL);
@@ -421,7 +421,7 @@ describe("input that a request only references", () => {
     expect(expected / first).toBeLessThan(1.15);
   });
 
-  test("excludes compacted content and advisor input", () => {
+  test('excludes compacted content and advisor input', () => {
     const estimator = new Estimator();
     const parts = [usage(23_000), usage(180_000)];
     estimator.learn(POINTING, { ...usage(203_000), id: 'compacted', parts });
@@ -429,7 +429,7 @@ describe("input that a request only references", () => {
     expect(known - estimator.expectedInput(CALL)).toBe(23_010);
   });
 
-  test("is at least the usual amount when a provider-side tool adds input", () => {
+  test('is at least the usual amount when a provider-side tool adds input', () => {
     const estimator = new Estimator();
     estimator.learn(CALL, { ...usage(1_000), id: 'short' });
     learnTimes(estimator, 30, POINTING, usage(51_000));
@@ -437,7 +437,7 @@ describe("input that a request only references", () => {
     expect(estimator.expectedInput({ ...searching, previousAnswer: 'short' })).toBeGreaterThan(45_000);
   });
 
-  test("is learned per pair and does not affect text estimates", () => {
+  test('is learned per pair and does not affect text estimates', () => {
     const estimator = new Estimator();
     learnTimes(estimator, 30, CALL, usage(1_000));
     const before = estimator.estimate(CALL);
@@ -454,7 +454,7 @@ describe("input that a request only references", () => {
     expect(estimator.estimate(other).learned.input).toBeLessThan(10_000);
   });
 
-  test("can only increase an estimate", () => {
+  test('can only increase an estimate', () => {
     fc.assert(
       fc.property(histories, features, fc.nat(3), (history, body, references) => {
         const estimator = taught(
@@ -473,10 +473,10 @@ describe("input that a request only references", () => {
   });
 });
 
-describe("input passed as token ids", () => {
+describe('input passed as token ids', () => {
   const NOTHING_SHOWN = { ...PROSE, proseBytes: 0, messages: 1 };
 
-  test("is counted exactly in every reservation mode", () => {
+  test('is counted exactly in every reservation mode', () => {
     const estimator = new Estimator();
     const [none, some] = [0, 700].map((tokens) => estimator.estimate(toCall({ ...NOTHING_SHOWN, tokens })));
     for (const strength of ['learned', 'strict', 'known'] as const) {
@@ -484,7 +484,7 @@ describe("input passed as token ids", () => {
     }
   });
 
-  test("does not affect text estimates", () => {
+  test('does not affect text estimates', () => {
     const estimator = new Estimator();
     const call = toCall({ ...NOTHING_SHOWN, tokens: 50_000 });
     const exact: Usage = { inputTokens: 50_000, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 0 };

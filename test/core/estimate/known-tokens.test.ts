@@ -22,7 +22,7 @@ describe.each(CORPUS.tokenizers)('the known input of a call counted by %s', (tok
     }
   });
 
-  test("has a plain prompt size that is below the actual input but a substantial part of it", () => {
+  test('has a plain prompt size that is below the actual input but a substantial part of it', () => {
     for (const sample of CORPUS.samples) {
       const share = ordinaryInputTokens(sample.features) / tokensOf(sample, tokenizer);
       expect(share).toBeLessThan(0.9);
@@ -30,7 +30,7 @@ describe.each(CORPUS.tokenizers)('the known input of a call counted by %s', (tok
     }
   });
 
-  test("is never above the actual input for long runs of one character", () => {
+  test('is never above the actual input for long runs of one character', () => {
     for (const run of CORPUS.runs) {
       const known = new Estimator().estimate(toCall(run.features, model)).known.input;
       expect(known, `${run.times} x ${JSON.stringify(run.unit)}`).toBeLessThanOrEqual(
@@ -40,7 +40,7 @@ describe.each(CORPUS.tokenizers)('the known input of a call counted by %s', (tok
   });
 });
 
-test("the bound is tight: halving the bytes per token would violate it", () => {
+test('the bound is tight: halving the bytes per token would violate it', () => {
   const tooHigh = CORPUS.tokenizers.filter((tokenizer) => {
     const bytesPerToken = mostBytesPerToken(modelFamily(MODEL_OF[tokenizer] ?? '')) / 2;
     return CORPUS.runs.some(
@@ -50,12 +50,12 @@ test("the bound is tight: halving the bytes per token would violate it", () => {
   expect(tooHigh).toEqual(['o200k_base', 'cl100k_base', 'claude_2', 'qwen3']);
 });
 
-test("a family with an unpublished vocabulary uses the longest token of any family as its bound", () => {
+test('a family with an unpublished vocabulary uses the longest token of any family as its bound', () => {
   expect(mostBytesPerToken('claude-opus')).toBe(mostBytesPerToken('house-model'));
   expect(mostBytesPerToken('house-model')).toBeGreaterThan(mostBytesPerToken('gpt-5'));
 });
 
-test("reserves as certainly new only the part of a prompt that cannot have been cached", () => {
+test('reserves as certainly new only the part of a prompt that cannot have been cached', () => {
   const estimator = new Estimator();
   const callOf = (proseBytes: number) =>
     toCall({ proseBytes, codeBytes: 0, nonAsciiBytes: 0, messages: 1, media: 0, tools: 0 }, 'gpt-5');

@@ -31,7 +31,7 @@ const observations = fc.array(
 );
 
 describe('a quantile', () => {
-  test("matches a decaying reference list, to at most one bucket above", () => {
+  test('matches a decaying reference list, to at most one bucket above', () => {
     fc.assert(
       fc.property(observations, fc.constantFrom(0.5, 0.9, 0.95, 0.99), (list, share) => {
         const sketch = new QuantileSketch(SHAPE);
@@ -47,7 +47,7 @@ describe('a quantile', () => {
     );
   });
 
-  test("is monotonic and stays within bounds for any input", () => {
+  test('is monotonic and stays within bounds for any input', () => {
     const hostile = fc.oneof(
       fc.double({ noNaN: true }),
       fc.constantFrom(0, -1, 1e300, Number.POSITIVE_INFINITY),

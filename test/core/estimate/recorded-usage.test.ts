@@ -52,9 +52,7 @@ function interleave(lists: readonly (readonly Sample[])[]): Sample[] {
 }
 
 describe('the corpus', () => {
-  test.each(
-    CLASSES,
-  )("has at least 80 distinct %s requests, and 30 that are held out", (name) => {
+  test.each(CLASSES)('has at least 80 distinct %s requests, and 30 that are held out', (name) => {
     const samples = samplesOf(name);
     expect(samples.length).toBeGreaterThanOrEqual(80);
     expect(new Set(samples.map(({ messages }) => JSON.stringify(messages))).size).toBe(samples.length);

@@ -49,7 +49,7 @@ describe('the weights', () => {
   test.each([
     ['one class of text', [4_000, 0], 0.93],
     ['two classes of one share each', [2_000, 1_760], 0.87],
-  ])("a first call of %s corrects the error in proportion to its uncertainty", (_name, bytes, corrected) => {
+  ])('a first call of %s corrects the error in proportion to its uncertainty', (_name, bytes, corrected) => {
     const weights = new TokenWeights();
     // A variance of 0.4 in each weight against 0.03 between calls: 0.4 / 0.43, and 0.2 / 0.23.
     const vector = Float64Array.from([...bytes, 0, 0, 0, 0, 0, 0]);
@@ -58,7 +58,7 @@ describe('the weights', () => {
     expect(Math.log(dot(weights.values, vector) / before) / Math.log(1.1)).toBeCloseTo(corrected, 2);
   });
 
-  test("adapt within 30 calls when a model starts counting 1.5 times as many tokens", () => {
+  test('adapt within 30 calls when a model starts counting 1.5 times as many tokens', () => {
     const weights = new TokenWeights();
     const vector = Float64Array.from([4_000, 0, 0, 0, 1, 2, 0, 0]);
     for (let i = 0; i < 500; i++) weights.learn(vector, 1_000);
@@ -66,7 +66,7 @@ describe('the weights', () => {
     expect(dot(weights.values, vector) / 1_500).toBeGreaterThan(0.93);
   });
 
-  test("one outlier in a hundred calls moves the prediction by less than a tenth", () => {
+  test('one outlier in a hundred calls moves the prediction by less than a tenth', () => {
     const weights = new TokenWeights();
     const vector = Float64Array.from([4_000, 0, 0, 0, 1, 2, 0, 0]);
     for (let i = 0; i < 100; i++) weights.learn(vector, 1_000);
@@ -74,7 +74,7 @@ describe('the weights', () => {
     expect(dot(weights.values, vector) / 1_000).toBeLessThan(1.1);
   });
 
-  test("a hundred JSON calls do not affect the estimates for prose", () => {
+  test('a hundred JSON calls do not affect the estimates for prose', () => {
     const weights = new TokenWeights();
     const prose = Float64Array.from([4_000, 0, 0, 0, 1, 1, 0, 0]);
     const json = Float64Array.from([100, 4_000, 500, 0, 1, 1, 0, 0]);
@@ -134,7 +134,7 @@ describe('readFeatures', () => {
     expect([...vector]).toEqual(WEIGHT_RULES.map(({ feature }) => named[feature]));
   });
 
-  test("treats an unscanned body as code", () => {
+  test('treats an unscanned body as code', () => {
     const vector = createFeatureVector();
     readFeatures(undefined, 1_000, vector);
     expect([...vector]).toEqual([0, 1_000, 0, 0, 1, 1, 0, 0]);

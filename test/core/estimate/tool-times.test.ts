@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { COLD_TOOL_TIME, MOST_TOOLS, ToolTimes, WARM_CALLS } from '../../../core/estimate/tool-times.ts';
 
-describe("the time reserved for a tool", () => {
+describe('the time reserved for a tool', () => {
   it('is a second until enough of its calls have ended', () => {
     const times = new ToolTimes();
     for (let i = 1; i < WARM_CALLS; i++) times.learn('slow', 30_000);
@@ -11,7 +11,7 @@ describe("the time reserved for a tool", () => {
     expect(times.expect('other')).toBe(COLD_TOOL_TIME);
   });
 
-  it("is the p95 duration, or the p99 in strict mode", () => {
+  it('is the p95 duration, or the p99 in strict mode', () => {
     const times = new ToolTimes();
     for (let i = 0; i < 1_000; i++) times.learn('mixed', i % 50 === 0 ? 60_000 : 200 + (i % 7));
     const { learnedMs, strictMs } = times.expect('mixed');
@@ -21,14 +21,14 @@ describe("the time reserved for a tool", () => {
     expect(strictMs).toBeLessThan(60_000 * 1.2);
   });
 
-  it("is at least one second in strict mode", () => {
+  it('is at least one second in strict mode', () => {
     const times = new ToolTimes();
     for (let i = 0; i < WARM_CALLS; i++) times.learn('quick', 2);
     expect(times.expect('quick').learnedMs).toBeLessThanOrEqual(3);
     expect(times.expect('quick').strictMs).toBe(1_000);
   });
 
-  it("is a bounded integer, even for zero or infinite durations", () => {
+  it('is a bounded integer, even for zero or infinite durations', () => {
     const times = new ToolTimes();
     for (let i = 0; i < 100; i++) times.learn('odd', i % 2 === 0 ? 0 : Number.POSITIVE_INFINITY);
     const { learnedMs, strictMs } = times.expect('odd');
@@ -36,7 +36,7 @@ describe("the time reserved for a tool", () => {
     expect(strictMs).toBeLessThanOrEqual(2 ** 20);
   });
 
-  it("is evicted for the least recently used tool when there are too many", () => {
+  it('is evicted for the least recently used tool when there are too many', () => {
     const times = new ToolTimes();
     const warm = (tool: string) => {
       for (let i = 0; i < WARM_CALLS; i++) times.learn(tool, 5_000);

@@ -25,8 +25,8 @@ const sums = fc.array(
 const many = (count: number, make: (at: number) => Partial<HourSum>): HourSum[] =>
   Array.from({ length: count }, (_, at) => sumOf(make(at)));
 
-describe("coarsened totals", () => {
-  it("fit the size limit and preserve hourly totals", () => {
+describe('coarsened totals', () => {
+  it('fit the size limit and preserve hourly totals', () => {
     fc.assert(
       fc.property(sums, fc.integer({ min: 2, max: 100 }), (all, rows) => {
         const kept = coarsen(all, { rows, joinsHours: false });
@@ -36,7 +36,7 @@ describe("coarsened totals", () => {
     );
   });
 
-  it("preserve namespace totals if there is room for one row each", () => {
+  it('preserve namespace totals if there is room for one row each', () => {
     fc.assert(
       fc.property(sums, fc.integer({ min: 3, max: 100 }), (all, rows) => {
         const kept = coarsen(all, { rows, joinsHours: true });
@@ -78,7 +78,7 @@ describe("coarsened totals", () => {
     ]);
   });
 
-  it("are unaffected in one namespace when another floods names and amounts", () => {
+  it('are unaffected in one namespace when another floods names and amounts', () => {
     const own = many(10, (at) => ({ session: `s${at}` }));
     const flood = many(500, (at) => ({ namespace: 'flood', agent: `a${at}`, spendMicros: 10 ** 9 }));
     const kept = coarsen([...flood, ...own], { rows: 20, joinsHours: false });

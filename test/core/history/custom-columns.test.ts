@@ -7,7 +7,7 @@ it('equal values give equal columns, whatever their order and whichever are miss
   );
 });
 
-it("long tags displace only later tags", () => {
+it('long tags displace only later tags', () => {
   const long = '"'.repeat(256);
   const { labels, tags } = toColumns({ 'tag:a': long, 'tag:b': long, 'label:team': 'sales' });
   expect([valueIn(tags, 'tag:a'), valueIn(tags, 'tag:b'), valueIn(labels, 'label:team')]).toEqual([

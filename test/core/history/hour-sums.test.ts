@@ -13,7 +13,7 @@ import {
   sumOf,
 } from '../../lib/history/sums.ts';
 
-it("below capacity, each hour and combination of names has one row with its total", () => {
+it('below capacity, each hour and combination of names has one row with its total', () => {
   fc.assert(
     fc.property(fc.array(anySum), (all) => {
       const sums = new HourSums();
@@ -25,7 +25,7 @@ it("below capacity, each hour and combination of names has one row with its tota
   );
 });
 
-it("at capacity, no amount is lost or moved to another hour, namespace or label", () => {
+it('at capacity, no amount is lost or moved to another hour, namespace or label', () => {
   fc.assert(
     fc.property(fc.array(anySum, { minLength: 30, maxLength: 200 }), (all) => {
       const sums = new HourSums(4);
@@ -38,7 +38,7 @@ it("at capacity, no amount is lost or moved to another hour, namespace or label"
   );
 });
 
-it("a flood of sessions drops the session column but keeps agent, user and model", () => {
+it('a flood of sessions drops the session column but keeps agent, user and model', () => {
   const sums = new HourSums(100);
   for (let at = 0; at < 10_000; at++) sums.add(sumOf({ session: `s${at}` }));
   sums.add(sumOf({ agent: 'late', user: 'sre' }));
@@ -48,7 +48,7 @@ it("a flood of sessions drops the session column but keeps agent, user and model
   expect(sumAmounts(rows).calls).toBe(10_001);
 });
 
-it("a flood of tags drops the tags but keeps team and user", () => {
+it('a flood of tags drops the tags but keeps team and user', () => {
   const [sums, flood] = [new HourSums(100), floodOfTags(10_000)];
   for (const sum of flood) sums.add(sum);
   const [rows, query] = [sums.take(), { ...BY_TEAM, by: [...BY_TEAM.by, 'user'] } as const];
@@ -56,7 +56,7 @@ it("a flood of tags drops the tags but keeps team and user", () => {
   expect(sorted(answerOf(rows, query))).toEqual(sorted(answerOf(flood, query)));
 });
 
-it("a call counts in its own hour, even right after an identical call", () => {
+it('a call counts in its own hour, even right after an identical call', () => {
   const sums = new HourSums();
   for (const ms of [0, HOUR_MS - 1, HOUR_MS]) sums.at(sumOf(), START_MS + ms).calls += 1;
   expect(sums.take().map(({ hourMs, calls }) => [hourMs - START_MS, calls])).toEqual([

@@ -37,11 +37,11 @@ it.each([
   '2026-Q5',
   'constructor',
   'last-today',
-])("rejects \"%s\" as a time", (text) => {
+])('rejects "%s" as a time', (text) => {
   expect(parseSpan(text, NOW)).toBeUndefined();
 });
 
-it("a report groups hours into quarters in its time zone, sorted by time and then by spend", () => {
+it('a report groups hours into quarters in its time zone, sorted by time and then by spend', () => {
   const endMs = Date.parse('2026-03-31T22:00Z');
   const rows = [
     sumOf({ hourMs: endMs, agent: 'a' }),
@@ -57,7 +57,7 @@ it("a report groups hours into quarters in its time zone, sorted by time and the
   ]);
 });
 
-it("the repeated hour at the end of daylight saving time produces two ordered rows", () => {
+it('the repeated hour at the end of daylight saving time produces two ordered rows', () => {
   const rows = ['2026-10-25T01:00Z', '2026-10-25T00:00Z'].map((at) => sumOf({ hourMs: Date.parse(at) }));
   expect(toReport(rows, ['hour'], NOW.timeZone).map(({ values }) => values[0])).toEqual([
     '2026-10-25T02:00+02:00',

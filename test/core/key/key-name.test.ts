@@ -31,8 +31,8 @@ const anyCall = fc
   })
   .map(createCall);
 
-describe("bucket names", () => {
-  it("map to the same buckets in a later run, so no key is reset", () => {
+describe('bucket names', () => {
+  it('map to the same buckets in a later run, so no key is reset', () => {
     const anyPer = fc.subarray(KEY_PARTS.filter((part) => part !== 'tool'));
     fc.assert(
       fc.property(anyPer, fc.array(anyCall, { minLength: 1, maxLength: 30 }), (per, calls) => {

@@ -374,7 +374,7 @@ describe('a table of keys', () => {
     ]);
   });
 
-  it("puts verified users in a shared bucket when full, without loosening their limits", () => {
+  it('puts verified users in a shared bucket when full, without loosening their limits', () => {
     const world = new KeyWorld({ maxBuckets: 5, maxKeysPerAgent: 5 });
     const proven = (n: number) => createCall({ user: `u${n}`, userVerified: true });
     for (let n = 0; n < 5; n++) expect(world.take(BY_USER, proven(n), 12, 0)).toBeDefined();
@@ -384,7 +384,7 @@ describe('a table of keys', () => {
     expect(world.take(BY_USER, createCall({ user: 'u6' }), 12, 0)).toBeDefined();
   });
 
-  it("isolates limits that are not keyed by agent from a flood of agents", () => {
+  it('isolates limits that are not keyed by agent from a flood of agents', () => {
     const world = new KeyWorld({ maxBuckets: 5, maxKeysPerAgent: 2 });
     const rule = BY_USER;
     for (let i = 0; i < 5; i++) world.take(rule, createCall({ user: `full${i}`, agent: `x${i}` }), 1, 0);
@@ -395,7 +395,7 @@ describe('a table of keys', () => {
     expect(admitted).toBe(SHAPE.capacity);
   });
 
-  it("scans for evictable keys at most once a second", () => {
+  it('scans for evictable keys at most once a second', () => {
     const world = new KeyWorld({ maxBuckets: 1, maxKeysPerAgent: 5 });
     const rule = BY_AGENT;
     const first = world.keys.slotOf(rule, createCall({ user: 'u1' }), 0);
@@ -413,7 +413,7 @@ describe('a new set of rules', () => {
   const bounds = { maxBuckets: 10, maxKeysPerAgent: 10 };
   const call = createCall({ user: 'u' });
 
-  it("preserves usage in regular and overflow buckets when amounts change", () => {
+  it('preserves usage in regular and overflow buckets when amounts change', () => {
     const world = new KeyWorld({ maxBuckets: 1, maxKeysPerAgent: 10 });
     const own = world.take(rule, call, 5, 0);
     const shared = world.take(rule, createCall({ user: 'v' }), 9, 0);
@@ -433,7 +433,7 @@ describe('a new set of rules', () => {
     expect(world.reshaped).toEqual([]);
   });
 
-  it("restores the usage of a removed and re-added rule until its bucket would have refilled", () => {
+  it('restores the usage of a removed and re-added rule until its bucket would have refilled', () => {
     const world = new KeyWorld(bounds);
     const taken = world.take(rule, call, 12, 0);
     world.buckets.close(taken?.slot ?? -1, taken?.mark ?? -1, 12, 12);
@@ -447,7 +447,7 @@ describe('a new set of rules', () => {
     expect(() => world.keys.slotOf(rule, call, 4_000)).toThrow('never applied');
   });
 
-  it("invalidates cached bucket lookups", () => {
+  it('invalidates cached bucket lookups', () => {
     const world = new KeyWorld(bounds);
     const before = world.keys.generation;
     world.keys.apply(RULES, 0);

@@ -89,7 +89,7 @@ describe('a cluster that is cut off', () => {
     expect(calls.at(-1)?.reason).toBe('OWNER_MISSING');
   });
 
-  it("leases at most an hour of its usage, or five calls", () => {
+  it('leases at most an hour of its usage, or five calls', () => {
     const world = new HubWorld({ seed: 4, rule: budgetOf({ period: 'Month' }), clusters: 2 });
     demand(world, [0], 0.05);
     world.run(10 * 60_000);
@@ -182,7 +182,7 @@ describe('budgets by team, with an override that ends', () => {
       strike(world, restored, backups);
   }
 
-  it("gives each team its own amount in each period, even in partitioned clusters", () => {
+  it('gives each team its own amount in each period, even in partitioned clusters', () => {
     const world = start(6);
     world.run(UNTIL_MS - START_MS - 1_000);
     for (const at of range(0, 10)) world.cut.add(at);
@@ -197,7 +197,7 @@ describe('budgets by team, with an override that ends', () => {
   it.each([
     'hub',
     'clusters',
-  ] as const)("are never exceeded under partitions, crashes, late lease requests and restores of the %s", (restored) => {
+  ] as const)('are never exceeded under partitions, crashes, late lease requests and restores of the %s', (restored) => {
     const world = start(1, 5);
     disturb(world, restored, 42_000);
     expectWithin(world);

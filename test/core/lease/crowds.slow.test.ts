@@ -20,7 +20,7 @@ it.each([
   expect(reportsPerS).toBeLessThan(2.7);
 });
 
-it("a hundred sidecars that hold calls do not release them in waves", () => {
+it('a hundred sidecars that hold calls do not release them in waves', () => {
   const world = new SharedWorld({
     seed: 4,
     rule: createRate(300, 1_000, { maxWaitMs: 2_000 }),
@@ -32,14 +32,14 @@ it("a hundred sidecars that hold calls do not release them in waves", () => {
   expect(Math.max(...perSecond) - Math.min(...perSecond)).toBeLessThan(150);
 });
 
-it("an owner limited to two reports per second per sidecar still allows most of the limit", () => {
+it('an owner limited to two reports per second per sidecar still allows most of the limit', () => {
   const limit = { rule: createRate(300, 1_000, { maxWaitMs: 2_000 }), cost: one, reportMs: 5 };
   const { over, used } = measureConnected(limit, evenly(SIDECARS, 3), 1);
   expect(over).toBe(0);
   expect(used).toBeGreaterThan(0.8);
 });
 
-it("one greedy sidecar gets the capacity that the others leave unused", () => {
+it('one greedy sidecar gets the capacity that the others leave unused', () => {
   const limit = { rule: createRate(300, 1_000), cost: one };
   const { used, unfair } = measureConnected(limit, [2.7, ...evenly(SIDECARS - 1, 0.8)], 1);
   expect(used).toBeGreaterThan(0.95);
@@ -54,7 +54,7 @@ describe('among a hundred sidecars that take turns', () => {
     return world;
   };
 
-  it("an infrequent caller is not denied", () => {
+  it('an infrequent caller is not denied', () => {
     const world = createCrowd(() => true);
     for (let calls = 0; calls < 8; calls++) {
       world.call(0);
@@ -63,7 +63,7 @@ describe('among a hundred sidecars that take turns', () => {
     expect(allowedOf(world.calls.filter(({ sidecar }) => sidecar === 0))).toHaveLength(8);
   });
 
-  it("one gets its full demand soon after the others stop", () => {
+  it('one gets its full demand soon after the others stop', () => {
     let isCalling = true;
     const world = createCrowd(() => isCalling);
     isCalling = false;

@@ -62,7 +62,7 @@ class Person {
   }
 }
 
-it("a topped-up budget is never exceeded despite lost messages, crashes and repeated actions", () => {
+it('a topped-up budget is never exceeded despite lost messages, crashes and repeated actions', () => {
   fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => {
       const person = new Person(seed);
@@ -78,7 +78,7 @@ function createBusyWorld(): SharedWorld {
   return world;
 }
 
-it("denied sidecars resume immediately and can spend a top-up larger than the limit", () => {
+it('denied sidecars resume immediately and can spend a top-up larger than the limit', () => {
   const world = createBusyWorld();
   world.run(10_000);
   world.changeBudget(actOn('ann', { kind: 'add', units: 3 * LIMIT }), true);
@@ -98,7 +98,7 @@ it('a call that is larger than the limit passes with a top-up', () => {
   expect(reasons).toEqual(['REQUEST_EXCEEDS_LIMIT', '']);
 });
 
-it("an undo also revokes the part of a top-up that was leased to sidecars", () => {
+it('an undo also revokes the part of a top-up that was leased to sidecars', () => {
   const world = createBusyWorld();
   world.run(10_000);
   const gift = actOn('ann', { kind: 'add', units: LIMIT });

@@ -15,7 +15,7 @@ const REGRESSION_SEEDS: [number][] = [[62], [314], [366], [815], [895], [1_054],
 
 it.each(
   Object.entries(FAULTY_LIMITS),
-)("%s is never exceeded under message loss, delays, partitions or crashes, and recovers", (_, limit) => {
+)('%s is never exceeded under message loss, delays, partitions or crashes, and recovers', (_, limit) => {
   fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => {
       const { world, rule, story, endCalls } = runFaultyWorld(limit, seed);
@@ -111,7 +111,7 @@ it.each([
 
 it.each([
   800, 1_600,
-])("a share shrinks with its allowance, which is all that a new owner assumes (%i ms before)", (ms) => {
+])('a share shrinks with its allowance, which is all that a new owner assumes (%i ms before)', (ms) => {
   const world = new SharedWorld({ seed: 1, rule: RATE, sidecars: 2 });
   for (let round = 0; round < 10; round++) {
     world.call(0);

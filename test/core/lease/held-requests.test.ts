@@ -14,7 +14,7 @@ const slot = createRule({
 
 it.each([
   5_000, 29_000,
-])("a reserve request gets a reply when its hold ends, even if the owner changes after %d ms", (afterMs) => {
+])('a reserve request gets a reply when its hold ends, even if the owner changes after %d ms', (afterMs) => {
   const world = new OneSidecar([slot]);
   world.ask(slot, { Concurrency: 1 });
   world.pass(50);
@@ -24,7 +24,7 @@ it.each([
   expect(world.pass(30_100 - afterMs)).toMatchObject([{ id, kind: 'refused' }]);
 });
 
-it("an owner accepts a full queue of requests from one sidecar in addition to running calls", () => {
+it('an owner accepts a full queue of requests from one sidecar in addition to running calls', () => {
   const requests = new ReserveRequests();
   for (let id = 0; id < 2 * MAX_HELD + 10_000; id += 1)
     requests.open.set(id, { request: { id } } as OpenRequest);

@@ -39,7 +39,7 @@ it('repeats a denial until the sidecar has received it', () => {
   expect(world.pass(2_000)).toMatchObject([{ id, kind: 'refused' }]);
 });
 
-it("keeps a long-running call open while many others complete", () => {
+it('keeps a long-running call open while many others complete', () => {
   const world = new OneSidecar([rate, slot]);
   world.ask(slot, { Concurrency: 1 });
   for (let i = 0; i < MAX_OPEN_REQUESTS + 100; i += 5) {
@@ -50,7 +50,7 @@ it("keeps a long-running call open while many others complete", () => {
   expect(world.sessions).toBe(1);
 });
 
-it("preserves usage beyond a reservation across any number of owner crashes", () => {
+it('preserves usage beyond a reservation across any number of owner crashes', () => {
   const world = new OneSidecar([budget]);
   const id = world.ask(budget, { TotalTokens: 100 });
   world.pass(50);
@@ -65,7 +65,7 @@ it("preserves usage beyond a reservation across any number of owner crashes", ()
   expect(savedOf(world)).toBeLessThan(52_000);
 });
 
-it("acknowledges a settlement once its usage is saved", () => {
+it('acknowledges a settlement once its usage is saved', () => {
   const world = new OneSidecar([budget]);
   const id = world.ask(budget, { TotalTokens: 100 });
   world.pass(50);
@@ -78,7 +78,7 @@ it("acknowledges a settlement once its usage is saved", () => {
   expect(savedOf(world)).toBeGreaterThanOrEqual(50_000);
 });
 
-it("keeps track of running calls when a new owner cannot save", () => {
+it('keeps track of running calls when a new owner cannot save', () => {
   const slots = createRule({ ...slot, shape: { ...slot.shape, capacity: 101 } });
   const world = new OneSidecar([slots, budget]);
   const cost = { Concurrency: 1, TotalTokens: 100 };

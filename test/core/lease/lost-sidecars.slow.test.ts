@@ -53,14 +53,14 @@ describe('a lost sidecar costs at most an hour of its usage, or five calls', () 
     expect(cents).toBeLessThanOrEqual(mostCents);
   });
 
-  it("based on actual usage, not reservations", () => {
+  it('based on actual usage, not reservations', () => {
     const world = connect();
     callEvery(world, 10_000, 30, { units: 20 * CENT, used: CENT, lastsMs: 5_000 });
     world.run(5 * MINUTE_MS);
     expect(lose(world)).toBeLessThanOrEqual(360);
   });
 
-  it("even just after an owner change", () => {
+  it('even just after an owner change', () => {
     const world = connect();
     callEvery(world, 10_000, 40);
     world.run(5 * MINUTE_MS);
@@ -70,7 +70,7 @@ describe('a lost sidecar costs at most an hour of its usage, or five calls', () 
     expect(lose(world)).toBeLessThanOrEqual(360);
   });
 
-  it("except with large shares, when it costs at least an eighth of the budget", () => {
+  it('except with large shares, when it costs at least an eighth of the budget', () => {
     const world = connect({ budgetShares: 'large' });
     callEvery(world, 3_333, 6);
     world.run(20_000);
@@ -156,7 +156,7 @@ describe('a write-off', () => {
     expect(world.lost.filter(({ cause }) => cause === 'sidecar-lost')).toHaveLength(1);
   });
 
-  it("covers only the part of a share that the next process does not resume", () => {
+  it('covers only the part of a share that the next process does not resume', () => {
     const world = useBudget();
     world.run(40_000);
     const held = world.sidecars[0]?.shares.all[0]?.levelAt(world.nowMs) ?? 0;

@@ -78,7 +78,7 @@ it(`${USERS} users a day each have their own limit per hour and budget per day`,
   expect(call(0, 1)).toEqual([expect.not.stringContaining('Others share')]);
 });
 
-it("tracks 1,000 users separately when other shards use all capacity, then reports bucket sharing", () => {
+it('tracks 1,000 users separately when other shards use all capacity, then reports bucket sharing', () => {
   const { call, callAll } = createOwner([HOUR, DAY], Number.POSITIVE_INFINITY);
   callAll(1_000, 0);
   expect(call(1_000, 2)).toEqual([expect.stringContaining('Others share this limit')]);
@@ -95,7 +95,7 @@ it("charges a sidecar's possible spending to all buckets with little memory", ()
   expect(call(14_000, 1)).toHaveLength(1);
 });
 
-it("a bucket evicted during a write is deleted by the next write", () => {
+it('a bucket evicted during a write is deleted by the next write', () => {
   const { owner, call, callAll } = createOwner([HOUR]);
   callAll(200, HOUR_MS / 3);
   // This reports the end of the last calls.

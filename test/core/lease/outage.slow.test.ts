@@ -37,7 +37,7 @@ describe('without an owner', () => {
   it.each([
     'Share',
     'Closed',
-  ] as const)("all calls from new users are allowed under a lightly used limit (%s)", (failureMode) => {
+  ] as const)('all calls from new users are allowed under a lightly used limit (%s)', (failureMode) => {
     const rule = createRate(600, MINUTE_MS, { per: ['user'], failureMode });
     const world = connect(rule);
     world.killOwner();
@@ -59,7 +59,7 @@ describe('without an owner', () => {
     expect(allowedOf(world.calls)).toHaveLength(10);
   });
 
-  it("a sidecar can use its share of an hourly limit immediately, even after an idle hour", () => {
+  it('a sidecar can use its share of an hourly limit immediately, even after an idle hour', () => {
     const world = connect(createRate(1_000, HOUR_MS));
     for (const at of [0, 1]) useOnce(world, at);
     world.run(HOUR_MS);
@@ -70,7 +70,7 @@ describe('without an owner', () => {
   it.each([
     ['Share', 1],
     ['Closed', 0],
-  ] as const)("under %s a sidecar may overdraw by %i call", (failureMode, calls) => {
+  ] as const)('under %s a sidecar may overdraw by %i call', (failureMode, calls) => {
     const world = connect(createRate(10, DAY_MS, { failureMode }));
     world.killOwner();
     expect(burst(world, 0, 5)).toBe(calls);
@@ -78,7 +78,7 @@ describe('without an owner', () => {
     expect(burst(world, 0, 5)).toBe(0);
   });
 
-  it("a sidecar may not overdraw if more than half of the limit was in use", () => {
+  it('a sidecar may not overdraw if more than half of the limit was in use', () => {
     const world = connect(createRate(10, DAY_MS));
     expect(burst(world, 1, 6)).toBe(6);
     world.run(5_000);
@@ -94,14 +94,14 @@ describe('without an owner', () => {
     expect(world.calls).toHaveLength(10);
   });
 
-  it.each(['40 calls/s', '100 calls/min'] as const)("%s stay usable during and after the outage", (name) => {
+  it.each(['40 calls/s', '100 calls/min'] as const)('%s stay usable during and after the outage', (name) => {
     const { over, rest, after } = measureOutage(RATES[name], evenly(4, 3), 1);
     expect(over).toBe(0);
     expect(rest).toBeGreaterThan(0.97);
     expect(after).toBeGreaterThan(0.9);
   });
 
-  it("a sidecar in Open mode may use the entire remaining limit, regardless of its share", () => {
+  it('a sidecar in Open mode may use the entire remaining limit, regardless of its share', () => {
     const world = connect(createRate(400, DAY_MS, { failureMode: 'Open' }));
     useOnce(world, 0);
     world.killOwner();
@@ -166,7 +166,7 @@ describe('the owner', () => {
     expect(burst(world, 1, 400, { user: 'other' })).toBeGreaterThanOrEqual(400);
   });
 
-  it("hands over the usage of a rate that has a reserved allowance", () => {
+  it('hands over the usage of a rate that has a reserved allowance', () => {
     const rule = createRate(300, MINUTE_MS);
     const world = connect(rule);
     world.cutOff(0);
@@ -179,7 +179,7 @@ describe('the owner', () => {
     expect(excessOf(rule, world.calls)).toBe(0);
   });
 
-  it("keeps refilling a limit of one call per window while a sidecar is disconnected", () => {
+  it('keeps refilling a limit of one call per window while a sidecar is disconnected', () => {
     const world = connect(createRate(1, 1_000), 5);
     world.cutOff(0);
     world.keepCalling(1, 20);
@@ -207,7 +207,7 @@ describe('the owner', () => {
 });
 
 describe('a new owner', () => {
-  it("reserves the full allowance of a sidecar indefinitely until it reports", () => {
+  it('reserves the full allowance of a sidecar indefinitely until it reports', () => {
     const rule = createRate(40, 1_000);
     const world = connect(rule, 5);
     world.keepCalling(0, 60);
@@ -246,7 +246,7 @@ describe('a new owner', () => {
     expect(new Set(world.run(MINUTE_MS).map(({ reason }) => reason))).toEqual(new Set(['']));
   });
 
-  it("does not persist reserved units as used", () => {
+  it('does not persist reserved units as used', () => {
     const world = connect(createRate(100, DAY_MS));
     for (const at of [0, 1]) useOnce(world, at);
     world.cutOff(0);
@@ -260,7 +260,7 @@ describe('a new owner', () => {
     expect(burst(world, 1, 100)).toBe(98);
   });
 
-  it("charges a new period for spending during the outage", () => {
+  it('charges a new period for spending during the outage', () => {
     const world = new SharedWorld({
       seed: 1,
       rule: createBudget(400),
@@ -280,11 +280,11 @@ describe('a new owner', () => {
   });
 });
 
-describe("a sidecar that is killed and restarts without an owner", () => {
+describe('a sidecar that is killed and restarts without an owner', () => {
   it.each([
     ['a budget', createBudget(1_601), 400],
     ['a slow rate', createRate(1_600, DAY_MS, { failureMode: 'Closed' }), 400],
-  ])("resumes with its remainder of %s, minus a sixteenth per restart", (_, rule, share) => {
+  ])('resumes with its remainder of %s, minus a sixteenth per restart', (_, rule, share) => {
     const world = connect(rule, 1, 'large');
     useOnce(world, 0);
     world.killOwner();
@@ -298,7 +298,7 @@ describe("a sidecar that is killed and restarts without an owner", () => {
     expect(allowed).toBeGreaterThan((13 / 16) * share);
   });
 
-  it("is not granted its one-call overdraft again", () => {
+  it('is not granted its one-call overdraft again', () => {
     const world = connect(createRate(10, DAY_MS));
     world.killOwner();
     expect(burst(world, 0, 5)).toBe(1);
@@ -337,7 +337,7 @@ describe("a sidecar that is killed and restarts without an owner", () => {
 
 it.each([
   1_000, 60_000,
-])("a sidecar that is down for %i ms while its owner is up loses at most 1/16 of its budget share", (ms) => {
+])('a sidecar that is down for %i ms while its owner is up loses at most 1/16 of its budget share', (ms) => {
   const world = connect(createBudget(400), 2, 'large');
   useOnce(world, 0);
   world.kill(0);
@@ -349,8 +349,8 @@ it.each([
   expect(allowed).toBeGreaterThan(391);
 });
 
-describe("a policy change", () => {
-  it("that briefly removes a limit preserves sidecar allowances", () => {
+describe('a policy change', () => {
+  it('that briefly removes a limit preserves sidecar allowances', () => {
     const rule = createRate(600, MINUTE_MS);
     const world = connect(rule);
     useOnce(world, 0);
@@ -364,7 +364,7 @@ describe("a policy change", () => {
     expect(burst(world, 1, 10)).toBe(10);
   });
 
-  it("that lowers and then raises a budget loses neither shares nor refunds", () => {
+  it('that lowers and then raises a budget loses neither shares nor refunds', () => {
     const world = connect(createBudget(400));
     world.call(0, { units: 20 });
     world.run(5_000);

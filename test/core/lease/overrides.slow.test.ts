@@ -145,7 +145,7 @@ describe.each(Object.entries(FAULTS))('if %s while an override expires', (_, [st
     mend(world);
   });
 
-  it.each([1, 4])("a `max` of %i applies again, after the higher one was usable", (max) => {
+  it.each([1, 4])('a `max` of %i applies again, after the higher one was usable', (max) => {
     const slots = createRule({ unit: 'Concurrency', per, shape: { capacity: max, limit: 0, windowMs: 0 } });
     const world = new SharedWorld({
       seed: 1,
@@ -269,7 +269,7 @@ function excessOf(rule: LimitRule, changes: readonly Change[], calls: readonly D
 }
 
 describe.each(Object.entries(FAULTY_LIMITS))('%s', (_, limit) => {
-  it.each([2, 4])("is never exceeded under override changes and random faults: seed %i", (seed) => {
+  it.each([2, 4])('is never exceeded under override changes and random faults: seed %i', (seed) => {
     const { between, pick } = createChoices(1_000 + seed);
     let changes: Change[] = [];
     const meddle = (each: SharedWorld): void => {

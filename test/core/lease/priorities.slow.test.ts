@@ -39,7 +39,7 @@ describe.each([
     expect(result.got[1]).toBeGreaterThan(0.3);
   });
 
-  it("each priority gets its weighted share, within 3 percent of the limit", () => {
+  it('each priority gets its weighted share, within 3 percent of the limit', () => {
     const result = got(
       100,
       CLASSES.map((priority) => ({ wants: 0.8, priority })),
@@ -55,7 +55,7 @@ describe.each([
   it.each([
     [10, 100],
     [100, 300],
-  ])("a user with %i pods against one pod gets at most 1.05 times half of %i calls a second", (pods, limit) => {
+  ])('a user with %i pods against one pod gets at most 1.05 times half of %i calls a second', (pods, limit) => {
     expect(got(limit, [{ wants: 3, pods }, { wants: 1 }]).got[0]).toBeLessThanOrEqual(0.525);
   });
 });
@@ -72,7 +72,7 @@ it('a thousand agents at 200 sidecars that announce a deadline and start in the 
   expect(allowedOf(calls)).toHaveLength(1_000);
 });
 
-describe("for fairness, a sidecar is counted", () => {
+describe('for fairness, a sidecar is counted', () => {
   /** Each argument gives the units that a sidecar received and the verified users that it served. */
   const countedOf = (...sidecars: readonly (readonly [units: number, ...users: string[]])[]): number[] => {
     const parties = new Parties({
@@ -85,7 +85,7 @@ describe("for fairness, a sidecar is counted", () => {
     return sidecars.map((_, at) => Math.round(parties.countedUnits(`${at}`, 0)));
   };
 
-  it("individually if all sidecars share one party or each has its own", () => {
+  it('individually if all sidecars share one party or each has its own', () => {
     expect(countedOf([400, 'a'], [100, 'a'])).toEqual([400, 100]);
     expect(countedOf([400, 'a'], [100, 'b'])).toEqual([400, 100]);
   });
@@ -94,12 +94,12 @@ describe("for fairness, a sidecar is counted", () => {
     expect(countedOf([400, 'a'], [390, 'a'], [10, 'a'], [800, 'b'])).toEqual([800, 800, 0, 800]);
   });
 
-  it("by its agent if it serves several users", () => {
+  it('by its agent if it serves several users', () => {
     expect(countedOf([400, 'a', 'b'], [400, 'c', 'd'], [800, 'a'])).toEqual([800, 800, 800]);
   });
 });
 
-describe("shares are recalled", () => {
+describe('shares are recalled', () => {
   const holding = [16, 1, 4].map((weight) => ({ weight, leased: 10 }));
 
   it.each([

@@ -44,25 +44,25 @@ function reinstall({ end = 'killOwner', backMs, perS = 1, rule = RULE }: Reinsta
 const waitsOf = (calls: readonly DecidedCall[]): number[] =>
   calls.filter(({ sidecar }) => sidecar === NEW).map(({ atMs, cameMs }) => atMs - cameMs);
 
-describe("a new sidecar at a new owner, before old sidecars have reported", () => {
+describe('a new sidecar at a new owner, before old sidecars have reported', () => {
   it.each<Reinstall>([
     { backMs: 600 },
     { backMs: 5_000 },
     { backMs: 70_000 },
     { backMs: 600, end: 'stopOwner' },
     { backMs: 12_000, end: 'stopOwner' },
-  ])("gets no denials under a lightly used limit: %j", (given) => {
+  ])('gets no denials under a lightly used limit: %j', (given) => {
     const calls = reinstall(given);
     expect(waitsOf(calls).length).toBeGreaterThan(35);
     expect(calls.filter(({ reason }) => reason !== '')).toEqual([]);
   });
 
-  it("is not held under failureMode Open, which would allow the call locally anyway", () => {
+  it('is not held under failureMode Open, which would allow the call locally anyway', () => {
     const calls = reinstall({ backMs: 5_000, rule: { ...RULE, failureMode: 'Open' } });
     expect(Math.max(...waitsOf(calls))).toBeLessThan(2_000);
   });
 
-  it("cannot exceed a saturated limit, is denied by it, and waits at most 15 s", () => {
+  it('cannot exceed a saturated limit, is denied by it, and waits at most 15 s', () => {
     const calls = reinstall({ backMs: 20_000, perS: 4 });
     expect(excessOf(RULE, calls)).toBe(0);
     const reasons = calls.filter(({ sidecar }) => sidecar === NEW).map(({ reason }) => reason);
@@ -70,7 +70,7 @@ describe("a new sidecar at a new owner, before old sidecars have reported", () =
     expect(Math.max(...waitsOf(calls))).toBeLessThan(16_000);
   });
 
-  it("does not wait for a limit in Shadow mode", () => {
+  it('does not wait for a limit in Shadow mode', () => {
     const calls = reinstall({ backMs: 12_000, rule: { ...RULE, shadow: true } });
     expect(Math.max(...waitsOf(calls))).toBeLessThan(1_000);
   });

@@ -90,7 +90,7 @@ it('refunds stay in a share while its owner is gone, and so are not written off'
   expect(books?.writtenOff).toBeLessThan(1e6);
 });
 
-it("a write-off is not attributed to the next period if its write is delayed until then", () => {
+it('a write-off is not attributed to the next period if its write is delayed until then', () => {
   const world = startWorld(createBudget(100_000), { untilMidnightMs: 60_000 });
   world.writeMs = 120_000;
   world.call(0, { units: 1_000 });
@@ -113,7 +113,7 @@ describe('a call from before midnight', () => {
     expect(booksOf(world)).toMatchObject([{ used: 1, writtenOff: 0 }]);
   });
 
-  it("is not written off against the new day when its sidecar is lost", () => {
+  it('is not written off against the new day when its sidecar is lost', () => {
     const world = startWorld(createBudget(100_000), { untilMidnightMs: 60_000 });
     for (let call = 0; call < 13; call++) {
       world.call(0, { units: 1_000, lastsMs: call < 10 ? 0 : 100_000 });

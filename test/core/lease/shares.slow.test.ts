@@ -19,7 +19,7 @@ describe.each([
   ['100 calls/min', { alone: 0.8, lightAlone: 0.98, unfair: 0.01, reportsPerS: 0.55 }],
   ['1M tokens/min', { alone: 0.8, lightAlone: 0.95, unfair: 0.01, reportsPerS: 0.85 }],
 ] as const)('ten sidecars under %s', (name, target) => {
-  it("share the full limit fairly, with few messages, at three times the demand", () => {
+  it('share the full limit fairly, with few messages, at three times the demand', () => {
     const { over, used, alone, unfair, reportsPerS } = measureConnected(RATES[name], evenly(10, 3), 1);
     expect(over).toBe(0);
     expect(used).toBeGreaterThan(0.98);
@@ -28,27 +28,27 @@ describe.each([
     expect(reportsPerS).toBeLessThan(target.reportsPerS);
   });
 
-  it("decide almost all calls locally under light load", () => {
+  it('decide almost all calls locally under light load', () => {
     const { passed, alone } = measureConnected(RATES[name], evenly(10, 0.3), 1);
     expect(passed).toBe(1);
     expect(alone).toBeGreaterThan(target.lightAlone);
   });
 });
 
-it("at 40 calls a second, a sidecar that wants 180 gets what three that want 7 leave unused", () => {
+it('at 40 calls a second, a sidecar that wants 180 gets what three that want 7 leave unused', () => {
   const { used, unfair } = measureConnected(RATES['40 calls/s'], [4.5, 0.175, 0.175, 0.175], 1);
   expect(used).toBeGreaterThan(0.98);
   expect(unfair).toBeLessThan(0.02);
 });
 
-it("shares a bucket whose fill time is not a whole number of milliseconds", () => {
+it('shares a bucket whose fill time is not a whole number of milliseconds', () => {
   const rule = createRule({ shape: { capacity: 10, limit: 3, windowMs: 1_000 } });
   const { over, used } = measureConnected({ rule, cost: () => 1 }, evenly(3, 3), 1);
   expect(over).toBe(0);
   expect(used).toBeGreaterThan(0.9);
 });
 
-it("idle sidecars report every 10 s, even under a per-second limit", () => {
+it('idle sidecars report every 10 s, even under a per-second limit', () => {
   const world = new SharedWorld({ seed: 1, rule: RATES['40 calls/s'].rule, sidecars: 50 });
   world.run(25_000);
   const before = world.reports;
@@ -98,11 +98,11 @@ describe('settling', () => {
 describe.each([
   ['a rate', (limit: number) => createRate(limit, HOUR_MS)],
   ['a budget', createBudget],
-])("a sidecar on stale policies with a large share of %s", (_, create) => {
+])('a sidecar on stale policies with a large share of %s', (_, create) => {
   it.each([
     ['lowered', create(10), 10],
     ['removed', undefined, 0],
-  ])("returns the share within 1.5 s after the limit is %s", (_how, rule, most) => {
+  ])('returns the share within 1.5 s after the limit is %s', (_how, rule, most) => {
     const owner = { budgetShares: 'large' } as const;
     const world = new SharedWorld({ seed: 1, rule: create(10_000), sidecars: 1, owner });
     world.run(1_000);

@@ -49,7 +49,7 @@ describe('under a lightly used limit', () => {
     expect(atOnce.length / calls.length).toBeGreaterThanOrEqual(0.99);
   });
 
-  it("a sidecar idle for an hour still has slots in an outage, alongside a busy one", () => {
+  it('a sidecar idle for an hour still has slots in an outage, alongside a busy one', () => {
     const world = connect(createSlots(40));
     world.keepCalling(1, 0.05);
     world.run(HOUR_MS);
@@ -58,7 +58,7 @@ describe('under a lightly used limit', () => {
     expect(fill(world, 0, 8, { ms: 0 })).toBe(8);
   });
 
-  it("a call waits for a free slot when its share is in use, even in an outage", () => {
+  it('a call waits for a free slot when its share is in use, even in an outage', () => {
     const world = connect(createSlots(4));
     world.killOwner();
     world.run(5_000);
@@ -70,7 +70,7 @@ describe('under a lightly used limit', () => {
     ['max is twice the number of sidecars', createSlots(6), {}, 3],
     ['max is less than that', createSlots(5), {}, 0],
     ['the setting is off', createSlots(40), { concurrencyShares: 'off' }, 0],
-  ] as const)("if %s, the expected number of three sidecars allow calls in an outage", (_, rule, owner, passed) => {
+  ] as const)('if %s, the expected number of three sidecars allow calls in an outage', (_, rule, owner, passed) => {
     const world = connect(rule, 3, { owner });
     world.killOwner();
     expect([0, 1, 2].reduce((sum, at) => sum + fill(world, at, 1), 0)).toBe(passed);
@@ -116,8 +116,8 @@ describe('idle slots', () => {
   });
 });
 
-describe("the slots of a partitioned sidecar", () => {
-  it("are the only ones that each new owner reserves, until the sidecar is known to be dead", () => {
+describe('the slots of a partitioned sidecar', () => {
+  it('are the only ones that each new owner reserves, until the sidecar is known to be dead', () => {
     const world = connect(createSlots(40));
     world.cutOff(0);
     for (let owners = 0; owners < 2; owners++) {
@@ -151,7 +151,7 @@ describe('an owner of an earlier version', () => {
     expect(fill(world, 1, 30)).toBe(3);
   });
 
-  it("hands over to an owner that counts each call on a leased slot once", () => {
+  it('hands over to an owner that counts each call on a leased slot once', () => {
     const world = connect(createSlots(20));
     fill(world, 0, 3);
     for (const concurrencyShares of ['off', 'on'] as const) {
@@ -207,14 +207,14 @@ describe('an edit', () => {
   });
 });
 
-it("a listed agent loses no slots to an idle unlisted agent with the same name", () => {
+it('a listed agent loses no slots to an idle unlisted agent with the same name', () => {
   const world = new SharedWorld({ seed: 1, rule: createSlots(20, { per: ['agent'] }), sidecars: 2 });
   world.call(0, { by: { agent: 'coder', agentListed: false } });
   world.run(3_000);
   expect(fill(world, 1, 30, { by: { agent: 'coder', agentListed: true } })).toBe(20);
 });
 
-it("pod churn leaks no slots across owner changes", () => {
+it('pod churn leaks no slots across owner changes', () => {
   const world = connect(createSlots(40), 1);
   const pods = 20;
   for (let at = 1; at <= pods; at++) {
@@ -232,7 +232,7 @@ it("pod churn leaks no slots across owner changes", () => {
   expect(fill(world, 0, 50)).toBe(40);
 });
 
-it("keys that do not fit in a report are reserved at the owner, and get shares once others are idle", () => {
+it('keys that do not fit in a report are reserved at the owner, and get shares once others are idle', () => {
   const world = connect(createSlots(4, { per: ['user'] }), 1);
   for (let user = 0; user < 200; user++) world.call(0, { user: `user-${user}` });
   expect(allowedOf(world.run(3 * MINUTE_MS))).toHaveLength(200);

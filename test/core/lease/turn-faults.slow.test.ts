@@ -17,7 +17,7 @@ function createCrowd(rule: LimitRule, faults?: WorldOptions['faults']) {
   return { world, crowd };
 }
 
-it("the limit is enforced through message loss and crashes, and is usable afterwards", () => {
+it('the limit is enforced through message loss and crashes, and is usable afterwards', () => {
   const rule = createRate(300, 1_000, { failureMode: 'Closed' });
   const { world } = createCrowd(rule, { lost: 20, doubled: 20, late: 10 });
   const [cutOff, killed] = [CROWD.slice(0, 8), CROWD.slice(8, 12)];
@@ -45,7 +45,7 @@ it("many sidecars can use all of a slow rate except one minute's refill", () => 
   expect(allowedOf(world.calls).length).toBeGreaterThan(1_950);
 });
 
-it("a sidecar that made large calls does not wait for its turn while the bucket is full", () => {
+it('a sidecar that made large calls does not wait for its turn while the bucket is full', () => {
   const { world, crowd } = createCrowd(createRate(300, 1_000, { maxWaitMs: 2_000 }));
   world.keepCalling(0, 5, () => ({ units: crowd.isCalling ? 60 : 1 }));
   world.run(2_500);

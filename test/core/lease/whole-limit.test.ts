@@ -15,7 +15,7 @@ function connect(seed: number): SharedWorld {
 }
 
 describe('there is no warning for a limit that is hardly used', () => {
-  it.each(SEEDS)("while calls race with the first lease (seed %i)", (seed) => {
+  it.each(SEEDS)('while calls race with the first lease (seed %i)', (seed) => {
     const world = connect(seed);
     world.keepCalling(0, 500, () => ({ lastsMs: 30 }));
     world.run(1_000);
@@ -33,7 +33,7 @@ describe('there is no warning for a limit that is hardly used', () => {
     expect(world.sidecars[0]?.warnings).toEqual([]);
   });
 
-  it.each(SEEDS)("while a share is returned for a larger call (seed %i)", (seed) => {
+  it.each(SEEDS)('while a share is returned for a larger call (seed %i)', (seed) => {
     const world = connect(seed);
     for (let at = 1; at < 4; at++) world.start(at, undefined);
     for (let at = 0; at < 4; at++) world.keepCalling(at, 50, () => ({ lastsMs: 100 }));

@@ -60,7 +60,7 @@ it('at least 65 % of replayed months end within the forecast range', () => {
   expect(share).toBeLessThan(0.95);
 });
 
-it("makes no forecast before three full days, excluding the first day of usage", () => {
+it('makes no forecast before three full days, excluding the first day of usage', () => {
   const coming = [{ share: 1, isWeekend: true }];
   expect([daysOf(0, 0, 0, 0, 0), daysOf(0, 0, 5, 9, 9)].map((past) => forecastRest(past, coming))).toEqual([
     null,
@@ -69,7 +69,7 @@ it("makes no forecast before three full days, excluding the first day of usage",
   expect(forecastRest(daysOf(0, 1, 90, 90, 90), coming)?.mid).toEqual([expect.closeTo(90, -1)]);
 });
 
-it("samples days of the same kind, prorates today, and is deterministic", () => {
+it('samples days of the same kind, prorates today, and is deterministic', () => {
   const past = Array.from({ length: 30 }, (_, at) => ({
     isWeekend: at % 7 > 4,
     spent: at % 7 > 4 ? 0 : 1_000,

@@ -144,11 +144,11 @@ it.each<[Partial<PageState>, string]>([
     },
     `${LOOP}. It goes on at 15:05, or now if you resume it.`,
   ],
-])("each message states what happened and then how to resolve it (%#)", (state, sentence) => {
+])('each message states what happened and then how to resolve it (%#)', (state, sentence) => {
   expect(look(state).blocked).toMatchObject([{ sentence, count: 1, agents: [{ name: 'x' }] }]);
 });
 
-describe("no agent is shown as blocked", () => {
+describe('no agent is shown as blocked', () => {
   it.each<[string, Partial<PageState>]>([
     ['by a forbidden tool', denied({ reason: 'TOOL_RESTRICTED' })],
     ['by a call that is too large', denied({ reason: 'REQUEST_EXCEEDS_LIMIT' })],
@@ -175,7 +175,7 @@ describe("no agent is shown as blocked", () => {
     expect([blocked, headline.blocked, scene.stateOf('a', 'x')]).toEqual([[], 0, 'running']);
   });
 
-  it("by a stop on a different key", () => {
+  it('by a stop on a different key', () => {
     const { blocked } = look({
       ...denied({ reason: 'STOPPED', keys: { 'label:team': 'sales' } }),
       stops: ['sales', 'legal'].map((team) => stopOf({ key: `label:team=${team}` }, { reason: '' })),
@@ -186,7 +186,7 @@ describe("no agent is shown as blocked", () => {
     });
   });
 
-  it("by a stop on a tool, although it can still be lifted", () => {
+  it('by a stop on a tool, although it can still be lifted', () => {
     const { blocked, headline } = look({
       ...denied({ reason: 'STOPPED' }),
       stops: [stopOf({ tool: 'Bash' })],
@@ -201,7 +201,7 @@ it("a denial persists after an insufficient top-up, another agent's top-up, or a
   expect(look({ agents: [agentOf('x', { decisions })], limits }).headline.blocked).toBe(1);
 });
 
-it("groups agents by cause, counts each once, and sorts approvals first, then by soonest end", () => {
+it('groups agents by cause, counts each once, and sorts approvals first, then by soonest end', () => {
   const decisions = [denialOf()];
   const { blocked, headline } = look({
     agents: ['d1', 'd2', 'd3', 'd4', 'q1', 's'].map((name) => agentOf(name, { decisions })),
@@ -229,7 +229,7 @@ it("shows a policy's stop as one line, however many parts it has", () => {
   ]);
 });
 
-it("agents that share a budget all wait for its approval request", () => {
+it('agents that share a budget all wait for its approval request', () => {
   const decisions = [
     denialOf({ reason: 'APPROVAL_PENDING', detail: 'the approval request ab12. After a yes' }),
   ];
@@ -251,7 +251,7 @@ it('an agent that nothing blocks is held, running or idle', () => {
   ]);
 });
 
-describe("the projected exhaustion time", () => {
+describe('the projected exhaustion time', () => {
   /** $5 is left. */
   const spending = (dollarsPerMinute: number, agent = 'x', given: Partial<KeyView> = {}) =>
     budgetOf(agent, '5.00', { ...given, stepsPerMinute: dollarsPerMinute * USD });
@@ -259,7 +259,7 @@ describe("the projected exhaustion time", () => {
   const outlookOf = (state: Partial<PageState>) =>
     look(state).scene.limits.all.map(({ row }) => (row.isBlocking ? 'blocks' : row.usedUpAt?.slice(11, 16)));
 
-  it("extrapolates the spending rate if the budget runs out within the period", () => {
+  it('extrapolates the spending rate if the budget runs out within the period', () => {
     const limits = [spending(1), spending(0.1, 'y'), spending(0.001, 'z'), budgetOf('old replica', '5.00')];
     expect(outlookOf({ limits })).toEqual(['14:35', '15:20', undefined, undefined]);
     expect(look({ limits }).next).toMatchObject({ name: 'x' });
@@ -311,7 +311,7 @@ it.each<[string, KeyView[], number | null]>([
   expect(look({ limits }, { spent: 40 * USD }).month.budget).toBe(dollars && dollars * USD);
 });
 
-it("formats amounts and times for humans", () => {
+it('formats amounts and times for humans', () => {
   const amounts = [
     describeAmount('USD', 1_234_567_890),
     describeAmount('USD', 1_500),

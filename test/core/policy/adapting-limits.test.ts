@@ -22,7 +22,7 @@ describe('a target', () => {
       'it in a budget',
       { match: { upstreams: ['db'] }, rates: undefined, budget: { limit: 5, period: 'Day' } },
     ],
-  ])("triggers a warning if the only limit names %s", (_, changes) => {
+  ])('triggers a warning if the only limit names %s', (_, changes) => {
     expect(warningsOf('db', changes)).toEqual([
       expect.stringContaining(
         'spec.adaptive.targets[0].upstreams has "db", which no limit of this policy names',

@@ -29,7 +29,7 @@ describe('a tool inside the agent', () => {
     { restrictedCalls: [{ tools: ['Bash'], when }] },
     none({ match: { tools: ['Bash'] } }),
     none({ unit: 'ToolCalls', match: { tools: ['Bash'] } }),
-  ])("is governed by a rule that names it, without a warning: %j", (spec) => {
+  ])('is governed by a rule that names it, without a warning: %j', (spec) => {
     expect(holds(spec)).toBe(true);
     expect(warnAboutTools(policyWith(spec))).toEqual([]);
     expect(fieldsForToolServers(policyWith(spec))).toEqual([]);
@@ -43,7 +43,7 @@ describe('a tool inside the agent', () => {
     none({ per: ['tool'] }),
     none({ match: { kinds: ['Tool'] } }),
     none({ match: { tools: ['*'] } }),
-  ])("is governed by a rule for all tools only with governAgentTools: All, with a warning if unset: %j", (spec) => {
+  ])('is governed by a rule for all tools only with governAgentTools: All, with a warning if unset: %j', (spec) => {
     expect([holds(spec), holds({ ...spec, governAgentTools: 'All' })]).toEqual([false, true]);
     expect(warnAboutTools(policyWith(spec))).toEqual([
       expect.stringContaining('with governAgentTools: All it would'),
@@ -51,11 +51,11 @@ describe('a tool inside the agent', () => {
     expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
   });
 
-  it.each([none({}), none({ unit: 'Sessions' }), AT_ONCE])("is never governed by %j", (spec) => {
+  it.each([none({}), none({ unit: 'Sessions' }), AT_ONCE])('is never governed by %j', (spec) => {
     expect(holds({ ...spec, governAgentTools: 'All' })).toBe(false);
   });
 
-  it("triggers a warning that a concurrency limit cannot govern it", () => {
+  it('triggers a warning that a concurrency limit cannot govern it', () => {
     expect(warnAboutTools(policyWith(AT_ONCE))).toEqual([
       expect.stringMatching(/Concurrency cannot see.*match\.upstreams/),
     ]);
@@ -64,7 +64,10 @@ describe('a tool inside the agent', () => {
     expect(fieldsForToolServers(policyWith(AT_ONCE))).toEqual(['spec.limits[0]']);
   });
 
-  it.each(['call.tool == "Bash"', 'has(call.args.to)'])("triggers a warning that %s alone cannot govern it", (when) => {
+  it.each([
+    'call.tool == "Bash"',
+    'has(call.args.to)',
+  ])('triggers a warning that %s alone cannot govern it', (when) => {
     const spec = { ...none({ match: { when } }), governAgentTools: 'All' };
     expect(allowsUnder(spec)(fromModel('Bash', { to: 'a' }))).toBe(true);
     expect(warnAboutTools(policyWith(spec))).toEqual([expect.stringContaining('name them in match.tools')]);
@@ -92,20 +95,20 @@ describe('a tool inside the agent', () => {
   });
 });
 
-describe("a glob written in another pattern syntax", () => {
+describe('a glob written in another pattern syntax', () => {
   it.each([
     ['restrictedTools', { restrictedTools: ['a', 'delete_.*'] }, '"delete_*"'],
     ['allowedTools', { allowedTools: ['.*read.+'] }, '"*read*"'],
     ['restrictedCalls[0].tools', { restrictedCalls: [{ tools: ['a,b'], when }] }, '"a", "b"'],
     ['limits[0].match.tools', none({ match: { tools: ['a.*,b,'] } }), '"a*", "b"'],
     ['longRunning[0].tools', { longRunning: [{ tools: ['build.*'] }] }, '"build*"'],
-  ])("triggers a warning with a fix in %s", (field, spec, meant) => {
+  ])('triggers a warning with a fix in %s', (field, spec, meant) => {
     const warnings = warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }));
     expect(warnings).toEqual([expect.stringContaining(`spec.${field} has`)]);
     expect(warnings[0]).toContain(`write ${meant}`);
   });
 
-  it("is not suspected for a literal dot", () => {
+  it('is not suspected for a literal dot', () => {
     const spec = { restrictedTools: ['files.delete', 'github.?*'] };
     expect(warnAboutTools(policyWith(spec))).toEqual([]);
     expect(allowsUnder(spec)(arriving('github.merge'))).toBe(false);

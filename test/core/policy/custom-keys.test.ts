@@ -19,7 +19,7 @@ function ruleOf(limit: Record<string, unknown>) {
   return policy.limits.flatMap((each) => toRules(policy, each, 1, true))[0];
 }
 
-describe("custom key parts", () => {
+describe('custom key parts', () => {
   it('identify the same buckets in any order', () => {
     const per = ['tag:a', 'label:example.com/team', 'user', 'claim:b'];
     expect(ruleOf({ per })?.per).toEqual(['user', 'claim:b', 'label:example.com/team', 'tag:a']);
@@ -45,7 +45,7 @@ describe("custom key parts", () => {
     ['has another', { 'label:team': 'legal' }, false],
     ['has none', { 'label:team': UNKNOWN }, false],
     ['began before a policy named the part', undefined, true],
-  ])("an expression evaluates correctly for a call that %s", (_, keys, holds) => {
+  ])('an expression evaluates correctly for a call that %s', (_, keys, holds) => {
     expect(compileWhen('call.keys["label:team"] == "sales"')(createCall({ keys }))).toBe(holds);
   });
 

@@ -14,8 +14,8 @@ function nodesOf(path: string, node: SchemaNode): { path: string; node: SchemaNo
 
 const nodes = POLICY_KINDS.flatMap((kind) => nodesOf(kind, schemaOf(kind)));
 
-describe("the policy schema description", () => {
-  it("documents every field", () => {
+describe('the policy schema description', () => {
+  it('documents every field', () => {
     const fields = nodes.filter(({ path }) => !path.endsWith(']') && path.includes('.'));
     expect(fields.length).toBeGreaterThan(100);
     for (const { path, node } of fields) expect(`${path}: ${node.description}`).toMatch(/: [A-Z[].*\.$/);
@@ -40,7 +40,7 @@ describe("the policy schema description", () => {
     expect(unbounded.map(({ path }) => path)).toEqual([]);
   });
 
-  it("has no field that accepts arbitrary subfields", () => {
+  it('has no field that accepts arbitrary subfields', () => {
     const open = nodes.filter(
       ({ node }) => node.properties !== undefined && node.additionalProperties !== false,
     );

@@ -37,7 +37,7 @@ describe('didYouMean', () => {
     ['concurency', 'Concurrency'],
     ['usd', 'USD'],
     ['US', 'USD'],
-  ])("corrects %s to %s", (word, meant) => {
+  ])('corrects %s to %s', (word, meant) => {
     expect(didYouMean(word, UNITS)).toBe(meant);
   });
 
@@ -47,7 +47,7 @@ describe('didYouMean', () => {
     'Minutes',
     'x',
     'x'.repeat(1_000_000),
-  ])("suggests nothing when no candidate is close: %.20s", (word) => {
+  ])('suggests nothing when no candidate is close: %.20s', (word) => {
     expect(didYouMean(word, UNITS)).toBeUndefined();
   });
 
@@ -56,7 +56,7 @@ describe('didYouMean', () => {
     expect(didYouMean('cat', ['bat', 'hat'])).toBe('bat');
   });
 
-  it("respects the maximum edit distance", () => {
+  it('respects the maximum edit distance', () => {
     expect(didYouMean('warn', ['warnAt'], 1)).toBeUndefined();
     expect(didYouMean('warn', ['warnAt'])).toBe('warnAt');
   });

@@ -15,7 +15,7 @@ function readDocuments(file: string): unknown[] {
 }
 
 describe('examples/policies', () => {
-  it.each(files)("%s passes the parser and the schema, with warnings only about tools", (file) => {
+  it.each(files)('%s passes the parser and the schema, with warnings only about tools', (file) => {
     for (const document of readDocuments(file)) {
       const parsed = parsePolicy(document);
       expect(parsed.kind).toBe('valid');
@@ -31,7 +31,7 @@ describe('examples/policies', () => {
     expect(parsed.filter(({ kind }) => kind !== 'valid')).toEqual([]);
   });
 
-  it.each(files)("%s starts with a description of its purpose", (file) => {
+  it.each(files)('%s starts with a description of its purpose', (file) => {
     const lines = readFileSync(new URL(file, folder), 'utf8').split('\n');
     expect(lines.slice(0, 2).every((line) => line.startsWith('# '))).toBe(true);
   });

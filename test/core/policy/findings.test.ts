@@ -5,7 +5,7 @@ import { placesOf, problemsOf, withDollars, withLimit, withRate, withSpec } from
 const fixesOf = (document: unknown) =>
   problemsOf(parsePolicy(document)).map(({ message }) => message.split('; here write ')[1]);
 
-describe("a value in the wrong format is rejected with a suggested spelling", () => {
+describe('a value in the wrong format is rejected with a suggested spelling', () => {
   it.each([
     ['10K', '10k'],
     ['10,000', '10k'],
@@ -57,7 +57,7 @@ describe("a value in the wrong format is rejected with a suggested spelling", ()
   });
 });
 
-it("parses \"10.000\" as ten dollars, with a warning", () => {
+it('parses "10.000" as ten dollars, with a warning', () => {
   expect(parsePolicy(withDollars('10.000'))).toMatchObject({
     policy: { limits: [{ bound: { rates: [{ limit: 10_000_000 }] } }] },
     warnings: [expect.stringMatching(/counts as "10.00".*or "10000.00"/)],

@@ -22,7 +22,7 @@ function isExplained({ path, value, message }: PolicyProblem): boolean {
 }
 
 describe('parsePolicy', () => {
-  it("returns the same result for equivalent spellings of a valid policy", () => {
+  it('returns the same result for equivalent spellings of a valid policy', () => {
     fc.assert(
       fc.property(writtenPolicies, fc.boolean(), ({ raw, meant }, asJson) => {
         const parsed = parsePolicy(asJson ? toJson(raw) : raw);
@@ -32,7 +32,7 @@ describe('parsePolicy', () => {
     );
   });
 
-  it("rejects a match only when no call can satisfy it", () => {
+  it('rejects a match only when no call can satisfy it', () => {
     fc.assert(
       fc.property(units, matches, (unit, match) => {
         const bound = unit === 'Concurrency' ? { rates: undefined, max: 5 } : {};
@@ -43,7 +43,7 @@ describe('parsePolicy', () => {
     );
   });
 
-  it("either accepts a mutated policy or reports one of its own error messages", () => {
+  it('either accepts a mutated policy or reports one of its own error messages', () => {
     let invalid = 0;
     fc.assert(
       fc.property(mutants, (document) => {
@@ -77,7 +77,7 @@ describe('parsePolicy', () => {
     expect(rejectedBySchema).toBeGreaterThan(100);
   });
 
-  it("reports an unknown field once, at its exact path", () => {
+  it('reports an unknown field once, at its exact path', () => {
     fc.assert(
       fc.property(writtenPolicies, fc.nat(), ({ raw }, at) => {
         const document = toJson(raw);

@@ -40,7 +40,7 @@ describe('parsePolicy rejects a document that breaks a rule:', () => {
     expect(problemsOf(parsed)[0]?.message).toContain('has rates and budget and max: keep exactly one');
   });
 
-  it("nested fields are validated too", () => {
+  it('nested fields are validated too', () => {
     const parsed = parsePolicy(
       withSpec({
         limits: [
@@ -317,7 +317,7 @@ describe('parsePolicy accepts', () => {
     expect(parsePolicy(withTop({ metadata, status: { conditions: [] } })).kind).toBe('valid');
   });
 
-  it("`per` and `warnAt` in any order, and normalizes them", () => {
+  it('`per` and `warnAt` in any order, and normalizes them', () => {
     const [limit] = validPolicy(withLimit({ per: ['model', 'user', 'agent'], warnAt: [95, 50] })).limits;
     expect(limit).toMatchObject({ per: ['agent', 'user', 'model'], warnAt: [50, 95] });
   });
@@ -330,7 +330,7 @@ describe('parsePolicy accepts', () => {
     ['dollars of calls of both kinds', { unit: 'USD', match: { kinds: ['HTTP', 'LLM'] } }],
     ['tokens of one model', { unit: 'TotalTokens', match: { kinds: ['LLM'], models: ['x'] } }],
     ['no warning beside limit 0', { rates: [{ limit: 0, window: '1m' }], warnAt: [] }],
-  ])("a setting that has an effect: %s", (_, changes) => {
+  ])('a setting that has an effect: %s', (_, changes) => {
     expect(validPolicy(withLimit(changes)).limits).toHaveLength(1);
   });
 
@@ -360,7 +360,7 @@ describe('parsePolicy warns', () => {
     return parsed.kind === 'valid' ? parsed.warnings : [];
   };
 
-  it("only about a burst below half a second of the rate", () => {
+  it('only about a burst below half a second of the rate', () => {
     const rates = [
       { limit: 120, window: '1m', burst: 1 },
       { limit: 1201, window: '10m', burst: 1 },
@@ -370,7 +370,7 @@ describe('parsePolicy warns', () => {
     ]);
   });
 
-  it("about a limit that callers can multiply, unless another limit bounds it", () => {
+  it('about a limit that callers can multiply, unless another limit bounds it', () => {
     const perUser = writtenLimit({ name: 'users', per: ['user'] });
     expect(warningsOf(withSpec({ limits: [perUser] }))).toEqual([
       expect.stringContaining('spec.limits[0].per counts each user apart'),
@@ -379,7 +379,7 @@ describe('parsePolicy warns', () => {
     expect(warningsOf(withSpec({ limits: [perUser, perAgent] }))).toEqual([]);
   });
 
-  it("about tools only if the policy mentions them", () => {
+  it('about tools only if the policy mentions them', () => {
     const limits = [writtenLimit({ match: { models: ['m'], when: 'call.model != "x"' } })];
     expect(warningsOf(withSpec({ limits }))).toEqual([]);
   });
@@ -408,7 +408,7 @@ describe('parsePolicies', () => {
     expect(placesOf(second)).toEqual(['metadata.name', 'spec']);
   });
 
-  it("allows a cluster policy and a namespaced policy to share a name", () => {
+  it('allows a cluster policy and a namespaced policy to share a name', () => {
     const cluster = withTop({ kind: 'ClusterRateLimitPolicy', metadata: { name: 'a' } });
     const [, second] = parsePolicies([named('a'), cluster]);
     expect(placesOf(second)).toEqual([]);

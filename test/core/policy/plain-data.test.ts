@@ -17,7 +17,7 @@ function nested(depth: number): unknown {
 }
 
 describe('copyPlainData', () => {
-  it("copies JSON, drops undefined fields and normalizes negative zero", () => {
+  it('copies JSON, drops undefined fields and normalizes negative zero', () => {
     const document = { a: [1, 'x', null, true, { b: undefined, c: -0 }], d: {} };
     expect(copyPlainData(document)).toStrictEqual({
       kind: 'copied',
@@ -26,7 +26,7 @@ describe('copyPlainData', () => {
     });
   });
 
-  it("shares no references with the document", () => {
+  it('shares no references with the document', () => {
     const document = { list: [{ a: 1 }] };
     const copy = copyPlainData(document);
     document.list.push({ a: 2 });
@@ -47,7 +47,7 @@ describe('copyPlainData', () => {
     expect(levels(copyPlainData(nested(MAX_DEPTH + 1)))).toEqual([MAX_DEPTH]);
   });
 
-  it("reads no values from a map with too many fields", () => {
+  it('reads no values from a map with too many fields', () => {
     let reads = 0;
     const wide = new Proxy(
       { ...Array(MAX_VALUES + 1).fill(0) },
@@ -62,7 +62,7 @@ describe('copyPlainData', () => {
     expect(reads).toBe(0);
   });
 
-  it("stops reading a list at the size limit", () => {
+  it('stops reading a list at the size limit', () => {
     let reads = 0;
     const endless = new Proxy([], {
       get: (_, key) => {
@@ -76,7 +76,7 @@ describe('copyPlainData', () => {
   });
 });
 
-describe("reports a hostile document without throwing:", () => {
+describe('reports a hostile document without throwing:', () => {
   it('one that contains itself', () => {
     const cyclic: Record<string, unknown> = { kind: 'RateLimitPolicy' };
     cyclic.spec = cyclic;

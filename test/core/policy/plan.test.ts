@@ -73,7 +73,7 @@ describe('a plan', () => {
     }
   });
 
-  it("turns a max into a gauge, and does not hold calls if the action is Deny", () => {
+  it('turns a max into a gauge, and does not hold calls if the action is Deny', () => {
     const limit: Limit = {
       ...LIMIT,
       unit: 'Concurrency',
@@ -108,7 +108,7 @@ describe('a plan', () => {
     ['what happens at the limit', { onLimit: { kind: 'Deny' } }],
     ['reserve', { reserve: 'Learned' }],
     ['tokens from caches', { countsCacheReads: true }],
-  ])("keeps bucket identity after an edit of the %s", (_, edit) => {
+  ])('keeps bucket identity after an edit of the %s', (_, edit) => {
     expect(idsOf([POLICY])).toContain(idsOf([{ ...POLICY, limits: [{ ...LIMIT, ...edit }] }])[0]);
   });
 
@@ -133,7 +133,7 @@ describe('a plan', () => {
     ]);
   });
 
-  it("has no tool rules if the policy has none", () => {
+  it('has no tool rules if the policy has none', () => {
     expect(planPolicySet([POLICY], ANY, 1).tools).toEqual([]);
     expect(planPolicySet([{ ...POLICY, allowedTools: [] }], ANY, 1).tools).toMatchObject([{ allowed: [] }]);
   });

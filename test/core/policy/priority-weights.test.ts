@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { highestIn, isPriority, type PriorityRule, weightUnder } from '../../../core/policy/priority.ts';
 
-it("accepts only known priority names", () => {
+it('accepts only known priority names', () => {
   expect(['Low', 'low', 'toString', ['Low'], undefined].filter(isPriority)).toEqual(['Low']);
 });
 

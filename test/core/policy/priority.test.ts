@@ -42,7 +42,7 @@ describe('the priority of an agent, under limits of its namespace and of the clu
   });
 });
 
-describe("the highest priority that an owner accepts from a sidecar", () => {
+describe('the highest priority that an owner accepts from a sidecar', () => {
   it.each([
     ['is Normal where only some are lowered', [team('Low', FRAUD)], 'Normal', 'Normal'],
     ['is what some agent may have', [team('Critical', FRAUD), all('High', FRAUD)], 'Critical', 'High'],

@@ -18,12 +18,12 @@ describe('formatPath', () => {
 });
 
 describe('shortJson', () => {
-  it("returns the full JSON if it fits", () => {
+  it('returns the full JSON if it fits', () => {
     const fits = fc.jsonValue().filter((value) => JSON.stringify(value).length <= 80);
     fc.assert(fc.property(fits, (value) => shortJson(value) === JSON.stringify(value)));
   });
 
-  it("truncates longer JSON to 80 characters, including an ellipsis", () => {
+  it('truncates longer JSON to 80 characters, including an ellipsis', () => {
     const pair = fc.tuple(
       fc.jsonValue(),
       fc.string({ unit: fc.constantFrom('a', '"', 'é'), minLength: 80, maxLength: 200 }),
@@ -36,7 +36,7 @@ describe('shortJson', () => {
     );
   });
 
-  it("handles deeply nested values without a stack overflow", () => {
+  it('handles deeply nested values without a stack overflow', () => {
     let list: unknown = 1;
     let map: unknown = 1;
     for (let depth = 0; depth < 100_000; depth++) [list, map] = [[list], { a: map }];
@@ -44,7 +44,7 @@ describe('shortJson', () => {
     expect(shortJson(map)).toBe(`${'{"a":'.repeat(16).slice(0, 79)}…`);
   });
 
-  it("never splits a surrogate pair", () => {
+  it('never splits a surrogate pair', () => {
     for (const padding of ['', 'x']) {
       const short = shortJson(padding + '😀'.repeat(100));
       expect(short.endsWith('😀…')).toBe(true);
@@ -55,7 +55,7 @@ describe('shortJson', () => {
 describe('toProblems', () => {
   const data = { a: { x: 1, list: ['p', 'q'] }, b: 2 };
 
-  it("sorts by document position, with missing fields first", () => {
+  it('sorts by document position, with missing fields first', () => {
     const paths = [['b'], ['a', 'list', 1], ['a', 'x'], ['a', 'list', 0], ['a', 'gone'], ['a'], []];
     const problems = toProblems(
       paths.map((path) => invalid(path, 'is wrong')),

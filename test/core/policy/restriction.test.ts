@@ -21,7 +21,11 @@ describe('restrictedCalls', () => {
     ]);
   });
 
-  it.each([{ n: 'many' }, undefined, UNREADABLE_ARGS])("denies a call if the rule cannot be evaluated: %j", (args) => {
+  it.each([
+    { n: 'many' },
+    undefined,
+    UNREADABLE_ARGS,
+  ])('denies a call if the rule cannot be evaluated: %j', (args) => {
     expect(allowsUnder(LARGE)({ ...arriving('refund'), args })).toBe(false);
   });
 
@@ -39,7 +43,7 @@ describe('restrictedCalls', () => {
     ['Bash', UNREADABLE_ARGS, true],
     ['refund', { n: 101 }, false],
     ['delete_file', undefined, false],
-  ])("reports when unreadable arguments are the cause: %s %j", (tool, args, isSaid) => {
+  ])('reports when unreadable arguments are the cause: %s %j', (tool, args, isSaid) => {
     const decider = deciderOf({ ...LARGE, restrictedActions: ['DeleteFiles'] });
     const decision = decider.decide(requestOf({ ...arriving(tool), args }), 0);
     expect(decision.kind === 'deny' && decision.denial.detail.includes('without readable arguments')).toBe(
@@ -61,7 +65,7 @@ describe('restrictedCalls', () => {
     });
   });
 
-  it("reports only the name of a rule of maximum length", () => {
+  it('reports only the name of a rule of maximum length', () => {
     const when = 'call.args.n > 1'.padEnd(MAX_SOURCE_LENGTH);
     const decider = deciderOf({ restrictedCalls: [{ tools: ['a'], when }] });
     expect(decider.decide(requestOf(arriving('a', { n: 2 })), 0)).toMatchObject({
@@ -69,7 +73,7 @@ describe('restrictedCalls', () => {
     });
   });
 
-  it("only records denials in Shadow mode", () => {
+  it('only records denials in Shadow mode', () => {
     const decision = deciderOf({ ...LARGE, mode: 'Shadow' }).decide(
       requestOf(fromModel('refund', { n: 101 })),
       0,
@@ -88,7 +92,10 @@ describe('allowedTools', () => {
     expect([fromModel('mcp__files__read'), fromModel('mcp__mail__send')].map(allows)).toEqual([true, false]);
   });
 
-  it.each(['mcp', 'mcp__files__*'])("allows an MCP call as %s, but not a path that imitates its names", (glob) => {
+  it.each([
+    'mcp',
+    'mcp__files__*',
+  ])('allows an MCP call as %s, but not a path that imitates its names', (glob) => {
     const path: Call = { ...arriving('read'), kind: 'HTTP', toolNames: ['read', 'mcp__files__read', 'mcp'] };
     expect([{ ...path, pathTool: 'mcp' }, path].map(allowsUnder({ allowedTools: [glob] }))).toEqual([
       true,
@@ -97,8 +104,8 @@ describe('allowedTools', () => {
   });
 });
 
-describe("policy lookup before a tool is called", () => {
-  it("restricts a tool only if an enforced policy denies all its calls, and hides it only on request", () => {
+describe('policy lookup before a tool is called', () => {
+  it('restricts a tool only if an enforced policy denies all its calls, and hides it only on request', () => {
     const hiding = { ...LARGE, restrictedActions: ['DeleteFiles'], hideRestrictedTools: true };
     const tools = new ToolPolicies(
       planOf({ restrictedTools: ['delete_*'] }, hiding, { restrictedTools: ['Read'], mode: 'Shadow' }),
@@ -113,12 +120,12 @@ describe("policy lookup before a tool is called", () => {
     ['call.args.n > 1', 'Enforce', true, true],
     ['call.tool == "a"', 'Shadow', true, false],
     ['call.user == "args"', 'Enforce', false, false],
-  ])("detects whether %s in %s requires reading bodies", (when, mode, hasToolRules, hasEnforcedToolRules) => {
+  ])('detects whether %s in %s requires reading bodies', (when, mode, hasToolRules, hasEnforcedToolRules) => {
     const tools = new ToolPolicies(planOf({ mode, limits: [writtenLimit({ match: { when } })] }));
     expect(tools).toMatchObject({ hasToolRules, hasEnforcedToolRules });
   });
 
-  it("uses the shortest wait and longest retention of enforced longRunning rules", () => {
+  it('uses the shortest wait and longest retention of enforced longRunning rules', () => {
     const longRunning = [{ tools: ['build_*'] }, { tools: ['*_report'], after: '5s', resultTTL: '1m' }];
     const tools = new ToolPolicies(
       planOf({ longRunning }, { longRunning: [{ tools: ['*'] }], mode: 'Shadow' }),
@@ -128,7 +135,7 @@ describe("policy lookup before a tool is called", () => {
   });
 });
 
-it("reports each invalid tool rule at its path", () => {
+it('reports each invalid tool rule at its path', () => {
   const spec = {
     restrictedCalls: [{ tools: ['a'], when: 'call.nothing' }],
     restrictedActions: ['SendMail', 'SendMail'],
@@ -165,10 +172,7 @@ describe.each([
     expect(Array(6).fill({ to }).map(sends)).toEqual([true, true, true, true, true, false]);
   });
 
-  it.each([
-    'cc',
-    'bcc',
-  ])("allows a %s without recipients, and denies any other as a rule match", (copy) => {
+  it.each(['cc', 'bcc'])('allows a %s without recipients, and denies any other as a rule match', (copy) => {
     const decide = (value: unknown) =>
       deciderOf(spec).decide(requestOf(callOf('send_email', { to, [copy]: value })), 0);
     for (const nobody of [null, '', []]) expect(decide(nobody).kind).toBe('allow');
@@ -181,7 +185,7 @@ describe.each([
 it.each([
   'docs/guides/tools-and-approvals.md',
   'examples/policies/mail.yaml',
-])("the policy of %s denies an outside address hidden before an allowed one", (file) => {
+])('the policy of %s denies an outside address hidden before an allowed one', (file) => {
   const text = readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
   const allows = allowsUnder(parse(/```yaml\n(.*?)```/s.exec(text)?.[1] ?? text).spec);
   const sends = (to: string): boolean => allows(fromModel('send_email', { to }));

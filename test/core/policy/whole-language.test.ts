@@ -62,7 +62,7 @@ spec:
   anomaly: {action: Alert}
 `;
 
-describe("a policy that uses every language feature", () => {
+describe('a policy that uses every language feature', () => {
   it('is valid', () => {
     const parsed = parsePolicy(parse(WHOLE));
     expect(placesOf(parsed)).toEqual([]);

@@ -55,7 +55,7 @@ function exactMicros(rates: Price, used: Usage): bigint {
 }
 
 describe('costMicros', () => {
-  test("is exact for every count and price, and saturates at the maximum safe integer", () => {
+  test('is exact for every count and price, and saturates at the maximum safe integer', () => {
     const most = BigInt(Number.MAX_SAFE_INTEGER);
     fc.assert(
       fc.property(price, usage, (rates, used) => {
@@ -117,7 +117,7 @@ describe('costMicros', () => {
     expect(costMicros(DEAR, { ...NONE, ...part })).toBe(micros);
   });
 
-  test("rounds up by at most one micro-dollar per call, and never rounds down", () => {
+  test('rounds up by at most one micro-dollar per call, and never rounds down', () => {
     const rates = { ...PLAIN_PRICE, inputMicrosPerMTok: 150_000 };
     const cost = (inputTokens: number): number => costMicros(rates, { ...NONE, inputTokens });
     fc.assert(
@@ -147,7 +147,7 @@ describe('billMicros', () => {
     expect(billMicros({ ...NONE, inputTokens: 110, model: 'small', parts }, priceOf)).toBe(100 * 2 + 10 * 5);
   });
 
-  test("is unknown if any model has no price", () => {
+  test('is unknown if any model has no price', () => {
     const unknown = [...parts, { ...NONE, model: 'other' }];
     expect(billMicros({ ...NONE, inputTokens: 110, parts: unknown }, priceOf)).toBeUndefined();
   });

@@ -14,7 +14,7 @@ const bill = (model: string, usage: Partial<Usage>, table = LIST): number | unde
   billMicros({ ...NONE, ...usage }, () => priceOf(table, model));
 const own = (m: unknown) => bookOf({ m });
 
-describe("audio and image tokens", () => {
+describe('audio and image tokens', () => {
   const spoken = {
     inputTokens: 300,
     cacheReadTokens: 1_000,
@@ -26,7 +26,7 @@ describe("audio and image tokens", () => {
     expect(bill('gpt-realtime', spoken)).toBe(100 * 4 + 200 * 32 + 1_000 * 0.4 + 50 * 16 + 100 * 64);
   });
 
-  test("fall back to the text price if they have none", () => {
+  test('fall back to the text price if they have none', () => {
     expect(bill('m', spoken, own({ inputPerMTok: '1', outputPerMTok: '2' }))).toBe(1_300 + 300);
   });
 
@@ -67,7 +67,7 @@ describe("audio and image tokens", () => {
   });
 });
 
-describe("per-unit pricing", () => {
+describe('per-unit pricing', () => {
   test.each([
     ['tts-1', { unit: 'character', count: 1_000 }, 15_000],
     ['whisper-1', { unit: 'audioMs', count: 60_000 }, 6_000],
@@ -78,7 +78,7 @@ describe("per-unit pricing", () => {
     expect(bill(model, { sold })).toBe(micros);
   });
 
-  test("does not imply a token price", () => {
+  test('does not imply a token price', () => {
     expect(bill('whisper-1', { inputTokens: 1 })).toBeUndefined();
   });
 

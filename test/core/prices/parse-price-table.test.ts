@@ -78,7 +78,7 @@ describe('a valid price table', () => {
     });
   });
 
-  test("defaults cache prices to the input price and leaves a missing maximum undefined", () => {
+  test('defaults cache prices to the input price and leaves a missing maximum undefined', () => {
     const parsed = parsePriceTable(tableOf({ inputPerMTok: '2', outputPerMTok: '8' }));
     expect(parsed.kind === 'valid' && parsed.table.models.get('m')).toEqual({
       inputMicrosPerMTok: 2_000_000,
@@ -176,7 +176,7 @@ describe('a price table with problems', () => {
     ['a star within a name', { date: DATE, models: { 'a*b': good } }, ['models["a*b"]']],
     ['a name with a space', { date: DATE, models: { 'a b': good } }, ['models["a b"]']],
     ['an empty name', { date: DATE, models: { '': good } }, ['models[""]']],
-  ])("%s: reports the location", (_name, raw, paths) => {
+  ])('%s: reports the location', (_name, raw, paths) => {
     expect(pathsOf(raw)).toEqual(paths);
   });
 
@@ -199,7 +199,7 @@ describe('a price table with problems', () => {
     ]);
   });
 
-  test("never throws, and truncates long values", () => {
+  test('never throws, and truncates long values', () => {
     fc.assert(
       fc.property(fc.anything(), (raw) => {
         const parsed = parsePriceTable(raw);

@@ -86,7 +86,7 @@ describe('the list prices', () => {
     ['a search at Bedrock', 'openai.gpt-5.4', { webSearches: 1 }, 12_000],
     ['a query of Maps', 'gemini-2.5-flash', { mapsSearches: 1 }, 25_000],
     ['a tuned model', 'ft:gpt-4.1-mini-2025-04-14:acme::x1', { inputTokens: 1_000 }, 800],
-  ])("include %s", (_what, model, usage, micros) => {
+  ])('include %s', (_what, model, usage, micros) => {
     expect(billMicros({ ...NONE, ...usage }, () => priceOf(LIST, model))).toBe(micros);
   });
 
@@ -112,7 +112,7 @@ describe('the list prices', () => {
     'claude-opus-5-5',
     'claude-fable-5-2',
     'gemini-3.8-flash',
-  ])("%s has a maximum output length", (model) => {
+  ])('%s has a maximum output length', (model) => {
     expect(priceOf(LIST, model)?.maxOutputTokens).toBeGreaterThan(60_000);
   });
 });
@@ -122,7 +122,7 @@ describe('a price file', () => {
   const dear = { inputPerMTok: '2', outputPerMTok: '2' };
   const dearest = { inputPerMTok: '3', outputPerMTok: '3' };
 
-  test("prefers an exact name, then the undated name, then a prefix", () => {
+  test('prefers an exact name, then the undated name, then a prefix', () => {
     const table = bookOf({ 'm-2026-01-01': cheap, m: dear, 'm*': dearest });
     expect(['m-2026-01-01', 'm-2026-02-02', 'm', 'm-large'].map((name) => dollars(table, name))).toEqual([
       1, 2, 2, 3,
@@ -134,7 +134,7 @@ describe('a price file', () => {
     expect(['x', 'house-small', 'house-large-2'].map((name) => dollars(table, name))).toEqual([1, 2, 3]);
   });
 
-  test("falls back to the built-in list, but its prefixes override listed names", () => {
+  test('falls back to the built-in list, but its prefixes override listed names', () => {
     const book = bookOf({ 'gpt-5*': dear, mine: 'gpt-4o' });
     const names = ['gpt-5', 'gpt-5-mini', 'gpt-4o', 'mine', 'x'];
     expect(names.map((name) => dollars(book, name))).toEqual([2, 2, 2.5, 2.5, undefined]);
@@ -147,7 +147,7 @@ describe('a price file', () => {
     ).toEqual([3, 3]);
   });
 
-  test("with `gemini*` does not match every model of the Gemini API", () => {
+  test('with `gemini*` does not match every model of the Gemini API', () => {
     const book = bookOf({ 'gemini*': cheap });
     expect(priceOf(book, 'veo-3.1-generate-preview', 'gemini')?.isWithoutTokens).toBe(true);
   });

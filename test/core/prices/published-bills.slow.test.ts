@@ -150,7 +150,7 @@ const BILLS = [...PROVIDERS, ...OF_CATALOG].flatMap((provider) =>
 );
 const DIFFERENT = BILLS.filter(({ ours = -9, theirs }) => !(Math.abs(ours - theirs) <= 0.005 * theirs + 1));
 
-test("every cost matches genai-prices within 0.5 %, except for known corrections", () => {
+test('every cost matches genai-prices within 0.5 %, except for known corrections', () => {
   expect(BILLS.length).toBeGreaterThan(10_000);
   expect(DIFFERENT.filter(({ bill }) => !CORRECTIONS.some(([bills]) => bills.test(bill)))).toEqual([]);
 });

@@ -72,7 +72,7 @@ describe('a published file', () => {
     expect(inputDollars(book.find(SONNET)?.at(Date.parse('2027-02-01')))).toBe(6);
   });
 
-  test("cancels an announced price increase if its new models show that it is newer", () => {
+  test('cancels an announced price increase if its new models show that it is newer', () => {
     const file = publishedFile('google', (models) => [
       publishedModel('gemini-3.9-flash', costing(1)),
       ...withoutRise(models),
@@ -80,7 +80,7 @@ describe('a published file', () => {
     expect(inputDollars(revise(file).book.find('gemini-3.8-flash')?.at(NEW_YEAR_MS))).toBe(0.75);
   });
 
-  test("gives a seller its own entry even without a search price", () => {
+  test('gives a seller its own entry even without a search price', () => {
     const entry = publishedModel('gpt-5.4', { input_mtok: 2.75, output_mtok: 16.5, cache_read_mtok: 0.275 });
     const { book } = revise(publishedFile('azure', (models) => [entry, ...models]));
     expect(inputDollars(priceOf(book, 'gpt-5.4', 'azure'))).toBe(2.75);
@@ -153,7 +153,7 @@ describe('a model keeps its price, with a warning,', () => {
     expect(dollars(SONNET)).toBe(3);
   });
 
-  test("if a cheap new entry shadows its name, even after the next update", () => {
+  test('if a cheap new entry shadows its name, even after the next update', () => {
     const file = fileWith({}, { id: 'house', match: { starts_with: SONNET }, prices: costing(0.01) });
     const first = revise(file);
     expect(first.changes).toContainEqual(
@@ -188,7 +188,7 @@ test.each([
   ['claude-opus-9', { input_mtok: 5 }],
   ['claude-nova-1', {}],
   ['claude-opus-9', costing(750_000)],
-])("the new model %s at %j, an outlier in its family, keeps its guessed price", (name, prices) => {
+])('the new model %s at %j, an outlier in its family, keeps its guessed price', (name, prices) => {
   const { changes, dollars } = revise(fileWith({}, publishedModel(name, prices)));
   expect([changes[0]?.kind, dollars(name)]).toEqual(['refused', undefined]);
 });
@@ -222,6 +222,6 @@ test.each<[string, unknown, string]>([
     publishedFile('openai', (models) => models.map((model) => ({ ...model, price_variants: [] }))),
     'older than the prices in use',
   ],
-])("a file that %s is rejected entirely", (_what, file, problem) => {
+])('a file that %s is rejected entirely', (_what, file, problem) => {
   expect(run(file)).toEqual({ kind: 'refused', problem: expect.stringContaining(problem) });
 });

@@ -12,7 +12,7 @@ const ESTIMATE: TokenEstimate = {
   outputBounded: true,
 };
 
-test("learned and typical use the base input price, strict the highest, and known the lowest", () => {
+test('learned and typical use the base input price, strict the highest, and known the lowest', () => {
   expect(spendOf(PLAIN_PRICE, ESTIMATE)).toEqual({
     learned: 100 * 2 + 20 * 10,
     strict: 150 * 3 + 500 * 10,
@@ -22,11 +22,11 @@ test("learned and typical use the base input price, strict the highest, and know
   });
 });
 
-test("a guessed output cap does not count as known", () => {
+test('a guessed output cap does not count as known', () => {
   expect(spendOf(PLAIN_PRICE, { ...ESTIMATE, outputBounded: false }).knownStrict).toBe(10);
 });
 
-test("cache prices never put strict spend below the base spend, or known spend above it", () => {
+test('cache prices never put strict spend below the base spend, or known spend above it', () => {
   const odd = {
     ...PLAIN_PRICE,
     cachedInputMicrosPerMTok: 5_000_000,
@@ -38,12 +38,12 @@ test("cache prices never put strict spend below the base spend, or known spend a
   expect(knownLearned).toBe(10 * 2);
 });
 
-test("strict prices input at the one-hour cache write rate", () => {
+test('strict prices input at the one-hour cache write rate', () => {
   const price = { ...PLAIN_PRICE, hourCacheWriteMicrosPerMTok: 4_000_000 };
   expect(spendOf(price, ESTIMATE).strict).toBe(150 * 4 + 500 * 10);
 });
 
-test("a prompt estimated to be long uses long-context pricing", () => {
+test('a prompt estimated to be long uses long-context pricing', () => {
   const step = {
     ...PLAIN_PRICE,
     aboveInputTokens: 99,

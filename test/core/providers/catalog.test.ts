@@ -87,7 +87,7 @@ it.each([
   'api.deepseek.com.evil.test',
   'deepseek.com',
   'storage.googleapis.com',
-])("does not treat a connection to %s as a model call", (host) => {
+])('does not treat a connection to %s as a model call', (host) => {
   expect(providerAtHost(host)).toBeUndefined();
 });
 

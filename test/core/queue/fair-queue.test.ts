@@ -58,14 +58,14 @@ describe('a fair queue', () => {
     expect(countBy(line.serve(50), 'party')).toEqual({ light: 10, heavy: 40 });
   });
 
-  it.each(['user', 'session'] as const)("gives a party no advantage for using a hundred %s names", (part) => {
+  it.each(['user', 'session'] as const)('gives a party no advantage for using a hundred %s names', (part) => {
     const line = new Line();
     for (let i = 0; i < 100; i++) line.join(caller('many', { [part]: `${i}` }));
     line.join(caller('one'), 100);
     expect(countBy(line.serve(40), 'party')).toEqual({ many: 20, one: 20 });
   });
 
-  it("gives a user no advantage for opening a hundred sessions", () => {
+  it('gives a user no advantage for opening a hundred sessions', () => {
     const line = new Line();
     for (let i = 0; i < 100; i++) line.join(caller('p', { user: 'many', session: `${i}` }));
     line.join(caller('p', { user: 'one' }), 100);
@@ -86,7 +86,7 @@ describe('a fair queue', () => {
   it.each([
     ['party', 16, 16 / 116],
     ['session', 1, 1 / 101],
-  ] as const)("gives a %s its fair share against a stream of new one-call competitors", (part, weight, share) => {
+  ] as const)('gives a %s its fair share against a stream of new one-call competitors', (part, weight, share) => {
     const line = new Line();
     const steady = caller('p', { weight });
     let names = 0;
@@ -102,7 +102,7 @@ describe('a fair queue', () => {
     expect(served / 3_000 / share).toBeLessThan(1.2);
   });
 
-  it("estimates the cost ahead of a new call, to within one call per party", () => {
+  it('estimates the cost ahead of a new call, to within one call per party', () => {
     const anyCaller = fc.nat({ max: 4 }).map((at) => caller(`p${at}`, { weight: 2 ** at }));
     const anyBatches = fc.array(fc.tuple(anyCaller, fc.integer({ min: 1, max: 40 }), fc.nat({ max: 20 })), {
       maxLength: 8,
@@ -145,7 +145,7 @@ describe('a fair queue', () => {
 });
 
 describe('a tree of tags', () => {
-  it("matches a reference list for the minimum, prefix queries and suffix sums", () => {
+  it('matches a reference list for the minimum, prefix queries and suffix sums', () => {
     const small = fc.nat({ max: 20 });
     const anyTags = fc.array(fc.record({ at: small, weight: small, extra: small, stays: fc.boolean() }), {
       maxLength: 50,

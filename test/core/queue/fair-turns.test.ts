@@ -31,7 +31,7 @@ class Line {
 }
 
 describe('in a fair queue', () => {
-  it("the total is the cost of the waiting calls, and an empty queue has no head", () => {
+  it('the total is the cost of the waiting calls, and an empty queue has no head', () => {
     const line = new Line();
     line.join('abc', { amount: 7 });
     line.serve(1);
@@ -47,7 +47,7 @@ describe('in a fair queue', () => {
     expect(line.calls.head).toBe(returning);
   });
 
-  it.each(['new', 'back'])("a party that is %s gets no credit for idle time", (how) => {
+  it.each(['new', 'back'])('a party that is %s gets no credit for idle time', (how) => {
     const line = new Line();
     line.join(how === 'new' ? 'aaaaaaaa' : 'baaaaaaaa');
     line.serve(line.calls.length - 3);
@@ -55,17 +55,14 @@ describe('in a fair queue', () => {
     expect(line.serve()).toBe('bababa');
   });
 
-  it("a cancelled call costs its party nothing", () => {
+  it('a cancelled call costs its party nothing', () => {
     const line = new Line();
     line.leave(line.join('a', { amount: 100 }), false);
     line.join('aabb');
     expect(line.serve()).toBe('abab');
   });
 
-  it.each([
-    true,
-    false,
-  ])("a call that leaves out of turn delays no other call (served: %s)", (wasServed) => {
+  it.each([true, false])('a call that leaves out of turn delays no other call (served: %s)', (wasServed) => {
     const line = new Line();
     line.join('a', { amount: 100 });
     line.serve();
@@ -95,14 +92,14 @@ describe('a new party', () => {
     expect(line.serve()).toBe(order);
   });
 
-  it("joins the current round when there are many parties", () => {
+  it('joins the current round when there are many parties', () => {
     const line = crowded(32);
     line.serve(1);
     line.join('n');
     expect(line.serve()).toBe(`${'.'.repeat(32)}na`);
   });
 
-  it("keeps its position among many parties when it adds a call", () => {
+  it('keeps its position among many parties when it adds a call', () => {
     const line = crowded(32);
     line.serve(1);
     const { head } = line.calls;
@@ -122,7 +119,7 @@ describe('a fair queue remembers', () => {
     expect(resting).toEqual([0, 3, 0]);
   });
 
-  it("a bounded number of idle subjects, and evicts half at a time", () => {
+  it('a bounded number of idle subjects, and evicts half at a time', () => {
     const line = new Line();
     const subjectOf = (session: number) => ({ party: 'a', user: 'u', session: `${session}` });
     const pass = (session: number) => line.leave(line.join('a', { subject: subjectOf(session) }), true);

@@ -113,7 +113,7 @@ describe('a queue of held calls', () => {
     expect(order).toEqual(['away', 'busy', 'away', 'busy', 'away']);
   });
 
-  it("immediately tries a new head after an insertion or removal", () => {
+  it('immediately tries a new head after an insertion or removal', () => {
     const queue = new HoldQueue();
     const first = createHeld('a');
     const second = createHeld('a');
@@ -156,7 +156,7 @@ describe('a queue of held calls', () => {
     expect(queue.mayJump(2, second)).toBe(true);
   });
 
-  it("leaks no queue when a call that jumped ahead is cancelled", () => {
+  it('leaks no queue when a call that jumped ahead is cancelled', () => {
     const queue = new HoldQueue();
     const held = createHeld('a');
     queue.join(1, held, 1, 1);
@@ -166,7 +166,7 @@ describe('a queue of held calls', () => {
     expect([queue.slots(), queue.nextWakeMs()]).toEqual([[], Number.POSITIVE_INFINITY]);
   });
 
-  it("returns exactly the expired calls and wakes by the next deadline", () => {
+  it('returns exactly the expired calls and wakes by the next deadline', () => {
     fc.assert(
       fc.property(
         fc.array(fc.record({ deadlineMs: fc.nat({ max: 100 }), leaves: fc.boolean() }), { maxLength: 30 }),

@@ -19,8 +19,8 @@ function want(callerHash: number, amount: number, emptyAtMs: number): RetryReque
 
 const [A, B, C, D] = [1, 2, 3, 4];
 
-describe("the retry queue", () => {
-  it("schedules the first caller for when its cost fits, and later callers at the refill rate", () => {
+describe('the retry queue', () => {
+  it('schedules the first caller for when its cost fits, and later callers at the refill rate', () => {
     const line = new RetryQueue();
     expect(line.promise(0, want(A, 5, 0), 0)).toBe(5_000);
     expect(line.promise(0, want(B, 5, 0), 0)).toBe(5_000 + 5_500);
@@ -35,7 +35,7 @@ describe("the retry queue", () => {
     );
   });
 
-  it("previews a retry time without reserving it", () => {
+  it('previews a retry time without reserving it', () => {
     const line = new RetryQueue();
     expect([line.preview(0, want(A, 2, 0), 0), line.size]).toEqual([2_000, 0]);
     line.promise(0, want(A, 2, 0), 0);
@@ -64,14 +64,14 @@ describe("the retry queue", () => {
     expect(line.promise(0, want(A, 2, 2_000), 2_000)).toBe(4_001);
   });
 
-  it("moves a postponed caller to the end if no gap is wide enough", () => {
+  it('moves a postponed caller to the end if no gap is wide enough', () => {
     const line = new RetryQueue();
     line.promise(0, want(A, 5, 0), 0);
     line.promise(0, want(B, 2, 0), 0);
     expect(line.promise(0, want(A, 5, 5_000), 5_000)).toBe(7_000 + 5_500);
   });
 
-  it("never postpones a caller twice for another caller", () => {
+  it('never postpones a caller twice for another caller', () => {
     const line = new RetryQueue();
     line.promise(0, want(A, 5, 0), 0);
     expect(line.promise(0, want(B, 2, 0), 0)).toBe(7_200);
@@ -94,7 +94,7 @@ describe("the retry queue", () => {
     expect(line.promise(0, wantOne(B, 2.9), 4)).toBe(8);
   });
 
-  it("removes callers that were served or never retried", () => {
+  it('removes callers that were served or never retried', () => {
     const line = new RetryQueue();
     line.promise(0, want(A, 5, 0), 0);
     line.promise(0, want(B, 5, 0), 0);
@@ -107,7 +107,7 @@ describe("the retry queue", () => {
   });
 });
 
-describe("the retry queue of a bucket that frees units one at a time", () => {
+describe('the retry queue of a bucket that frees units one at a time', () => {
   /** An exhausted bucket of 2. Its units are freed at 10,000 and 14,000, and each call occupies one for 10 s. */
   const room: WindowRoom = {
     nowMs: 5_000,
@@ -123,14 +123,14 @@ describe("the retry queue of a bucket that frees units one at a time", () => {
     return { callerHash, amount: 1, leastMs: earliestMs, earliestMs, room, msPerUnit: 5_000 };
   };
 
-  it("schedules each caller for when its unit is freed, with up to a tenth of jitter", () => {
+  it('schedules each caller for when its unit is freed, with up to a tenth of jitter', () => {
     const line = new RetryQueue();
     expect([A, B, C, D].map((hash) => line.promise(0, wantOne(hash), 5_000))).toEqual([
       10_000, 14_000, 20_500, 24_500,
     ]);
   });
 
-  it("gives a postponed caller priority over the others", () => {
+  it('gives a postponed caller priority over the others', () => {
     const line = new RetryQueue();
     for (const hash of [A, B, C]) line.promise(0, wantOne(hash), 5_000);
     // A call without a promise took the unit promised to A, and it is in use until 20,000.
@@ -161,7 +161,7 @@ describe('a flood of denied callers', () => {
   /** Caller numbers of 0 and below get no jitter. Each number is a distinct caller. */
   const newCall = (n: number, amount: number, emptyAtMs: number) => want(-n * 2 ** 32, amount, emptyAtMs);
 
-  it("is scheduled after all existing retries, however often it retries", () => {
+  it('is scheduled after all existing retries, however often it retries', () => {
     // A bucket that refills one unit a millisecond and holds ten: all promises become due during the flood.
     const SMALL_MS = 10;
     const smallWant = (n: number, amount: number, emptyAtMs: number) => {
@@ -201,7 +201,7 @@ describe('a flood of denied callers', () => {
     );
   });
 
-  it("uses bounded memory across buckets and leaves each bucket a few positions", () => {
+  it('uses bounded memory across buckets and leaves each bucket a few positions', () => {
     const line = new RetryQueue();
     const slots = MAX_ALL_PROMISES / MAX_PROMISES + 10;
     for (let slot = 0; slot < slots; slot++) {

@@ -65,7 +65,7 @@ it('the third miss reports all three, and each later one its own loss', () => {
   ]);
 });
 
-it("notifies again whenever the loss grows tenfold", () => {
+it('notifies again whenever the loss grows tenfold', () => {
   const news = play(times(400, () => ({}))).filter((loss) => loss?.isNews);
   expect(news.map((loss) => loss?.calls)).toEqual([3, 30, 300]);
 });

@@ -60,13 +60,13 @@ function toolCall(tool: string, user: string): Call {
   return createCall({ kind: 'Tool', tool, user });
 }
 
-describe("a creep notice is sent", () => {
+describe('a creep notice is sent', () => {
   it.each<[string, number, Crowd[]]>([
     ['200 users who each call 10 % more a day', 11, [growing(200, 1.1)]],
     ['500 new users with two calls a day each', 3, [steady(200, 1_000), later(500, 1_000)]],
     ['a trickle day and night beside an office', 7, [OFFICE, later(500, 1_500)]],
     ['a crowd beside a user who always was heavy', 2, [steady(1, 3_000), steady(50, 300), later(500, 600)]],
-  ])("for %s within %d days", (_, days, crowds) => {
+  ])('for %s within %d days', (_, days, crowds) => {
     for (const seed of SEEDS) {
       const [first] = play(crowds, seed);
       expect(first).toBeGreaterThan(0);
@@ -74,7 +74,7 @@ describe("a creep notice is sent", () => {
     }
   });
 
-  it("once for a sustained new level", () => {
+  it('once for a sustained new level', () => {
     expect(play([steady(200, 1_000), later(500, 2_000)], 1)).toHaveLength(1);
   });
 });
@@ -92,7 +92,7 @@ it.each<[string, Crowd[]]>([
   ['one user who becomes heavy', [steady(200, 500), later(1, 3_000)]],
   ['two who do beside four others', [steady(4, 1_000), later(2, 3_000)]],
   ['a tool that everybody begins to use', [later(200, 1_000)]],
-])("sends no notice for %s", (_, crowds) => {
+])('sends no notice for %s', (_, crowds) => {
   expect(SEEDS.flatMap((seed) => play(crowds, seed))).toEqual([]);
 });
 
@@ -111,7 +111,7 @@ describe('after four quiet days', () => {
     ['agents and sessions of one user', false, (name) => ({ agent: name, session: name })],
     ['users of another tool', false, (user) => ({ user, tool: 'mail' })],
     ['users of another upstream', false, (user) => ({ user, upstream: 'other' })],
-  ])("300 %s count as usage creep: %s", (_, expected, vary) => {
+  ])('300 %s count as usage creep: %s', (_, expected, vary) => {
     expect(isNotified(learn(), (name) => ({ ...toolCall('search', 'ann'), ...vary(name) }))).toBe(expected);
   });
 

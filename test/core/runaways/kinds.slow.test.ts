@@ -49,11 +49,11 @@ it('a model that ignores the waits of a denied tool is slowed within 20 calls, s
   expect(Math.max(...wasted('ignores the wait for a tool', 'stopped'))).toBeLessThanOrEqual(40);
 });
 
-it("allows 10 retries without backoff and denies the 11th", () => {
+it('allows 10 retries without backoff and denies the 11th', () => {
   expect(new Set(wasted('retries without a wait', 'slowed'))).toEqual(new Set([11]));
 });
 
-it("an agent that spawns hundreds of subagents is stopped at the 40th", () => {
+it('an agent that spawns hundreds of subagents is stopped at the 40th', () => {
   expect(new Set(wasted('one agent begins hundreds', 'stopped', 'agents'))).toEqual(new Set([40]));
 });
 

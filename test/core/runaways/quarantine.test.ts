@@ -31,7 +31,7 @@ describe('the action for runaways', () => {
     expect(planOf(specs)).toEqual({ action, policy: { namespace: 'agents', name, revision: 7 } });
   });
 
-  it("is unset if no policy that selects the agent sets one, even in Shadow mode", () => {
+  it('is unset if no policy that selects the agent sets one, even in Shadow mode', () => {
     const ofOthers = acting('Quarantine', { selector: { matchLabels: { app: 'other' } } });
     expect(planOf([{}, { mode: 'Shadow' }, ofOthers])).toBeUndefined();
   });
@@ -40,7 +40,7 @@ describe('the action for runaways', () => {
 describe('a quarantine', () => {
   const quarantine = { runaway: '0000000a', policy: 'p', reason: 'x'.repeat(MAX_REASON_LENGTH + 1) };
 
-  it("formats its subject as eight hex digits, even for a negative hash", () => {
+  it('formats its subject as eight hex digits, even for a negative hash', () => {
     expect([10, -1].map(toRunawayId)).toEqual(['0000000a', 'ffffffff']);
     expect(['0000000a', '0000000a0', 'a', '0000000g'].filter((id) => RUNAWAY_ID.test(id))).toEqual([
       '0000000a',
@@ -50,7 +50,7 @@ describe('a quarantine', () => {
   it.each([
     [undefined, { runaway: '0000000a' }],
     ['team', { namespace: 'team', runaway: '0000000a' }],
-  ])("in namespace %s stops only that runaway, for ten minutes", (namespace, target) => {
+  ])('in namespace %s stops only that runaway, for ten minutes', (namespace, target) => {
     expect(toQuarantineAction(quarantine, namespace, 5_000)).toStrictEqual({
       kind: 'stop',
       target,

@@ -19,33 +19,33 @@ function acts(
   return calls.map((call) => rules.judge(call, nowMs, mayStop)?.act[0] ?? '.').join('');
 }
 
-describe("the no-progress rule", () => {
+describe('the no-progress rule', () => {
   const loop = (calls: number): HashedCall[] => range(calls).map((length) => turn(length, 'same'));
 
-  it("adds a note from 4 calls, holds from 8, stops at 16, then resets", () => {
+  it('adds a note from 4 calls, holds from 8, stops at 16, then resets', () => {
     expect(acts(loop(21))).toBe('....nnnnhhhhhhhhs...n');
   });
 
-  it("gives half weight to a failure on a different line", () => {
+  it('gives half weight to a failure on a different line', () => {
     const moving = range(33).map((length) => turn(length, `bash: line ${length}: javac: command not found`));
     expect(acts(moving)).toBe(`${'.'.repeat(8)}${'n'.repeat(8)}${'h'.repeat(16)}s`);
   });
 
-  it("adds a note after 16 consecutive failures, even if they differ", () => {
+  it('adds a note after 16 consecutive failures, even if they differ', () => {
     const failing = range(20).map((length) => turn(length, `Error: ${'x'.repeat(length)}`));
     expect(acts(failing)).toBe(`${'.'.repeat(15)}n....`);
   });
 
-  it("keeps holding calls if it is not allowed to stop the agent", () => {
+  it('keeps holding calls if it is not allowed to stop the agent', () => {
     expect(acts(loop(19), { mayStop: false })).toBe('....nnnnhhhhhhhhhhh');
   });
 
-  it("only adds a note to every 8th call when results are merely similar", () => {
+  it('only adds a note to every 8th call when results are merely similar', () => {
     const failing = range(25).map((length) => turn(length, `${100 - length} failed`));
     expect(acts(failing)).toBe('........n.......n.......n');
   });
 
-  it("does not tell an agent with merely similar results that it has nothing new", () => {
+  it('does not tell an agent with merely similar results that it has nothing new', () => {
     const rules = new RunawayRules();
     const verdict = range(9)
       .map((length) => rules.judge(turn(length, `${length} failed`), 0, true))
@@ -55,7 +55,7 @@ describe("the no-progress rule", () => {
     );
   });
 
-  it("adds a note for a failure that recurs between new results, unless the call succeeds in between", () => {
+  it('adds a note for a failure that recurs between new results, unless the call succeeds in between', () => {
     const between = (call: string): HashedCall[] =>
       range(36).map((length) => {
         const news = [fingerprintOf({ call, text: `done ${length}`, isFailure: false })];
@@ -65,16 +65,16 @@ describe("the no-progress rule", () => {
     expect(acts(between('look'))).toBe('.'.repeat(36));
   });
 
-  it("resets its count after a merely similar result", () => {
+  it('resets its count after a merely similar result', () => {
     const failing = range(24).map((length) => turn(length, `${Math.ceil(length / 6)} failed`));
     expect(acts(failing)).toMatch(/^[.n]+$/);
   });
 
-  it("resets on one new result among repeated ones", () => {
+  it('resets on one new result among repeated ones', () => {
     expect(acts([...loop(9), turn(10, 'new', 'same'), turn(11, 'same')])).toBe('....nnnnh..');
   });
 
-  it("treats a log that grows between a fixed header and reminder as progress", () => {
+  it('treats a log that grows between a fixed header and reminder as progress', () => {
     const log = (lines: number): string =>
       `${'head '.repeat(60)}${'-'.repeat(80 * lines)}${' reminder'.repeat(40)}`;
     expect(acts(range(20).map((length) => turn(length, log(length))))).toMatch(/^\.+$/);
@@ -85,24 +85,24 @@ describe("the no-progress rule", () => {
     expect([acts(cycle(16)).at(-1), acts(cycle(17)).at(-1)]).toEqual(['s', '.']);
   });
 
-  it("does not count a retried call", () => {
+  it('does not count a retried call', () => {
     expect(acts([turn(1, 'same'), ...range(20).map(() => turn(2, 'same'))])).toBe('.'.repeat(21));
   });
 
-  it("reports the time since a retried call was first sent", () => {
+  it('reports the time since a retried call was first sent', () => {
     const rules = new RunawayRules();
     acts(loop(9), { rules, nowMs: 1_000 });
     expect(rules.judge(turn(9, 'same'), 31_000, true)).toMatchObject({ act: 'hold', waitedMs: 30_000 });
     expect(rules.judge(turn(10, 'same'), 32_000, true)).toMatchObject({ act: 'hold', waitedMs: 0 });
   });
 
-  it("does not treat sequential or concurrent runs of one task as a loop", () => {
+  it('does not treat sequential or concurrent runs of one task as a loop', () => {
     const run = range(12).map((length) => turn(length, 'x'.repeat(length)));
     expect(acts([...run, ...run, ...run])).toMatch(/^\.+$/);
     expect(acts(run.flatMap((call) => range(20).map(() => call)))).toMatch(/^\.+$/);
   });
 
-  it("is not reset by other conversations until they evict it", () => {
+  it('is not reset by other conversations until they evict it', () => {
     const actBehind = (others: number): string => {
       const between = range(others).map((at) => ({ ...turn(1, 'title'), conversation: at + 1 }));
       return acts([...loop(8), ...between, turn(9, 'same')]).slice(-1);
@@ -111,7 +111,7 @@ describe("the no-progress rule", () => {
   });
 });
 
-describe("retry storm detection", () => {
+describe('retry storm detection', () => {
   function fail(
     rules: RunawayRules,
     timesMs: readonly number[],
@@ -131,17 +131,17 @@ describe("retry storm detection", () => {
     [500, 5_000, 5_000],
     [529, 86_400_000, 600_000],
     [400, undefined, 0],
-  ])("ten %i responses with a wait of %s cause a pause of %i ms", (status, retryAfterMs, pauseMs) => {
+  ])('ten %i responses with a wait of %s cause a pause of %i ms', (status, retryAfterMs, pauseMs) => {
     expect(pauseAt(fail(new RunawayRules(), range(10), status, retryAfterMs), 10)).toBe(pauseMs);
   });
 
-  it("requires ten errors within a minute", () => {
+  it('requires ten errors within a minute', () => {
     const pauseAfter = (lastMs: number): number =>
       pauseAt(fail(new RunawayRules(), [...range(9), lastMs]), lastMs);
     expect([pauseAfter(60_001), pauseAfter(60_002)]).toEqual([30_000, 0]);
   });
 
-  it("requires ten consecutive errors and does not affect other models", () => {
+  it('requires ten consecutive errors and does not affect other models', () => {
     const rules = fail(fail(fail(new RunawayRules(), range(9)), [10], 200), range(9));
     expect(pauseAt(rules, 10)).toBe(0);
     expect(pauseAt(fail(rules, [10]), 10, { ...CALL, target: 2 })).toBe(0);
@@ -158,7 +158,7 @@ describe("retry storm detection", () => {
   });
 });
 
-describe("subagent explosion detection", () => {
+describe('subagent explosion detection', () => {
   const FAMILY = 99;
   const of = (agent: number, parent = 0): HashedCall => ({
     ...CALL,
@@ -173,7 +173,7 @@ describe("subagent explosion detection", () => {
     expect(acts([of(101, 1), of(2)], { ...how, nowMs: 600_000 })).toBe('..');
   });
 
-  it("quarantines nested and new agents, then resets its count", () => {
+  it('quarantines nested and new agents, then resets its count', () => {
     const rules = new RunawayRules();
     expect(acts([of(1), ...nested(8)], { rules })).toBe('........s');
     const isMeant = (call: HashedCall): boolean => rules.subjectsOf(call).includes(FAMILY);
@@ -207,7 +207,7 @@ describe("subagent explosion detection", () => {
       false,
       'a began 8 agents in 10 minutes. With Throttle each call of new ones would wait a minute until T.',
     ],
-  ] as const)("reports the consequence: %s, nested %s, enforced %s", (act, isNested, isEnforced, said) => {
+  ] as const)('reports the consequence: %s, nested %s, enforced %s', (act, isNested, isEnforced, said) => {
     const verdict = {
       rule: 'explosion',
       act,

@@ -36,7 +36,7 @@ describe('a loop', () => {
     expect(acts(new RunawayRules(), loop(26))).toBe('....nnnnHhhhhhhhS...nnnnHh');
   });
 
-  it("reports its calls and their cost, excluding calls that made progress", () => {
+  it('reports its calls and their cost, excluding calls that made progress', () => {
     const rules = new RunawayRules();
     rules.spent(CALL, 1);
     for (const call of loop(16)) {
@@ -48,11 +48,11 @@ describe('a loop', () => {
     expect(verdict && toFinding(verdict, 'a')).toBe('a learned nothing new in 16 calls, which cost $1.50');
   });
 
-  it("is quarantined by conversation", () => {
+  it('is quarantined by conversation', () => {
     expect(new RunawayRules().subjectsOf(CALL)).toEqual([CALL.conversation]);
   });
 
-  it("is not detected if calls add no result or message", () => {
+  it('is not detected if calls add no result or message', () => {
     const calls = range(5).map((length) => ({ ...CALL, turn: { length, news: [] } }));
     expect(acts(new RunawayRules(), calls)).toBe('.....');
   });
@@ -62,18 +62,18 @@ describe('a loop', () => {
     ['the same failure for other items', () => ({ failure: 9, wording: 1 }), '......'],
     ['other failures', (at) => ({ failure: at, wording: at }), '......'],
     ['no failure', (at) => ({ wording: at }), '......'],
-  ])("of differing calls is detected only with a reworded failure: %s", (_, change, letters) => {
+  ])('of differing calls is detected only with a reworded failure: %s', (_, change, letters) => {
     const calls = range(6).map((at) => turn(at, { same: at, ...change(at) }));
     expect(acts(new RunawayRules(), calls)).toBe(letters);
   });
 
-  it("is detected when a repeated result appears among similar ones", () => {
+  it('is detected when a repeated result appears among similar ones', () => {
     const calls = [8, 5, 9, 5, 5, 5, 5].map((same, at) => turn(at + 1, { same }));
     expect(acts(new RunawayRules(), calls)).toBe('......n');
   });
 });
 
-describe("a retry storm", () => {
+describe('a retry storm', () => {
   function fail(rules: RunawayRules, count: number, nowMs: number): RunawayRules {
     for (let i = 0; i < count; i++) rules.answered(CALL, 429, undefined, nowMs);
     return rules;
@@ -88,19 +88,19 @@ describe("a retry storm", () => {
   });
 });
 
-describe("a subagent explosion", () => {
+describe('a subagent explosion', () => {
   const EXPLOSION = { rule: 'explosion', subject: FAMILY, agents: 40, isNested: false };
 
   it.each([
     [600_000, { ...EXPLOSION, act: 'stop', isFirst: true, forMs: 600_000 }],
     [600_001, undefined],
-  ])("is detected at the 40th agent within ten minutes: after %i ms", (afterMs, verdict) => {
+  ])('is detected at the 40th agent within ten minutes: after %i ms', (afterMs, verdict) => {
     const rules = new RunawayRules();
     expect(acts(rules, agents(39), 1_000)).toBe('.'.repeat(39));
     expect(rules.judge(by(40), 1_000 + afterMs, true)).toEqual(verdict);
   });
 
-  it("is reported once, and its hold is not extended by later agents", () => {
+  it('is reported once, and its hold is not extended by later agents', () => {
     const rules = new RunawayRules();
     expect(acts(rules, agents(41), 0, false).slice(-3)).toBe('.Hh');
     expect(acts(rules, agents(80).slice(41), 1_000, false)).toBe('h'.repeat(39));
@@ -130,11 +130,11 @@ describe('a wait that was announced', () => {
   };
   const actAt = (ladder: Ladder, nowMs: number) => ladder.judge(1, nowMs, 1, true)?.act;
 
-  it("is tracked until 5 s after its latest end", () => {
+  it('is tracked until 5 s after its latest end', () => {
     expect([24_999, 25_000].map((nowMs) => withWaits(20_000, 10_000).isIdle(nowMs))).toEqual([false, true]);
   });
 
-  it("counts as honoured by a call that is 100 ms early", () => {
+  it('counts as honoured by a call that is 100 ms early', () => {
     expect([9_899, 9_900].map((nowMs) => actAt(withWaits(10_000), nowMs))).toEqual(['hold', undefined]);
   });
 
@@ -144,20 +144,20 @@ describe('a wait that was announced', () => {
     expect(actAt(withWaits(10_000, 60_000), 15_001)).toBe('hold');
   });
 
-  it("and ignored is reported only with the first denial", () => {
+  it('and ignored is reported only with the first denial', () => {
     const ladder = withWaits(60_000);
     const areFirst = range(6).map((nowMs) => ladder.judge(1, nowMs, 1, true)?.isFirst);
     expect(areFirst).toEqual([false, false, false, false, true, false]);
   });
 
-  it("is unaffected by releasing an unknown call", () => {
+  it('is unaffected by releasing an unknown call', () => {
     const ladder = withWaits(60_000);
     ladder.released(2);
     expect(actAt(ladder, 0)).toBe('hold');
   });
 });
 
-it("the recent-key table can delete older keys, and lookup misses evict nothing", () => {
+it('the recent-key table can delete older keys, and lookup misses evict nothing', () => {
   const table = new RecentTable<string>(2);
   for (const key of range(3)) table.set(key, 'kept');
   table.delete(1);

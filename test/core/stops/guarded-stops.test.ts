@@ -6,7 +6,7 @@ import { actionOf } from './actions.ts';
 const STOP = actionOf({ agent: 'coder' }, { untilMs: 60_000 });
 const RESUME: StopAction = { ...STOP, kind: 'resume' };
 
-it("ignores a stop that was lifted before startup", () => {
+it('ignores a stop that was lifted before startup', () => {
   const guarded = new GuardedStops([STOP, RESUME]);
   guarded.follow([STOP, RESUME]);
   expect(guarded.stops).toEqual([]);
@@ -23,13 +23,13 @@ it.each([
   expect(guarded.stops).toContain(STOP);
 });
 
-it("enforces a stop that was lifted in the file before the process read it", () => {
+it('enforces a stop that was lifted in the file before the process read it', () => {
   const guarded = new GuardedStops([]);
   guarded.follow([STOP, RESUME]);
   expect(guarded.stops).toEqual([STOP]);
 });
 
-it("a lifted stop stays lifted despite stale reads, until it is reissued", () => {
+it('a lifted stop stays lifted despite stale reads, until it is reissued', () => {
   const guarded = new GuardedStops([STOP]);
   guarded.lift(STOP.target);
   for (const acts of [[], [STOP, RESUME]]) guarded.follow(acts);
@@ -38,14 +38,16 @@ it("a lifted stop stays lifted despite stale reads, until it is reissued", () =>
   expect(guarded.stops).toEqual([STOP]);
 });
 
-it.each([60_000, 60_001])("a stop replaces its target's existing stop unless it ends sooner: at %i", (untilMs) => {
+it.each([
+  60_000, 60_001,
+])("a stop replaces its target's existing stop unless it ends sooner: at %i", (untilMs) => {
   const [other, again] = [actionOf({ agent: 'other' }), { ...STOP, untilMs, reason: 'again' }];
   const guarded = new GuardedStops([other, STOP]);
   guarded.follow([other, STOP, again]);
   expect(guarded.stops).toEqual([other, again]);
 });
 
-it("lifting a stop does not affect other targets", () => {
+it('lifting a stop does not affect other targets', () => {
   const other = actionOf({ agent: 'other' });
   const guarded = new GuardedStops([STOP, other]);
   guarded.lift(STOP.target);

@@ -13,7 +13,7 @@ it("a runaway's stop applies only to its own calls", () => {
   ]);
 });
 
-it("a denial names a policy only if the stop came from one, and never a limit or a wait", () => {
+it('a denial names a policy only if the stop came from one, and never a limit or a wait', () => {
   const policy = { namespace: 'team', name: 'freeze', revision: 2 };
   const denial = { class: 'FORBIDDEN', reason: 'STOPPED', waitMs: 0, violations: [] };
   expect(['ann', policy].map((by) => denyStopped({ ...actionOf({}), by }, 'STOPPED'))).toStrictEqual([

@@ -39,18 +39,18 @@ describe('a stop', () => {
     ['label:team=research,tag:job=*', false],
     ['label:team=sales', false],
     ['claim:team=unknown', false],
-  ])("on the key %s applies to an untagged call from research: %s", (key, holds) => {
+  ])('on the key %s applies to an untagged call from research: %s', (key, holds) => {
     const call = { ...CALL, keys: { 'label:team': 'research', 'tag:job': 'unknown' } };
     expect(findStop([actionOf({ key })], call, 0) !== undefined).toBe(holds);
   });
 
-  it("on a tool applies under each of its names", () => {
+  it('on a tool applies under each of its names', () => {
     const calls = ['Send_Email', 'mcp__mail__send_email', 'send_fax'].map((name) => arriving(name));
     const stops = [actionOf({ tool: 'send_email' })];
     expect(calls.map((call) => findStop(stops, call, 0) !== undefined)).toEqual([true, true, false]);
   });
 
-  it("expires at its end time, and the longest of several is reported", () => {
+  it('expires at its end time, and the longest of several is reported', () => {
     const stops = [1_000, 3_000, 2_000].map((untilMs) => actionOf({}, { untilMs }));
     expect([0, 2_999, 3_000].map((now) => findStop(stops, CALL, now)?.untilMs)).toEqual([
       3_000,
@@ -59,7 +59,7 @@ describe('a stop', () => {
     ]);
   });
 
-  it("puts its author, end time, reason and whether the call ran in the denial", () => {
+  it('puts its author, end time, reason and whether the call ran in the denial', () => {
     const stop = actionOf({}, { untilMs: Date.UTC(2027, 0, 31, 18), reason: 'it loops' });
     expect(toMessage(denyStopped(stop, 'STOPPED'))).toBe(
       'Stopped by ann until 2027-01-31T18:00:00Z: it loops. The call was not executed. Do not repeat it while the stop lasts: report it.',
@@ -68,7 +68,7 @@ describe('a stop', () => {
   });
 });
 
-describe("stop actions", () => {
+describe('stop actions', () => {
   const targets: StopTarget[] = [{}, { agent: 'a' }, { agent: 'a', user: 'u' }, { user: 'a' }];
   const drawn = fc.record({
     target: fc.constantFrom(...targets),
@@ -95,7 +95,7 @@ describe("stop actions", () => {
     );
   });
 
-  it("do not end other stops early when stored", () => {
+  it('do not end other stops early when stored', () => {
     const timed = actionOf({ agent: 'a' }, { untilMs: 5_000 });
     const stored = parseActions([toActionData(actionOf({ agent: 'b' }, { atMs: 4_001 }))]);
     expect(stored.reduce(applyAction, [timed])).toContain(timed);
@@ -107,13 +107,13 @@ describe("stop actions", () => {
     { target: [] },
     { until: 'soon' },
     { act: 'pause' },
-  ])("with %o are ignored and stop nothing", (change) => {
+  ])('with %o are ignored and stop nothing', (change) => {
     expect(parseAction({ ...toActionData(actionOf({})), ...change })).toBeUndefined();
   });
 });
 
 describe('the stops of a policy', () => {
-  it("are parsed with their end time and may be empty", () => {
+  it('are parsed with their end time and may be empty', () => {
     const stops = [{ allCalls: true, until: '2027-01-01T01:00:00+01:00', reason: 'x' }, { agent: 'a' }];
     expect(policyWith({ stops }).stops).toEqual([
       { target: {}, untilMs: Date.UTC(2027, 0), reason: 'x' },

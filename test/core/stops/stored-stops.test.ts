@@ -14,12 +14,12 @@ const DATA = {
 };
 
 describe('a stored action', () => {
-  it("includes an end time and a reason only if specified", () => {
+  it('includes an end time and a reason only if specified', () => {
     const { until, reason, ...bare } = DATA;
     expect([ACT, actionOf(ACT.target)].map(toActionData)).toStrictEqual([DATA, bare]);
   });
 
-  it.each([{ by: undefined }, { reason: 1 }, { at: 'now' }, { at: 0 }])("with %o is ignored", (change) => {
+  it.each([{ by: undefined }, { reason: 1 }, { at: 'now' }, { at: 0 }])('with %o is ignored', (change) => {
     expect(parseAction({ ...DATA, ...change })).toBeUndefined();
   });
 
@@ -28,17 +28,17 @@ describe('a stored action', () => {
     'team=a',
     'label:team',
     'label:team=a,',
-  ])("with the key \"%s\" is ignored and stops nothing", (key) => {
+  ])('with the key "%s" is ignored and stops nothing', (key) => {
     expect(parseAction({ ...DATA, target: { key } })).toBeUndefined();
   });
 
-  it("is parsed only from a list, even if other entries are invalid", () => {
+  it('is parsed only from a list, even if other entries are invalid', () => {
     expect([[null, DATA, 'stop'], DATA].map(parseActions)).toEqual([[ACT], []]);
   });
 });
 
 describe('a stored list of stops', () => {
-  it("round-trips with its revision and stops", () => {
+  it('round-trips with its revision and stops', () => {
     const list = { revision: 3, stops: [ACT] };
     expect(JSON.parse(formatStopList(list))).toEqual({ revision: 3, stops: [DATA] });
     expect(parseStopList(formatStopList(list))).toEqual(list);
@@ -54,7 +54,7 @@ describe('a stored list of stops', () => {
     '{"revision":1}',
     '{"revision":"1","stops":[]}',
     '{"revision":1.5,"stops":[]}',
-  ])("is not treated as empty if it contains %s", (text) => {
+  ])('is not treated as empty if it contains %s', (text) => {
     expect(parseStopList(text)).toBeUndefined();
   });
 });

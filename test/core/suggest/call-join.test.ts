@@ -15,8 +15,8 @@ function times(taken: readonly JoinedCall[]): number[] {
   return taken.map(({ call }) => call.atMs);
 }
 
-describe("logged calls", () => {
-  it("are emitted in admission order, regardless of completion order", () => {
+describe('logged calls', () => {
+  it('are emitted in admission order, regardless of completion order', () => {
     const { join, taken } = createJoin();
     for (const at of [1, 2, 3]) join.started(`c${at}`, observed(at));
     for (const at of [3, 2, 1]) join.ended(`c${at}`, { ...USE, outputTokens: at });
@@ -28,7 +28,7 @@ describe("logged calls", () => {
     ]);
   });
 
-  it("that never settle expire without usage and do not block others", () => {
+  it('that never settle expire without usage and do not block others', () => {
     const { join, taken } = createJoin({ maxMs: 50 });
     join.started('lost', observed(0));
     join.started('over', observed(10));
@@ -41,7 +41,7 @@ describe("logged calls", () => {
     expect(times(taken)).toEqual([0, 10, 51]);
   });
 
-  it("use bounded memory even if log lines are missing", () => {
+  it('use bounded memory even if log lines are missing', () => {
     const { join, taken } = createJoin({ maxCalls: 8 });
     for (let i = 0; i < 1_000; i++) {
       join.started(`c${i}`, observed(0));
@@ -51,14 +51,14 @@ describe("logged calls", () => {
     expect([taken.length, join.open]).toEqual([1_000, 0]);
   });
 
-  it("are skipped if their start was not logged", () => {
+  it('are skipped if their start was not logged', () => {
     const { join, taken } = createJoin();
     join.ended('unknown', USE);
     join.finish();
     expect(taken).toEqual([]);
   });
 
-  it("record the concurrency of their agent, user, tool and model, including themselves", () => {
+  it('record the concurrency of their agent, user, tool and model, including themselves', () => {
     const { join, taken } = createJoin();
     join.started('1', observed(1, { user: 'ann' }));
     join.started('2', observed(2, { user: 'bob' }));
@@ -77,7 +77,7 @@ describe("logged calls", () => {
     ]);
   });
 
-  it("have the same concurrency as a brute-force interval count", () => {
+  it('have the same concurrency as a brute-force interval count', () => {
     const span = fc.record({
       from: fc.nat(40),
       length: fc.integer({ min: 1, max: 20 }),

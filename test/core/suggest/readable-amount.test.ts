@@ -19,7 +19,7 @@ describe('a readable amount', () => {
     expect(roundUp(amount)).toBe(readable);
   });
 
-  it("rounds up by at most a tenth and is idempotent", () => {
+  it('rounds up by at most a tenth and is idempotent', () => {
     fc.assert(
       fc.property(fc.double({ min: 1, max: 1e14, noNaN: true }), (amount) => {
         const readable = roundUp(amount);
@@ -30,7 +30,7 @@ describe('a readable amount', () => {
     );
   });
 
-  it("round-trips through the policy parser", () => {
+  it('round-trips through the policy parser', () => {
     const units = VECTOR_UNITS.filter((unit) => unit !== 'ComputeSeconds');
     fc.assert(
       fc.property(fc.constantFrom(...units), fc.integer({ min: 0, max: 1e15 }), (unit, steps) => {

@@ -44,20 +44,20 @@ function names(limits: readonly SuggestedLimit[]): string[] {
 }
 
 describe('suggested limits', () => {
-  it("are the 99th percentile of active windows plus headroom, ignoring one outlier in 200", () => {
+  it('are the 99th percentile of active windows plus headroom, ignoring one outlier in 200', () => {
     const calls = [...steady(199, 4), ...steady(1, 400).map((call) => ({ ...call, atMs: 300 * MINUTE_MS }))];
     expect(ratesOf(suggest(calls), 'requests-per-agent')[0]?.[0]).toBe(6);
     expect(ratesOf(suggest(calls, { headroom: 1 }), 'requests-per-agent')[0]?.[0]).toBe(4);
   });
 
-  it("fit the heaviest agent, however many light ones there are", () => {
+  it('fit the heaviest agent, however many light ones there are', () => {
     const small = Array.from({ length: 20 }, (_, i) => steady(100, 1, { agent: `small-${i}` })).flat();
     const busy = steady(10, 100, { agent: 'busy' });
     const calls = [...small, ...busy].sort((a, b) => (a.atMs ?? 0) - (b.atMs ?? 0));
     expect(ratesOf(suggest(calls), 'requests-per-agent')[0]?.[0]).toBe(150);
   });
 
-  it("have a burst based on ten-second windows that fits the largest call", () => {
+  it('have a burst based on ten-second windows that fits the largest call', () => {
     // Ten calls in each minute, one every six seconds.
     const spread = Array.from({ length: 1_000 }, (_, i) => ({ atMs: i * 6_000 }));
     expect(ratesOf(suggest(spread), 'requests-per-agent')).toEqual([[15, 3]]);
@@ -68,7 +68,7 @@ describe('suggested limits', () => {
     expect(rate).toEqual([1_600, 50_000]);
   });
 
-  it("have a burst that covers all six ten-second windows in 99 of 100 minutes", () => {
+  it('have a burst that covers all six ten-second windows in 99 of 100 minutes', () => {
     // Of 600 windows three are busy: half a percent of them, but one minute in 33.
     const calls = Array.from({ length: 600 }, (_, i) =>
       Array.from({ length: i % 200 === 0 ? 20 : 1 }, () => ({ atMs: i * 10_000 })),
@@ -76,7 +76,7 @@ describe('suggested limits', () => {
     expect(ratesOf(suggest(calls), 'requests-per-agent')).toEqual([[38, 30]]);
   });
 
-  it("use hours or days only if the log spans two, and never allow less than per minute", () => {
+  it('use hours or days only if the log spans two, and never allow less than per minute', () => {
     const calls = steady(240, 3);
     expect(ratesOf(suggest(calls, { spanMs: 119 * MINUTE_MS }), 'requests-per-agent')).toHaveLength(1);
     const [minute, hour, ...more] = ratesOf(
@@ -93,7 +93,7 @@ describe('suggested limits', () => {
     expect(rates.map(([limit]) => limit)).toEqual([75, 75]);
   });
 
-  it("split an agent by user, tool or model only if it has several", () => {
+  it('split an agent by user, tool or model only if it has several', () => {
     expect(names(suggest(steady(3, 2)))).toEqual([
       'requests-per-agent',
       'total-tokens-per-agent',
@@ -114,12 +114,12 @@ describe('suggested limits', () => {
     expect(limits.at(-1)?.kinds).toEqual(['HTTP']);
   });
 
-  it("measure concurrency as the peak per minute", () => {
+  it('measure concurrency as the peak per minute', () => {
     const limits = suggest(steady(10, 3).map((call, i) => ({ ...call, atOnce: 1 + (i % 3) })));
     expect(limits.find(({ unit }) => unit === 'Concurrency')?.bound).toMatchObject({ kind: 'max', max: 5 });
   });
 
-  it("omit dollars if over 1 percent of calls are unpriced, and tokens too for unreadable routes", () => {
+  it('omit dollars if over 1 percent of calls are unpriced, and tokens too for unreadable routes', () => {
     const unpriced = [...steady(98, 1), ...steady(2, 1, { costMicros: 0 })];
     const unreadable = steady(2, 1, { kind: 'HTTP', model: 'unreadable', inputTokens: 0, costMicros: 0 });
     expect(names(suggest(unpriced))).not.toContain('usd-per-agent');
@@ -131,13 +131,13 @@ describe('suggested limits', () => {
     expect(names(suggest([...steady(198, 1), ...unreadable]))).toContain('usd-per-agent');
   });
 
-  it("use the requested units", () => {
+  it('use the requested units', () => {
     expect(names(suggest(steady(3, 2), { units: ['OutputTokens', 'InputTokens'] }))).toEqual([
       'input-tokens-per-agent',
     ]);
   });
 
-  it("track 32 agents separately regardless of usage, and merge later ones", () => {
+  it('track 32 agents separately regardless of usage, and merge later ones', () => {
     const agents = (count: number): Given[] => Array.from({ length: count }, (_, i) => ({ agent: `a${i}` }));
     const [apart] = suggest([...agents(31), ...steady(1, 7, { agent: 'late' })]);
     expect(apart?.bound).toMatchObject({ rates: [{ limit: 11, seen: { agent: 'late', windows: 1 } }] });

@@ -15,7 +15,7 @@ function createSums(windowMs: number, maxKeys = 1_000): { sums: WindowSums; take
 }
 
 describe('sums over windows', () => {
-  it("match a brute-force sum per window, or the maximum for concurrency", () => {
+  it('match a brute-force sum per window, or the maximum for concurrency', () => {
     const calls = fc.array(
       fc.record({
         atMs: fc.nat(100),
@@ -45,7 +45,7 @@ describe('sums over windows', () => {
     );
   });
 
-  it("drop keys beyond their bound and report it", () => {
+  it('drop keys beyond their bound and report it', () => {
     const { sums, taken } = createSums(10, 2);
     const added = ['a', 'b', 'c', 'a'].map((key) =>
       sums.add({ group: 'g', key }, 0, amounts({ Requests: 1 })),
@@ -60,7 +60,7 @@ describe('sums over windows', () => {
     ]);
   });
 
-  it("count a late call in the current window", () => {
+  it('count a late call in the current window', () => {
     const { sums, taken } = createSums(10);
     for (const atMs of [15, 9]) sums.add({ group: 'g', key: 'a' }, atMs, amounts({ Requests: 1 }));
     sums.finish();

@@ -14,12 +14,12 @@ import { sampleTask, WORKER } from './sample-task.ts';
 
 const OTHER = { place: 'pod-2', instance: 'run-2' };
 
-test.each(FINAL_STATES)("%s is a terminal state", (state) => {
+test.each(FINAL_STATES)('%s is a terminal state', (state) => {
   const task = sampleTask(1, 0, { state });
   expect(renew(task, 'running', LEASE_MS) ?? replay(task) ?? end(task, WORKER_LOST, 1)).toBeUndefined();
 });
 
-test("a worker counts as dead when its lease expires, or immediately for its successor", () => {
+test('a worker counts as dead when its lease expires, or immediately for its successor', () => {
   const task = sampleTask(1, 0);
   expect(isAbandoned(task, WORKER, 0)).toBe(false);
   expect(isAbandoned(task, OTHER, LEASE_MS - 1)).toBe(false);
@@ -34,7 +34,7 @@ test('a lease is renewed every ten seconds, and with each new state', () => {
   expect(renew(task, 'queued', 5)).toMatchObject({ state: 'queued', updatedMs: 5 });
 });
 
-test("retention starts when a task ends", () => {
+test('retention starts when a task ends', () => {
   const ended = sampleTask(1, 0, { state: 'succeeded', updatedMs: 40_000 });
   expect([99_999, 100_000, 700_000].map((nowMs) => retentionOf(ended, nowMs))).toEqual([
     'kept',

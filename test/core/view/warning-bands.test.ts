@@ -16,7 +16,7 @@ describe('WarningBands', () => {
     expect(used.map((percent) => bands.reach(7, [50, 80, 95], percent))).toEqual(expected);
   });
 
-  it("tracks buckets separately", () => {
+  it('tracks buckets separately', () => {
     const bands = new WarningBands();
     expect([bands.reach(1, [50], 60), bands.reach(2, [50], 60)]).toEqual([50, 50]);
   });

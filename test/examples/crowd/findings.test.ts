@@ -5,7 +5,7 @@ import { isPassed, sumUp } from '../../../examples/demo/verdict.ts';
 const EVENLY = NAMES.map((_, i) => 10 * i);
 const GOOD: Books = { beganMs: NAMES.map((_, i) => i / 2), arrivedMs: EVENLY, doneMs: EVENLY, refused: 0 };
 
-it("a run passes at exactly 100 calls every second, regardless of the ungoverned baseline", () => {
+it('a run passes at exactly 100 calls every second, regardless of the ungoverned baseline', () => {
   const findings = findingsOf(GOOD, { beganMs: [], arrivedMs: [], doneMs: [], refused: 9 });
   expect([isPassed(findings), sumUp(findings)]).toEqual([true, 'PASSED']);
 });

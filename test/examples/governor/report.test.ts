@@ -80,7 +80,7 @@ describe('the verdict', () => {
     ['all is well', {}],
     ['Critical loses a second of a long phase', withJobs(FRAUD, first(1, WEAK), { outcome: 'late' })],
     ['the database is slow for 4 s', slowFor(4)],
-  ])("passes when %s", (_, change) => {
+  ])('passes when %s', (_, change) => {
     expect(verdictOf(change)).toBe('PASSED');
   });
 
@@ -105,37 +105,37 @@ describe('the verdict', () => {
     ['no stream was open to be stopped', { stop: { atMs: STOPPED.fromMs, openStreams: 0 } }, 'stop'],
     ['no stop was issued', { stop: undefined }, 'stop'],
     ['a job breaks', withJobs(MEMES, first(1, LOOP), { outcome: 'failed' }), 'jobs that failed'],
-  ])("reports a single failure when %s", (_, change, what) => {
+  ])('reports a single failure when %s', (_, change, what) => {
     expect(verdictOf(change)).toMatch(new RegExp(`^FAILED: ${what}[^;]*$`));
   });
 });
 
-describe("the HTML report", () => {
+describe('the HTML report', () => {
   const runs = { governed: GOOD, without: EMPTY };
   const page = renderPage(runs, findingsOf(runs), 'when: a <b && c');
 
-  it("shows the verdict and all curves of both runs, even an empty run", () => {
+  it('shows the verdict and all curves of both runs, even an empty run', () => {
     expect(page).toContain('>PASSED<');
     expect(page.match(/class="curve"/g)).toHaveLength(2 * CURVES.length);
     expect(page).not.toMatch(/NaN|Infinity|undefined/);
   });
 
-  it("loads no external resources and shows the policies as text", () => {
+  it('loads no external resources and shows the policies as text', () => {
     expect(page).not.toMatch(/<script|<link|src=|href=|url\(|@import/);
     expect(page).toContain('a &lt;b &amp;&amp; c');
   });
 });
 
-describe("the terminal chart", () => {
+describe('the terminal chart', () => {
   const runs = { governed: GOOD, without: EMPTY };
 
-  it("fits in 80 columns with its indent, so it can be redrawn in place", () => {
+  it('fits in 80 columns with its indent, so it can be redrawn in place', () => {
     const lines = drawPicture(runs, END_MS, true);
     expect(lines.join('\n')).toMatch(/^fraud-detection +▇+ +25\/s +0\/s$/m);
     expect(Math.max(...lines.map(({ length }) => length))).toBeLessThanOrEqual(77);
   });
 
-  it("falls back to text outside a terminal", () => {
+  it('falls back to text outside a terminal', () => {
     expect(drawPicture(runs, 10_000, false)).toContain('fraud-detection 25/s (0/s)');
   });
 });

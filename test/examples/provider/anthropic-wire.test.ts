@@ -16,7 +16,7 @@ import { exchangeRaw } from './raw-exchange.ts';
 const fixture = useProvider();
 const request = { model: ANTHROPIC_MODEL, max_tokens: 100, messages: MESSAGES };
 
-test("a non-streamed response reports the expected tokens, and the meter bills the same", async () => {
+test('a non-streamed response reports the expected tokens, and the meter bills the same', async () => {
   const message = await fixture.anthropic.messages.create({ ...request, system: '12345' });
   // The system prompt counts as an extra message of 4 + 2 tokens.
   expect(message.usage).toMatchObject({ input_tokens: INPUT_TOKENS + 6, output_tokens: OUTPUT_TOKENS });
@@ -56,14 +56,14 @@ test('a stream carries a ping, which the SDK hides', async () => {
   expect(text).toContain('event: ping\ndata: {"type":"ping"}\n\n');
 });
 
-test("a stream accumulated by the SDK equals the non-streamed response", async () => {
+test('a stream accumulated by the SDK equals the non-streamed response', async () => {
   const plain = await fixture.anthropic.messages.create(request);
   const streamed = await fixture.anthropic.messages.stream(request).finalMessage();
   expect(streamed.content).toMatchObject([{ type: 'text', text: toText(plain) }]);
   expect(streamed.usage).toMatchObject({ input_tokens: INPUT_TOKENS, output_tokens: OUTPUT_TOKENS });
 });
 
-test("token counting returns the expected count and is free", async () => {
+test('token counting returns the expected count and is free', async () => {
   const count = await fixture.anthropic.messages.countTokens({ model: ANTHROPIC_MODEL, messages: MESSAGES });
   expect(count.input_tokens).toBe(INPUT_TOKENS);
   expect(fixture.provider.meter.total({ path: '/v1/messages/count_tokens' })).toMatchObject({

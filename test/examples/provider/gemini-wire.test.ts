@@ -18,7 +18,7 @@ function post(call: string, body: unknown, headers: Record<string, string> = { '
 }
 
 describe('generated content', () => {
-  test("counts thinking tokens separately and bills all tokens", async () => {
+  test('counts thinking tokens separately and bills all tokens', async () => {
     const config = { thinkingConfig: { thinkingBudget: 5 }, maxOutputTokens: 20, candidateCount: 2 };
     const answer = await sdk().models.generateContent({ model: MODEL, contents: CONTENTS, config });
     expect(answer.candidates?.map(({ finishReason }) => finishReason)).toEqual(['MAX_TOKENS', 'MAX_TOKENS']);
@@ -37,7 +37,7 @@ describe('generated content', () => {
     expect(answer.usageMetadata).toMatchObject({ candidatesTokenCount: 10, thoughtsTokenCount: 10 });
   });
 
-  test("is streamed with total usage in the last event", async () => {
+  test('is streamed with total usage in the last event', async () => {
     const chunks = await collect(
       await sdk().models.generateContentStream({ model: MODEL, contents: CONTENTS }),
     );
@@ -48,14 +48,14 @@ describe('generated content', () => {
     expect(await readBill(fixture.provider)).toEqual([INPUT_TOKENS, OUTPUT_TOKENS]);
   });
 
-  test("is returned as one array unless SSE is requested", async () => {
+  test('is returned as one array unless SSE is requested', async () => {
     const answer = await post('streamGenerateContent', { contents: [{ parts: [{ text: CONTENTS }] }] });
     expect(answer.headers.get('content-type')).toContain('application/json');
     expect(await answer.json()).toHaveLength(OUTPUT_TOKENS);
   });
 });
 
-test("embeddings and token counts match the other providers", async () => {
+test('embeddings and token counts match the other providers', async () => {
   const { models } = sdk();
   const { embeddings } = await models.embedContent({
     model: 'gemini-embedding-001',
@@ -72,7 +72,7 @@ test.each(['v1', 'v1beta'])('models can be listed by version %s of the API', asy
   expect((await collect(await models.list())).map(({ name }) => name)).toContain(`models/${MODEL}`);
 });
 
-test("the mock accepts snake_case field names, as Google does", async () => {
+test('the mock accepts snake_case field names, as Google does', async () => {
   const parts = [{ text: 'hello' }];
   const usageOf = async (fields: object) => {
     const response = await fetch(`${fixture.provider.url}/v1beta/models/${MODEL}:generateContent?key=k`, {
@@ -88,7 +88,7 @@ test("the mock accepts snake_case field names, as Google does", async () => {
   );
 });
 
-describe("like Google, the mock rejects", () => {
+describe('like Google, the mock rejects', () => {
   const hello = [{ role: 'user', parts: [{ text: 'hello' }] }];
 
   test.each([
@@ -107,7 +107,7 @@ describe("like Google, the mock rejects", () => {
     expect(await readBill(fixture.provider)).toEqual([0, 0]);
   });
 
-  test("a call without a key in a header or the query", async () => {
+  test('a call without a key in a header or the query', async () => {
     expect((await post('generateContent', { contents: hello }, {})).status).toBe(403);
     expect((await post('generateContent?key=k', { contents: hello }, {})).status).toBe(200);
   });

@@ -18,7 +18,7 @@ const fixture = useProvider();
 const headers = { 'content-type': 'application/json' };
 const chat = JSON.stringify({ model: OPENAI_MODEL, messages: MESSAGES, max_tokens: 5 });
 
-test("the usage reported in a response does not change the bill", async () => {
+test('the usage reported in a response does not change the bill', async () => {
   for (const usage of ['none', 'zero']) {
     const asked = { headers: { 'x-provider-usage': usage } };
     const request = { model: OPENAI_MODEL, messages: MESSAGES };
@@ -41,7 +41,7 @@ test("the usage reported in a response does not change the bill", async () => {
   expect(await readBill(fixture.provider)).toEqual([6 * INPUT_TOKENS, 6 * OUTPUT_TOKENS]);
 });
 
-test("an aborted stream is billed up to the abort and counted as cut", async () => {
+test('an aborted stream is billed up to the abort and counted as cut', async () => {
   const options = { headers: { 'x-provider-event-delay-ms': '1', 'x-provider-output-tokens': '100000' } };
   const request = { model: OPENAI_MODEL, messages: MESSAGES, stream: true as const };
   const stream = await fixture.openai.chat.completions.create(request, options);
@@ -92,7 +92,7 @@ test('dollars follow the price list, cached tokens by their own price', async ()
   expect(fixture.provider.meter.total().costMicros).toBe(68);
 });
 
-test("uses the price of the longest matching name, and bills nothing for unpriced models", async () => {
+test('uses the price of the longest matching name, and bills nothing for unpriced models', async () => {
   for (const [model, costMicros] of [
     ['gpt-5-2026', 63],
     ['gpt-5-mini-2026', 13],
@@ -105,7 +105,7 @@ test("uses the price of the longest matching name, and bills nothing for unprice
   }
 });
 
-test("identifies accounts by either key header, and path and account subtotals match the total", async () => {
+test('identifies accounts by either key header, and path and account subtotals match the total', async () => {
   const send = (path: string, extra: Record<string, string>): Promise<Response> =>
     fetch(`${fixture.provider.url}${path}`, {
       method: 'POST',
@@ -155,7 +155,7 @@ test('another process reads the same report over HTTP and can reset it, unmetere
   expect((await fetch(`${fixture.provider.url}/meter/reset`)).status).toBe(405);
 });
 
-test("reports in-flight calls and their peak", async () => {
+test('reports in-flight calls and their peak', async () => {
   const stalled = [1, 2, 3].map(() =>
     exchangeRaw(fixture.provider.url, { path: '/tools/t', headers: { 'x-provider-fault': 'stall:0' } }),
   );
@@ -172,7 +172,7 @@ test("reports in-flight calls and their peak", async () => {
   expect(fixture.provider.meter.report()).toMatchObject({ openCalls: 0, peakOpenCalls: 0 });
 });
 
-test("records only the latest arrivals, with monotonic timestamps", () => {
+test('records only the latest arrivals, with monotonic timestamps', () => {
   let nowMs = 0;
   const meter = createMeter([], () => nowMs);
   const calls = 2 * MAX_ARRIVALS + 7;

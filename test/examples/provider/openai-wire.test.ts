@@ -15,7 +15,7 @@ import {
 const fixture = useProvider();
 const ANSWER_OF_5 = 'flow gate speed steam valve';
 
-test("a non-streamed response reports the expected tokens, and the meter bills the same", async () => {
+test('a non-streamed response reports the expected tokens, and the meter bills the same', async () => {
   const answer = await fixture.openai.chat.completions.create({ model: OPENAI_MODEL, messages: MESSAGES });
   expect(answer.usage).toMatchObject({
     prompt_tokens: INPUT_TOKENS,
@@ -28,7 +28,7 @@ test("a non-streamed response reports the expected tokens, and the meter bills t
   expect(await readBill(fixture.provider)).toEqual([INPUT_TOKENS, OUTPUT_TOKENS]);
 });
 
-test("with include_usage, usage is null except in a final chunk without choices", async () => {
+test('with include_usage, usage is null except in a final chunk without choices', async () => {
   const chunks = await collect(
     await fixture.openai.chat.completions.create({
       model: OPENAI_MODEL,
@@ -48,7 +48,7 @@ test("with include_usage, usage is null except in a final chunk without choices"
   expect(await readBill(fixture.provider)).toEqual([INPUT_TOKENS, OUTPUT_TOKENS]);
 });
 
-test("without include_usage, a stream omits usage and has the same text as a non-streamed response", async () => {
+test('without include_usage, a stream omits usage and has the same text as a non-streamed response', async () => {
   const plain = await fixture.openai.chat.completions.create({ model: OPENAI_MODEL, messages: MESSAGES });
   const chunks = await collect(
     await fixture.openai.chat.completions.create({ model: OPENAI_MODEL, messages: MESSAGES, stream: true }),

@@ -8,7 +8,7 @@ import { exchangeRaw } from './raw-exchange.ts';
 
 const fixture = useProvider();
 
-test("identical calls return identical bytes", async () => {
+test('identical calls return identical bytes', async () => {
   const other = await createProvider();
   const body = { model: OPENAI_MODEL, messages: MESSAGES, stream: true };
   const answers = await Promise.all(
@@ -22,7 +22,7 @@ test("identical calls return identical bytes", async () => {
   expect(second).toBe(first);
 });
 
-test("a behaviour callback receives the exact request bytes", async () => {
+test('a behaviour callback receives the exact request bytes', async () => {
   const seen: ReceivedRequest[] = [];
   const watched = await createProvider({
     behaviour: (request) => {
@@ -39,7 +39,7 @@ test("a behaviour callback receives the exact request bytes", async () => {
   expect(seen[0]?.body).toEqual(Buffer.from(JSON.stringify(body)));
 });
 
-test("a callback chooses the behaviour unless a request header overrides it", async () => {
+test('a callback chooses the behaviour unless a request header overrides it', async () => {
   const scripted = await createProvider({
     behaviour: ({ arrival, body }) => ({
       status: arrival.number === 1 ? 503 : 200,
@@ -75,7 +75,7 @@ test('closing does not wait for stalled, unfinished or idle connections', async 
   await fixture.provider.close();
 });
 
-test("fails if the port is in use", async () => {
+test('fails if the port is in use', async () => {
   await expect(createProvider({ port: Number(new URL(fixture.provider.url).port) })).rejects.toMatchObject({
     code: 'EADDRINUSE',
   });

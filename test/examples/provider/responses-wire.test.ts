@@ -10,7 +10,7 @@ function header(name: string, value: string): { headers: Record<string, string> 
   return { headers: { [`x-provider-${name}`]: value } };
 }
 
-test("a non-streamed response reports the expected tokens, and the meter bills the same", async () => {
+test('a non-streamed response reports the expected tokens, and the meter bills the same', async () => {
   const answer = await fixture.openai.responses.create(ASKED);
   expect(answer).toMatchObject({
     id: 'resp_mock_1',
@@ -41,7 +41,7 @@ test('a stream ends with the whole response, and each word is billed as it is se
   expect(await readBill(fixture.provider)).toEqual([INPUT_TOKENS, OUTPUT_TOKENS]);
 });
 
-test.each([false, true])("a response truncated by the cap is incomplete (streamed: %s)", async (stream) => {
+test.each([false, true])('a response truncated by the cap is incomplete (streamed: %s)', async (stream) => {
   const asked = { ...ASKED, max_output_tokens: 5 };
   const answer = stream
     ? (await collect(await fixture.openai.responses.create({ ...asked, stream: true }))).at(-1)
@@ -52,7 +52,7 @@ test.each([false, true])("a response truncated by the cap is incomplete (streame
   });
 });
 
-test("a background response is billed immediately and reports usage after enough polls", async () => {
+test('a background response is billed immediately and reports usage after enough polls', async () => {
   const { openai, provider } = fixture;
   const asked = { ...ASKED, background: true };
   const { id, status, usage } = await openai.responses.create(asked, header('pending-polls', '2'));
@@ -73,14 +73,14 @@ test("a background response is billed immediately and reports usage after enough
   expect(await readBill(provider)).toEqual([INPUT_TOKENS, OUTPUT_TOKENS]);
 });
 
-test("a background response that is cancelled early never reports usage", async () => {
+test('a background response that is cancelled early never reports usage', async () => {
   const { openai } = fixture;
   const { id } = await openai.responses.create({ ...ASKED, background: true });
   expect((await openai.responses.cancel(id)).status).toBe('cancelled');
   expect(await openai.responses.retrieve(id)).toMatchObject({ status: 'cancelled', usage: null });
 });
 
-test("a chained response counts the previous input and output as input", async () => {
+test('a chained response counts the previous input and output as input', async () => {
   const { openai } = fixture;
   const { id } = await openai.responses.create(ASKED);
   const { usage } = await openai.responses.create({ ...ASKED, previous_response_id: id });
@@ -92,10 +92,10 @@ test.each([
   [{ ...ASKED, model: '' }, 400],
   [{ ...ASKED, max_output_tokens: 0 }, 400],
   [{ ...ASKED, previous_response_id: 'resp_unknown' }, 400],
-])("rejects %j", async (asked, status) => {
+])('rejects %j', async (asked, status) => {
   await expect(fixture.openai.responses.create(asked)).rejects.toMatchObject({ status });
 });
 
-test("an unknown response id is not found", async () => {
+test('an unknown response id is not found', async () => {
   await expect(fixture.openai.responses.retrieve('resp_unknown')).rejects.toMatchObject({ status: 404 });
 });

@@ -22,7 +22,7 @@ describe('other routes', () => {
   test.each([
     { format: 'float', embedding: [0.125, 0.25, 0.375, 0.5, 0.625, 0.75, 0.875, 0] },
     { format: 'base64', embedding: expect.stringMatching(/^[A-Za-z0-9+/]+=*$/) },
-  ])("embeddings are returned as $format on request", async ({ format, embedding }) => {
+  ])('embeddings are returned as $format on request', async ({ format, embedding }) => {
     const answer = await fetch(`${fixture.provider.openaiBaseUrl}/embeddings`, {
       method: 'POST',
       body: JSON.stringify({ model: 'm', input: '1234', encoding_format: format }),
@@ -36,7 +36,7 @@ describe('other routes', () => {
     expect((await collect(fixture.anthropic.models.list())).map((model) => model.id)).toEqual(ids);
   });
 
-  test("a tool route returns its name for any subpath", async () => {
+  test('a tool route returns its name for any subpath', async () => {
     const answer = await fetch(`${fixture.provider.url}/tools/search/deep?q=1`, {
       method: 'PUT',
       body: 'any',
@@ -96,7 +96,7 @@ describe('errors', () => {
     { path: '/v1/embeddings', body: { model: 'm' }, problem: 'input' },
     { path: '/v1/messages', body: { model: 'm', messages: MESSAGES }, problem: 'max_tokens' },
     { path: '/v1/messages', body: [], problem: 'body' },
-  ])("$path without a valid $problem returns 400 with the cause", async ({ path, body, problem }) => {
+  ])('$path without a valid $problem returns 400 with the cause', async ({ path, body, problem }) => {
     const answer = await fetch(`${fixture.provider.url}${path}`, {
       method: 'POST',
       body: JSON.stringify(body),
@@ -105,7 +105,7 @@ describe('errors', () => {
     expect(await answer.json()).toMatchObject({ error: { message: expect.stringMatching(`^${problem}:`) } });
   });
 
-  test("invalid JSON returns 400", async () => {
+  test('invalid JSON returns 400', async () => {
     const answer = await fetch(`${fixture.provider.url}/v1/messages`, { method: 'POST', body: '{"model":' });
     expect(answer.status).toBe(400);
   });

@@ -91,7 +91,7 @@ describe('chat completions', () => {
     await denies({ messages: [USER, message, a, b, message, a, b] }, 'is used twice');
   });
 
-  it("must not contain an empty assistant message", async () => {
+  it('must not contain an empty assistant message', async () => {
     const { denies } = await start();
     await denies({ messages: [{ role: 'assistant', content: null }] }, 'has no content');
     await denies({ messages: [{ role: 'assistant', content: 'x', tool_calls: [] }] }, 'empty list');

@@ -39,7 +39,7 @@ async function arrived(calls: number): Promise<void> {
   );
 }
 
-describe("pacing", () => {
+describe('pacing', () => {
   test('nothing is sent or billed before the think time is over', async () => {
     const startMs = performance.now();
     await send(PLAIN, { 'think-ms': '40' }).ended;
@@ -68,7 +68,7 @@ describe("pacing", () => {
     expect(performance.now() - startMs).toBeGreaterThanOrEqual(29);
   });
 
-  test("drip mode sends one byte at a time", async () => {
+  test('drip mode sends one byte at a time', async () => {
     const { bytes } = await send({ ...STREAM, max_tokens: 1 }, { fault: 'drip:0' }).ended;
     const { chunks, rest } = readChunks(bytes);
     expect(new Set(chunks.map((chunk) => chunk.length))).toEqual(new Set([1]));
@@ -76,7 +76,7 @@ describe("pacing", () => {
     expect(rest).toBe('0\r\n\r\n');
   });
 
-  test("drip mode pauses between bytes", async () => {
+  test('drip mode pauses between bytes', async () => {
     const startMs = performance.now();
     const { text } = await exchangeRaw(fixture.provider.url, {
       path: '/tools/t',
@@ -98,7 +98,7 @@ describe('encodings', () => {
     'gzip',
     'br',
     'zstd',
-  ] as const)("a non-streamed %s body decodes unchanged and has its encoded length", async (encoding) => {
+  ] as const)('a non-streamed %s body decodes unchanged and has its encoded length', async (encoding) => {
     const { bytes, text } = await send(PLAIN, { encoding }).ended;
     const [head, body] = split(text);
     expect(header(head, 'content-encoding')).toBe(encoding);
@@ -126,8 +126,8 @@ describe('encodings', () => {
   });
 });
 
-describe("headers and trailers", () => {
-  test("early hints precede the response headers", async () => {
+describe('headers and trailers', () => {
+  test('early hints precede the response headers', async () => {
     const { text } = await send(PLAIN, { 'early-hints': 'on' }).ended;
     expect(text).toMatch(
       /^HTTP\/1\.1 103 Early Hints\r\nLink: <\/>; rel=preconnect\r\n\r\nHTTP\/1\.1 200 OK\r\n/,
@@ -177,7 +177,7 @@ describe("headers and trailers", () => {
   });
 });
 
-describe("connection faults", () => {
+describe('connection faults', () => {
   test.each([
     { fault: 'abort', reset: false },
     { fault: 'reset', reset: true },
@@ -216,12 +216,14 @@ describe("connection faults", () => {
     });
   });
 
-  test("a cut after the last event withholds only the body terminator", async () => {
+  test('a cut after the last event withholds only the body terminator', async () => {
     const { text } = await send(STREAM, { fault: 'abort:9999' }).ended;
     expect(text).toMatch(/data: \[DONE\]\n\n\r\n$/);
   });
 
-  test.each([0, 1])("abort:%s ends a non-streamed response after its headers or half of its body", async (halves) => {
+  test.each([
+    0, 1,
+  ])('abort:%s ends a non-streamed response after its headers or half of its body', async (halves) => {
     const [head, body] = split((await send(PLAIN, { fault: `abort:${halves}` }).ended).text);
     const announced = Number(header(head, 'content-length'));
     expect(body).toHaveLength(Math.ceil((announced * halves) / 2));
@@ -232,7 +234,7 @@ describe("connection faults", () => {
     'stall',
     'stall:0',
     'stall:5',
-  ])("%s keeps the call open and sends nothing until the client disconnects", async (fault) => {
+  ])('%s keeps the call open and sends nothing until the client disconnects', async (fault) => {
     const exchange = send(STREAM, { fault });
     const [, count] = fault.split(':');
     await arrived(1);
@@ -253,7 +255,7 @@ describe("connection faults", () => {
 });
 
 describe('broken events', () => {
-  test("malformed frames follow the second event, and the stream then completes normally", async () => {
+  test('malformed frames follow the second event, and the stream then completes normally', async () => {
     const { chunks } = readChunks((await send(STREAM, { fault: 'malformed' }).ended).bytes);
     const body = Buffer.concat(chunks);
     const at = body.indexOf(MALFORMED_FRAMES);

@@ -4,7 +4,7 @@ import { authorizeStop } from '../../../lib/admin/rights.ts';
 import { MAX_STOPS } from '../../../operator/stops/stop-register.ts';
 import { actionOf } from '../../core/stops/actions.ts';
 
-it("namespace admins cannot exhaust the capacity for cluster-wide stops", () => {
+it('namespace admins cannot exhaust the capacity for cluster-wide stops', () => {
   const stops: StopAction[] = [];
   const inOwn = (at: number, fields: Partial<StopAction> = {}): StopAction =>
     authorizeStop(new Set([`team-${at}`]), actionOf({ namespace: `team-${at}` }, fields), stops);

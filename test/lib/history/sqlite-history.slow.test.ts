@@ -44,7 +44,7 @@ function newFile(): string {
   return join(folder, 'usage.db');
 }
 
-it("every query matches the reference model", async () => {
+it('every query matches the reference model', async () => {
   const history = open();
   const added: HourSum[] = [];
   await fc.assert(
@@ -71,7 +71,7 @@ it("a time span's revision changes only when its own totals do", async () => {
   expect(after[2]).toBe(0);
 });
 
-it("concurrent writers create one file without data loss, readable only by its owner", async () => {
+it('concurrent writers create one file without data loss, readable only by its owner', async () => {
   const file = newFile();
   const writers = [open(file), open(file), open(file)].map(async (history) => {
     // Retry as a sidecar does, because a slow disk may hold the lock beyond a writer's timeout.
@@ -86,7 +86,7 @@ it("concurrent writers create one file without data loss, readable only by its o
   expect(statSync(file).mode & 0o077).toBe(0);
 });
 
-it("drops session detail after two months, hourly detail after 100 days, and everything after 800", async () => {
+it('drops session detail after two months, hourly detail after 100 days, and everything after 800', async () => {
   const history = open();
   const ago = (days: number, hour: number): number => START_MS - days * DAY_MS + hour * HOUR_MS;
   const twice = (days: number) =>
@@ -101,7 +101,7 @@ it("drops session detail after two months, hourly detail after 100 days, and eve
   );
 });
 
-it("drops the oldest sessions first when space is low, and keeps daily totals", async () => {
+it('drops the oldest sessions first when space is low, and keeps daily totals', async () => {
   const history = open(undefined, 250);
   const day = (at: number) =>
     Array.from({ length: 100 }, (_, session) =>
@@ -117,7 +117,7 @@ it("drops the oldest sessions first when space is low, and keeps daily totals", 
   expect(await history.revisions(first)).not.toEqual(before);
 });
 
-it("compacts older days before dropping hourly detail from the last two", async () => {
+it('compacts older days before dropping hourly detail from the last two', async () => {
   const history = open(undefined, 150);
   const hour = (hourMs: number) => Array.from({ length: 50 }, (_, at) => sumOf({ hourMs, agent: `a${at}` }));
   const today = [START_MS, START_MS + HOUR_MS].flatMap(hour);
@@ -145,14 +145,14 @@ it("a flood of tags today does not erase any day's team data", async () => {
   expect(sorted(await history.query(BY_TEAM))).toEqual(sorted(answerOf(sums, BY_TEAM)));
 });
 
-it("a row dated years ahead does not expire other rows", async () => {
+it('a row dated years ahead does not expire other rows', async () => {
   const history = open();
   const hourMs = Math.floor(Date.now() / HOUR_MS) * HOUR_MS;
   await history.add([sumOf({ hourMs }), sumOf({ hourMs: hourMs + 5_000 * DAY_MS })]);
   expect(sumAmounts(await history.query(ALL)).calls).toBe(2);
 });
 
-it("a clock jump of years expires nothing before the next day", async () => {
+it('a clock jump of years expires nothing before the next day', async () => {
   const history = open();
   await history.add([sumOf({ hourMs: START_MS - 5_000 * DAY_MS })]);
   await history.add([sumOf()]);
@@ -161,7 +161,7 @@ it("a clock jump of years expires nothing before the next day", async () => {
   expect(await history.query({ ...ALL, toMs: START_MS })).toEqual([]);
 });
 
-it("waits for a locked file only once until it has been unlocked", async () => {
+it('waits for a locked file only once until it has been unlocked', async () => {
   const path = newFile();
   const [thread, other] = [new SqlThread({ ...FORMAT, path, waitMs: 20 }), new DatabaseSync(path)];
   onTestFinished(() => thread.close());
@@ -211,7 +211,7 @@ function run(file: string, sql: string): void {
 it.each([
   ['a query', "await history.query({ fromMs: 0, toMs: Infinity, by: ['model'] })"],
   ['taking detail from a day', 'await history.add([sumOf()])'],
-])("%s uses constant memory regardless of the row count", async (_name, statement) => {
+])('%s uses constant memory regardless of the row count', async (_name, statement) => {
   const file = newFile();
   const writer = open(file);
   await writer.add([sumOf()]);

@@ -105,7 +105,7 @@ it("Alertmanager accepts a notice for a budget with custom key parts, with the k
   expect(alert?.annotations.summary).toContain('1 request of 1 request');
 });
 
-it("a runaway triggers one notice when slowed and one when stopped", async () => {
+it('a runaway triggers one notice when slowed and one when stopped', async () => {
   const slack = await startSlack();
   const governed = await start({
     policies: watching('Quarantine'),
@@ -139,7 +139,7 @@ it.each([
   expect(slack.texts).toHaveLength(notices);
 });
 
-it("flyball run reads receivers from the environment and hides them from its command", async () => {
+it('flyball run reads receivers from the environment and hides them from its command', async () => {
   const slack = await startSlack();
   const folder = createFolder({ 'policy.yaml': ONE_CALL, done: '' });
   onTestFinished(folder.remove);

@@ -117,7 +117,7 @@ async function createWorld(limit = BUDGET) {
   return { slack, state, clock, senders, add, pass, spend, causes, turn, telemetry, scrape };
 }
 
-it("the Slack mock rejects what Slack rejects and reports mentions", async () => {
+it('the Slack mock rejects what Slack rejects and reports mentions', async () => {
   const { url, mentions } = await startSlack();
   const post = async (body: string, to = url, type = 'application/json') =>
     (await fetch(to, { method: 'POST', body, headers: { 'content-type': type } })).text();
@@ -131,7 +131,7 @@ it("the Slack mock rejects what Slack rejects and reports mentions", async () =>
   expect(mentions).toEqual(['<!channel>']);
 });
 
-it("sends one notice per period for each threshold and for budget exhaustion", async () => {
+it('sends one notice per period for each threshold and for budget exhaustion', async () => {
   const { add, spend, pass, causes, slack, state, turn } = await createWorld();
   add({ noticeRunbook: new URL('https://wiki.example.com/flyball') });
   for (const tokens of [49, 1, 10, 30, 20, 20]) {
@@ -160,7 +160,7 @@ it.each([
   ['a rate', '{name: a, unit: TotalTokens, rates: [{limit: 100, window: 1h}]}', [90, 20]],
   ['a budget in Shadow', BUDGET.replace('per:', 'mode: Shadow, per:'), [90, 20]],
   ['one large call that does not fit', BUDGET, [10, 95]],
-])("%s triggers no notice", async (_, limit, calls) => {
+])('%s triggers no notice', async (_, limit, calls) => {
   const { add, spend, pass, causes, state } = await createWorld(limit);
   add();
   for (const tokens of calls) spend('ann', tokens);
@@ -168,7 +168,7 @@ it.each([
   expect([state.rules.length, causes()]).toEqual([1, []]);
 });
 
-it("10,000 users exhausting their budgets trigger 14 notices", async () => {
+it('10,000 users exhausting their budgets trigger 14 notices', async () => {
   const { add, spend, pass, causes } = await createWorld();
   add();
   let users = 0;
@@ -182,7 +182,7 @@ it("10,000 users exhausting their budgets trigger 14 notices", async () => {
   );
 });
 
-it("notices and the gauge scan keys incrementally without blocking calls", async () => {
+it('notices and the gauge scan keys incrementally without blocking calls', async () => {
   const { add, spend, state, causes, telemetry } = await createWorld();
   const keys = 3 * KEYS_OF_STEP + 1;
   for (let user = 1; user <= keys; user += 1) spend(`u${user}`, user === keys ? 60 : 1);
@@ -206,7 +206,7 @@ it("notices and the gauge scan keys incrementally without blocking calls", async
   expect(causes()).toEqual([expect.stringContaining(`user u${keys} has reached 50 %`)]);
 });
 
-it("a failed read is logged and does not stop the sender", async () => {
+it('a failed read is logged and does not stop the sender', async () => {
   const { add, pass, state, causes } = await createWorld();
   add();
   state.stops = [stopOf('coder', { untilMs: Number.MAX_SAFE_INTEGER })];
@@ -217,7 +217,7 @@ it("a failed read is logged and does not stop the sender", async () => {
   expect(causes()).toHaveLength(1);
 });
 
-it("sends one notice an hour for a runaway, and groups many into one", async () => {
+it('sends one notice an hour for a runaway, and groups many into one', async () => {
   const { add, pass, causes, state } = await createWorld();
   const sender = add();
   const report = (agent: string) =>
@@ -236,7 +236,7 @@ it("sends one notice an hour for a runaway, and groups many into one", async () 
   ]);
 });
 
-it("resolves a stop when it is lifted or expires, but not when replaced or aggregated", async () => {
+it('resolves a stop when it is lifted or expires, but not when replaced or aggregated', async () => {
   const { add, pass, causes, state, slack } = await createWorld();
   add();
   const quarantine = (id: number) =>
@@ -259,7 +259,7 @@ it("resolves a stop when it is lifted or expires, but not when replaced or aggre
   );
 });
 
-it("user text cannot inject mentions, hidden links or newlines", async () => {
+it('user text cannot inject mentions, hidden links or newlines', async () => {
   const { add, pass, state, slack } = await createWorld();
   add();
   const reason =
@@ -273,7 +273,7 @@ it("user text cannot inject mentions, hidden links or newlines", async () => {
   expect(text).not.toMatch(/@here|@everyone|\]\(|\nRunbook: x/);
 });
 
-it("retries a signed notice with the same id, with backoff, and honours Retry-After", async () => {
+it('retries a signed notice with the same id, with backoff, and honours Retry-After', async () => {
   const { add, pass, state, slack, scrape } = await createWorld();
   const key = Buffer.alloc(32, 7);
   add({ noticeKeys: new Secret([key]) });
@@ -294,7 +294,7 @@ it("retries a signed notice with the same id, with backoff, and honours Retry-Af
   expect(state.log + (await scrape())).not.toContain('canary');
 });
 
-it("sends one message a second, and drops and counts rejected or overflowing ones", async () => {
+it('sends one message a second, and drops and counts rejected or overflowing ones', async () => {
   const { add, pass, state, slack, causes, scrape } = await createWorld();
   add();
   slack.failures.push([410]);
@@ -351,7 +351,7 @@ it.each(
   expect(await open().claim('a')).toBe('claimed');
 });
 
-it("resends alerts every minute and resolves them, unless another process now owns the budget", async () => {
+it('resends alerts every minute and resolves them, unless another process now owns the budget', async () => {
   const { add, pass, state, spend } = await createWorld();
   const statuses = [200, 200, 500];
   const { url, calls } = await startRecorder((response) => response.writeHead(statuses.shift() ?? 200).end());
@@ -378,7 +378,7 @@ it("resends alerts every minute and resolves them, unless another process now ow
   expect(calls[0]?.headers.authorization).toBe(`Basic ${btoa('ann:p@ss')}`);
 });
 
-it("flushes on exit and waits only briefly for a hanging receiver", async () => {
+it('flushes on exit and waits only briefly for a hanging receiver', async () => {
   const { add, spend, state, causes, slack } = await createWorld();
   const hanging = await startRecorder();
   const sender = add({ noticeSlack: new Secret([hanging.url, slack.url]) });

@@ -31,7 +31,7 @@ it('each jump of the clock is logged once, and a small correction is not', () =>
   ]);
 });
 
-it("reports usage with a future timestamp as a clock problem", () => {
+it('reports usage with a future timestamp as a clock problem', () => {
   const { lines, log } = createLines();
   warnOfLaterUse([{ wallMs: 0 }, { wallMs: DAY_MS + 5_000 }], DAY_MS, log);
   warnOfLaterUse([{ wallMs: 0 }, { wallMs: 3 * DAY_MS }], DAY_MS, log);

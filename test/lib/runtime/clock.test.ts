@@ -3,7 +3,7 @@ import { createClock, readClock, wasSuspended } from '../../../lib/runtime/clock
 import { createFakeClock, type FakeClock } from './fake-clock.ts';
 
 describe('the clock of this process', () => {
-  it("returns monotonic integer milliseconds", () => {
+  it('returns monotonic integer milliseconds', () => {
     const clock = createClock();
     let lastMs = clock.nowMs();
     for (let reading = 0; reading < 1_000; reading += 1) {

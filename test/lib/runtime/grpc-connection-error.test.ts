@@ -9,6 +9,6 @@ it.each([
   expect(toConnectionError(words)).toBe(reason);
 });
 
-it("leaves other error messages unchanged", () => {
+it('leaves other error messages unchanged', () => {
   expect(toConnectionError('the replica stops')).toBe('the replica stops');
 });

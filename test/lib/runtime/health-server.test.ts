@@ -42,7 +42,7 @@ function get(path: string, init: RequestInit = {}): Promise<Response> {
 }
 
 describe('a view', () => {
-  it("is served as JSON to local clients", async () => {
+  it('is served as JSON to local clients', async () => {
     const answer = await get('/v1/things');
     expect([answer.status, await answer.json()]).toEqual([200, { things: 2 }]);
   });
@@ -50,7 +50,7 @@ describe('a view', () => {
   it.each([
     ['a page that was rebound to us', 'GET /v1/things HTTP/1.1\r\nHost: evil.example\r\n\r\n'],
     ['a page of another site', requestHead('GET /v1/things', ['Origin: https://evil.example'])],
-  ])("is not served to %s", async (_who, request) => {
+  ])('is not served to %s', async (_who, request) => {
     const client = connect(server.port);
     await client.send(request);
     expect((await client.answer()).status).toBe(403);
@@ -58,14 +58,14 @@ describe('a view', () => {
 });
 
 describe('an action', () => {
-  it("runs on a POST from a local client and returns JSON", async () => {
+  it('runs on a POST from a local client and returns JSON', async () => {
     const answer = await get('/v1/take?what=one%20thing', { method: 'POST' });
     expect([answer.status, await answer.json()]).toEqual([200, { taken: 'one thing' }]);
     const read = await get('/v1/take?what=one');
     expect([read.status, read.headers.get('allow')]).toEqual([405, 'POST']);
   });
 
-  it("is rejected for cross-site requests", async () => {
+  it('is rejected for cross-site requests', async () => {
     const client = connect(server.port);
     await client.send(requestHead('POST /v1/take', ['Origin: https://evil.example', 'Content-Length: 0']));
     expect((await client.answer()).status).toBe(403);
@@ -88,7 +88,7 @@ describe('the health port', () => {
       type: 'application/jsonl; charset=utf-8',
       body: '{"name":"policies","ok":true,"detail":"revision 12 is in force"}\n',
     },
-  ])("responds to $path with $status", async ({ path, status, type, body }) => {
+  ])('responds to $path with $status', async ({ path, status, type, body }) => {
     const answer = await get(path);
     expect([answer.status, answer.headers.get('content-type'), await answer.text()]).toEqual([
       status,
@@ -128,18 +128,18 @@ describe('the health port', () => {
     '/openai/v1/chat/completions',
     '/healthz/../admin',
     '//metrics',
-  ])("serves nothing at %s", async (path) => {
+  ])('serves nothing at %s', async (path) => {
     const answer = await get(path);
     expect(answer.status).toBe(404);
     expect(await answer.text()).toContain('/healthz, /readyz, /metrics');
   });
 
-  it.each(['POST', 'PUT', 'DELETE', 'OPTIONS', 'PATCH'])("rejects %s", async (method) => {
+  it.each(['POST', 'PUT', 'DELETE', 'OPTIONS', 'PATCH'])('rejects %s', async (method) => {
     const answer = await get('/metrics', { method });
     expect([answer.status, answer.headers.get('allow')]).toEqual([405, 'GET, HEAD']);
   });
 
-  it("returns 500 when a scrape fails, reports the error, and keeps serving", async () => {
+  it('returns 500 when a scrape fails, reports the error, and keeps serving', async () => {
     const failure = new Error('broken gauge');
     scrape = () => Promise.reject(failure);
     const answer = await get('/metrics');
@@ -149,7 +149,7 @@ describe('the health port', () => {
     expect((await get('/metrics')).status).toBe(200);
   });
 
-  it("caches a scrape for ten times its duration", async () => {
+  it('caches a scrape for ten times its duration', async () => {
     let scrapes = 0;
     scrape = () => {
       clock.advance(20);
@@ -164,7 +164,7 @@ describe('the health port', () => {
     expect(texts).toEqual(['scrape 1\n', 'scrape 1\n', 'scrape 1\n', 'scrape 2\n']);
   });
 
-  it("caches a delayed scrape for at most one second", async () => {
+  it('caches a delayed scrape for at most one second', async () => {
     let scrapes = 0;
     scrape = () => {
       clock.advance(3_000);
@@ -179,7 +179,7 @@ describe('the health port', () => {
     expect(texts).toEqual(['scrape 1\n', 'scrape 1\n', 'scrape 2\n']);
   });
 
-  it("reports the address that it cannot bind", async () => {
+  it('reports the address that it cannot bind', async () => {
     const options = { host: '127.0.0.1', readiness: () => checks, scrape, clock, onError: () => {} };
     await expect(createHealthServer({ ...options, port: server.port })).rejects.toMatchObject({
       code: 'UNAVAILABLE',
@@ -220,7 +220,7 @@ describe('a client of the health port', () => {
     );
   });
 
-  it("that requests a tunnel is disconnected", async () => {
+  it('that requests a tunnel is disconnected', async () => {
     expect(await answerTo('CONNECT example.com:443 HTTP/1.1\r\nHost: x\r\n\r\n')).toBe('');
   });
 
@@ -245,7 +245,7 @@ describe('closing the health port', () => {
     await expect(get('/healthz')).rejects.toThrow();
   });
 
-  it("waits for an in-flight response", async () => {
+  it('waits for an in-flight response', async () => {
     let finish = (_: string): void => {};
     const asked = new Promise<void>((resolve) => {
       scrape = () => {
@@ -264,7 +264,7 @@ describe('closing the health port', () => {
     await closed;
   });
 
-  it("finishes within the grace period despite hung responses and silent clients", async () => {
+  it('finishes within the grace period despite hung responses and silent clients', async () => {
     const silent = connect(server.port);
     await once(silent.socket, 'connect');
     const asked = new Promise<void>((resolve) => {
@@ -279,7 +279,7 @@ describe('closing the health port', () => {
     expect(await answer).toBeInstanceOf(Error);
   });
 
-  it("is idempotent", async () => {
+  it('is idempotent', async () => {
     await Promise.all([server.close(10), server.close(10)]);
     await server.close(10);
   });

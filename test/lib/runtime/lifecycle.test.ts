@@ -15,8 +15,8 @@ const clock: Clock = { nowMs: () => Date.now(), wallMs: () => Date.now() };
 
 const never = (): Promise<void> => new Promise(() => {});
 
-describe("shutdown", () => {
-  it("stops components sequentially in reverse start order", async () => {
+describe('shutdown', () => {
+  it('stops components sequentially in reverse start order', async () => {
     const lifecycle = createLifecycle(clock);
     const log: string[] = [];
     for (const name of ['log', 'proxy', 'probe']) {
@@ -63,7 +63,7 @@ describe("shutdown", () => {
     expect(stopped).toHaveBeenCalledOnce();
   });
 
-  it("waits for a component no longer than its grace period", async () => {
+  it('waits for a component no longer than its grace period', async () => {
     const lifecycle = createLifecycle(clock);
     const stopped = vi.fn();
     lifecycle.onStop('log', stopped, 1_000);
@@ -78,7 +78,7 @@ describe("shutdown", () => {
     ]);
   });
 
-  it("stays within the overall grace period and still stops every component", async () => {
+  it('stays within the overall grace period and still stops every component', async () => {
     const lifecycle = createLifecycle(clock);
     const asked: string[] = [];
     for (const name of ['log', 'proxy', 'probe']) {
@@ -101,7 +101,7 @@ describe("shutdown", () => {
     expect(asked).toEqual(['probe', 'proxy', 'log']);
   });
 
-  it("runs only once, even if requested by a stopping component", async () => {
+  it('runs only once, even if requested by a stopping component', async () => {
     const lifecycle = createLifecycle(clock);
     const stopped = vi.fn(() => {
       expect(lifecycle.stopping).toBe(true);
@@ -115,7 +115,7 @@ describe("shutdown", () => {
     expect(stopped).toHaveBeenCalledOnce();
   });
 
-  it("rejects a component that starts too late", async () => {
+  it('rejects a component that starts too late', async () => {
     const lifecycle = createLifecycle(clock);
     await lifecycle.stop(1_000);
     expect(() => lifecycle.onStop('late', () => {}, 1_000)).toThrow(

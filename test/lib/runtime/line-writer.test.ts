@@ -32,7 +32,7 @@ describe('a line writer', () => {
     expect(statSync(file).mode & 0o777).toBe(0o600);
   });
 
-  it("flushes automatically after its interval", async () => {
+  it('flushes automatically after its interval', async () => {
     const writer = createLineWriter({ to: file, bufferBytes: 4_096, flushMs: 5 });
     writer.write('a line\n');
     await vi.waitFor(() => expect(readFileSync(file, 'utf8')).toBe('a line\n'), {
@@ -42,7 +42,7 @@ describe('a line writer', () => {
     await writer.close(5_000);
   });
 
-  it("drops lines and reports it when its buffer is full", async () => {
+  it('drops lines and reports it when its buffer is full', async () => {
     const writer = createLineWriter({ to: file, bufferBytes: 4_096, flushMs: 60_000, maxPendingBytes: 100 });
     expect(writer.write(`${'x'.repeat(90)}\n`)).toBe(true);
     expect(writer.write(`${'y'.repeat(90)}\n`)).toBe(false);
@@ -51,7 +51,7 @@ describe('a line writer', () => {
     expect(readFileSync(file, 'utf8')).toBe(`${'x'.repeat(90)}\nz\n`);
   });
 
-  it("ignores writes after close, and can be closed twice", async () => {
+  it('ignores writes after close, and can be closed twice', async () => {
     const writer = createLineWriter({ to: file, bufferBytes: 0, flushMs: 1_000 });
     await writer.close(5_000);
     await writer.close(5_000);

@@ -5,7 +5,7 @@ import { listen } from '../../../lib/runtime/listen.ts';
 it.each([
   ['127.0.0.1', 'refused'],
   ['*', 'connected'],
-])("from another local address, a server on %s is %s", async (host, expected) => {
+])('from another local address, a server on %s is %s', async (host, expected) => {
   const server = createServer((socket) => socket.end());
   const port = await listen(server, host, 0);
   const outcome = await new Promise((resolve) => {

@@ -50,7 +50,7 @@ describe('a log line', () => {
     expect(timestamp).toBe(new Date(Number(time)).toISOString());
   });
 
-  it("contains only allowlisted fields", () => {
+  it('contains only allowlisted fields', () => {
     const smuggled = {
       prompt: 'my prompt',
       authorization: 'Bearer k',
@@ -74,7 +74,7 @@ describe('a log line', () => {
     ).toEqual([]);
   });
 
-  it("contains only printable strings of bounded length", () => {
+  it('contains only printable strings of bounded length', () => {
     const line = logged({ agent: `a\u001b[31m\n${'x'.repeat(1_000)}` });
     expect(line.agent).toHaveLength(256);
     expect(line.agent).toMatch(/^a\[31mx+…$/);
@@ -85,7 +85,7 @@ describe('a log line', () => {
     { level: 'info', count: 3 },
     { level: 'warn', count: 2 },
     { level: 'error', count: 1 },
-  ])("is written at level $level only if severe enough", ({ level, count }) => {
+  ])('is written at level $level only if severe enough', ({ level, count }) => {
     const lines: string[] = [];
     const log = logInto(lines, level);
     for (const each of ['debug', 'info', 'warn', 'error'] as const) log[each]('something happened');
@@ -118,7 +118,7 @@ describe("the operator's log", () => {
   });
 });
 
-describe("the plain-text log", () => {
+describe('the plain-text log', () => {
   function said(level: LogLevel, message: string, fields?: LogFields): string {
     let text = '';
     createTextLog({
@@ -141,7 +141,7 @@ describe("the plain-text log", () => {
     ]);
   });
 
-  it("writes one line without control characters for any input", () => {
+  it('writes one line without control characters for any input', () => {
     const error = new Problem('INVALID', HOSTILE);
     expect(said('warn', HOSTILE, { name: HOSTILE, error })).toMatch(/^[^\p{Cc}\p{Cf}]+\n$/u);
   });
@@ -195,11 +195,11 @@ describe('an error in the log', () => {
     undefined,
     null,
     { prompt: 'my prompt' },
-  ])("shows only its type if it is not an Error", (thrown) => {
+  ])('shows only its type if it is not an Error', (thrown) => {
     expect(describeError(thrown)).toEqual({ name: typeof thrown });
   });
 
-  it("is serialized even if its cause is circular", () => {
+  it('is serialized even if its cause is circular', () => {
     const error = new Error('x');
     error.cause = error;
     expect(JSON.stringify(describeError(error)).split('"name"')).toHaveLength(6);

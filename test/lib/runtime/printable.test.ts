@@ -19,7 +19,7 @@ describe('printable text', () => {
     expect(toPrintable(text, max)).toBe(becomes);
   });
 
-  it("is well-formed, bounded and single-line for any input", () => {
+  it('is well-formed, bounded and single-line for any input', () => {
     const anyText = fc
       .array(fc.integer({ min: 0, max: 0xffff }), { maxLength: 200, size: 'max' })
       .map((units) => String.fromCharCode(...units));

@@ -8,7 +8,7 @@ describe('the table of problems', () => {
     expect(new Set(rows.map((row) => row.httpStatus)).size).toBe(rows.length);
   });
 
-  it("contains no gRPC or HTTP success codes", () => {
+  it('contains no gRPC or HTTP success codes', () => {
     for (const row of Object.values(PROBLEMS)) {
       expect(row.httpStatus).toBeGreaterThanOrEqual(400);
       expect(row.grpcCode).toBeGreaterThan(0);
@@ -26,7 +26,7 @@ describe('the table of problems', () => {
 describe('a problem', () => {
   const cause = new Error('key sk-secret was refused');
 
-  it("exposes its cause only to logs", () => {
+  it('exposes its cause only to logs', () => {
     const problem = new Problem('UNAVAILABLE', 'the registry does not answer', cause);
     expect(problem.cause).toBe(cause);
     expect(JSON.stringify(problem)).toBe('{"code":"UNAVAILABLE","message":"the registry does not answer"}');
@@ -34,7 +34,7 @@ describe('a problem', () => {
     expect(problem.meaning).toEqual({ grpcCode: 14, httpStatus: 503, retryable: true });
   });
 
-  it("is passed through unchanged when caught", () => {
+  it('is passed through unchanged when caught', () => {
     const problem = new Problem('NOT_FOUND', 'no such policy');
     expect(toProblem(problem)).toBe(problem);
   });
@@ -45,7 +45,7 @@ describe('a problem', () => {
     undefined,
     null,
     { message: 'sk-secret' },
-  ])("hides the details of other thrown values", (thrown) => {
+  ])('hides the details of other thrown values', (thrown) => {
     const problem = toProblem(thrown);
     expect(problem.code).toBe('INTERNAL');
     expect(JSON.stringify(problem)).not.toContain('secret');

@@ -10,7 +10,7 @@ wait_seconds_bucket{a="b",le="1"} 2
 wait_seconds_bucket{a="b",le="+Inf"} 3
 `;
 
-describe("the strict Prometheus parser used in tests", () => {
+describe('the strict Prometheus parser used in tests', () => {
   it('reads names, help, labels with escapes, and values', () => {
     const text = '# HELP x_total One\\nline\n# TYPE x_total counter\nx_total{a="q\\"\\\\\\n",b=""} 1e3\n';
     expect(parsePrometheusText(text).get('x_total')).toEqual({

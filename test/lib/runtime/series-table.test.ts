@@ -9,7 +9,7 @@ function createTable(maxSeries: number): SeriesTable<typeof LABELS, { value: num
 }
 
 describe('a table of series', () => {
-  it("returns one series for each combination of label values", () => {
+  it('returns one series for each combination of label values', () => {
     const table = createTable(10);
     const series = table.at({ policy: 'a', outcome: 'allow', limit: 'x' });
     expect(table.at({ limit: 'x', outcome: 'allow', policy: 'a' })).toBe(series);
@@ -17,7 +17,7 @@ describe('a table of series', () => {
     expect(table.at({ policy: 'x', outcome: 'allow', limit: 'a' })).not.toBe(series);
   });
 
-  it("overflows into one series per enumerated value and stops growing", () => {
+  it('overflows into one series per enumerated value and stops growing', () => {
     const table = createTable(3);
     for (let n = 0; n < 1_000; n += 1) {
       table.at({ policy: `p${n}`, outcome: n % 2 === 0 ? 'allow' : 'deny', limit: 'x' }).value += 1;
@@ -31,7 +31,7 @@ describe('a table of series', () => {
     ]);
   });
 
-  it("merges a literal \"other\" value with the overflow series", () => {
+  it('merges a literal "other" value with the overflow series', () => {
     const table = createTable(1);
     table.at({ policy: 'other', outcome: 'allow', limit: 'other' }).value += 1;
     table.at({ policy: 'p', outcome: 'allow', limit: 'x' }).value += 1;
@@ -40,14 +40,14 @@ describe('a table of series', () => {
     ]);
   });
 
-  it("merges values that print identically and truncates long ones", () => {
+  it('merges values that print identically and truncates long ones', () => {
     const table = createTable(10);
     const series = table.at({ policy: 'a\u0000b', outcome: 'allow', limit: 'y'.repeat(500) });
     expect(table.at({ policy: 'ab', outcome: 'allow', limit: 'y'.repeat(600) })).toBe(series);
     expect(table.entries()[0]?.labels.limit).toHaveLength(128);
   });
 
-  it("matches a reference map for any input", () => {
+  it('matches a reference map for any input', () => {
     const value = fc.integer({ min: 0, max: 7 }).map((n) => `v${n}`);
     const record = fc.record({
       policy: value,

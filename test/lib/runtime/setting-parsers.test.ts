@@ -88,7 +88,7 @@ describe('a setting', () => {
     );
   });
 
-  it("for a bounded duration reports its bounds", () => {
+  it('for a bounded duration reports its bounds', () => {
     expect(parsers.duration(1_000, 60_000).parse('2m')).toEqual({
       kind: 'invalid',
       problem: 'is outside 1000ms to 60000ms',
@@ -99,7 +99,7 @@ describe('a setting', () => {
 describe('a secret', () => {
   const parsed = parsers.secret(parsers.string()).parse('sk-live-1');
 
-  it("is revealed only explicitly", () => {
+  it('is revealed only explicitly', () => {
     expect(parsed.kind === 'valid' && parsed.value.reveal()).toBe('sk-live-1');
   });
 
@@ -113,7 +113,7 @@ describe('a secret', () => {
     expect(printed).not.toContain('sk-live');
   });
 
-  it("is not quoted in its validation error", () => {
+  it('is not quoted in its validation error', () => {
     const bad = parsers.secret(parsers.url()).parse('sk-live-1');
     expect(JSON.stringify(bad)).not.toContain('sk-live');
   });

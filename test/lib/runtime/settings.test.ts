@@ -37,7 +37,7 @@ function given(flags: Record<string, string>, env: Record<string, string> = {}):
 }
 
 describe('reading settings', () => {
-  it("uses defaults for unset values", () => {
+  it('uses defaults for unset values', () => {
     const read = readSettings(TABLE, given({}));
     expect(read.kind === 'valid' && read.settings).toMatchObject({
       port: 15_580,
@@ -58,7 +58,7 @@ describe('reading settings', () => {
     'Bearer eyJhbGciOiJFZERTQSJ9.eyJzdWIiOiJhIn0.SECRET',
     '-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----',
     '{"keys": [{"d": "SECRET"}]}',
-  ])("rejects a credential passed instead of a file path, without printing it: %#", (text) => {
+  ])('rejects a credential passed instead of a file path, without printing it: %#', (text) => {
     const table = { file: { env: 'FLYBALL_KEY', parser: string('FILE'), doc: 'A key.' } };
     expect(readSettings(table, given({}, { FLYBALL_KEY: text }))).toEqual({
       kind: 'invalid',
@@ -67,7 +67,7 @@ describe('reading settings', () => {
     expect(readSettings(table, given({}, { FLYBALL_KEY: 'eyJ.alice.token' })).kind).toBe('valid');
   });
 
-  it("treats an empty variable as unset, but not an empty flag", () => {
+  it('treats an empty variable as unset, but not an empty flag', () => {
     expect(readSettings(TABLE, given({}, { FLYBALL_PORT: '' })).kind).toBe('valid');
     expect(readSettings(TABLE, given({ '--port': '' })).kind).toBe('invalid');
   });
@@ -111,20 +111,20 @@ describe('reading settings', () => {
     expect(JSON.stringify(read)).not.toContain('sk-live');
   });
 
-  it("sanitizes and truncates an invalid value in the error", () => {
+  it('sanitizes and truncates an invalid value in the error', () => {
     const read = readSettings(TABLE, given({ '--port': `\u001b[2J${'9'.repeat(10_000)}` }));
     expect(read.kind === 'invalid' && read.problems[0]?.length).toBeLessThan(200);
     expect(JSON.stringify(read)).not.toContain('u001b');
   });
 
-  it("throws on a default that does not parse", () => {
+  it('throws on a default that does not parse', () => {
     const table = { port: { flag: '--port', parser: port(), default: 'http', doc: 'x' } } as const;
     expect(() => readSettings(table, given({}))).toThrow('the default of setting port is not a port');
   });
 });
 
-describe("settings help", () => {
-  it("lists each flag with its format, default and variable", () => {
+describe('settings help', () => {
+  it('lists each flag with its format, default and variable', () => {
     expect(describeFlags(TABLE).map(Object.values)).toEqual([
       ['--port PORT', 'Port for calls.', '[default 15580, FLYBALL_PORT]'],
       ['--hold-max DURATION', 'Longest hold.', '[default 2s, FLYBALL_HOLD_MAX]'],
@@ -133,14 +133,14 @@ describe("settings help", () => {
     ]);
   });
 
-  it("shows a boolean flag without a value", () => {
+  it('shows a boolean flag without a value', () => {
     const table = {
       once: { flag: '--once', parser: boolean(), default: 'false', doc: 'Print once.' },
     } as const;
     expect(describeFlags(table)).toEqual([{ typed: '--once', doc: 'Print once.', facts: '' }]);
   });
 
-  it("explains a format per setting when settings interpret it differently", () => {
+  it('explains a format per setting when settings interpret it differently', () => {
     const row = (flag: string, hint: string) => ({
       flag,
       parser: { ...boolean(), form: 'X', hint },
@@ -150,7 +150,7 @@ describe("settings help", () => {
     expect(page).toContain('- `X` of `--a`: this\n- `X` of `--b`: that');
   });
 
-  it("lists every setting in the reference and omits secret defaults", () => {
+  it('lists every setting in the reference and omits secret defaults', () => {
     const page = renderSettings(TABLE);
     expect(page).toContain('| `--port` | `FLYBALL_PORT` | `PORT` | `15580` | Port for calls. |');
     expect(page).toContain('| - | `FLYBALL_BODY_MAX` | `BYTES` | `32MiB` | Largest body \\| cap. |');

@@ -14,7 +14,7 @@ function* slow(name: string, steps: number, log: string[]): Steps<string> {
   return name;
 }
 
-it("work that never yields completes synchronously", () => {
+it('work that never yields completes synchronously', () => {
   const results: string[] = [];
   inSlices(slow('a', 0, []), OPEN, (result) => results.push(result));
   expect(results).toEqual(['a']);
@@ -23,7 +23,7 @@ it("work that never yields completes synchronously", () => {
 const run = (name: string, steps: number, log: string[]) =>
   new Promise((done) => inSlices(slow(name, steps, log), OPEN, done));
 
-it("yielding work gets one slice per event loop turn and finishes before the next job resumes", async () => {
+it('yielding work gets one slice per event loop turn and finishes before the next job resumes', async () => {
   const log: string[] = [];
   const results = Promise.all([run('a', 3, log), run('b', 3, log), run('c', 3, log)]);
   expect(log.join('')).toBe('abc');
@@ -33,14 +33,14 @@ it("yielding work gets one slice per event loop turn and finishes before the nex
   expect(log.join('')).toBe('abcaabbcc');
 });
 
-it("long-running work is interleaved with shorter work", async () => {
+it('long-running work is interleaved with shorter work', async () => {
   const log: string[] = [];
   await Promise.all([run('a', 50, log), run('b', 50, log), run('c', 4, log)]);
   expect(log.lastIndexOf('c')).toBeLessThan(log.lastIndexOf('b'));
   expect(log.join('')).toContain('baba');
 });
 
-it("abandons work whose owner has closed, and continues other work", async () => {
+it('abandons work whose owner has closed, and continues other work', async () => {
   const log: string[] = [];
   const owner = { isOpen: true };
   inSlices(slow('a', 3, log), owner, () => log.push('done'));

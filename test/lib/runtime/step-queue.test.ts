@@ -10,7 +10,7 @@ function* note(done: string[], ...steps: readonly string[]): Steps {
   }
 }
 
-it("runs single-step work immediately, and longer work in order while yielding to other events", async () => {
+it('runs single-step work immediately, and longer work in order while yielding to other events', async () => {
   const [queue, done] = [new StepQueue(), [] as string[]];
   setImmediate(() => done.push('call'));
   const all = [['a'], ['b'], ['c1', 'c2'], ['d']].map((steps) => queue.run(note(done, ...steps)));

@@ -24,8 +24,8 @@ const WAIT = {
   doc: 'Wait \\ with\na break',
 } as const;
 
-describe("the metrics exposition", () => {
-  it("renders counters, gauges and histograms that a strict parser accepts", async () => {
+describe('the metrics exposition', () => {
+  it('renders counters, gauges and histograms that a strict parser accepts', async () => {
     const telemetry = createTelemetry(createFakeClock());
     const calls = telemetry.counter(CALLS);
     const open = telemetry.gauge(OPEN);
@@ -63,7 +63,7 @@ describe("the metrics exposition", () => {
     expect(samples.every(({ labels }) => labels.kind === 'LLM')).toBe(true);
   });
 
-  it("includes unlabelled metrics from the start and omits unused labelled ones", async () => {
+  it('includes unlabelled metrics from the start and omits unused labelled ones', async () => {
     const telemetry = createTelemetry(createFakeClock());
     telemetry.counter(PLAIN);
     telemetry.counter(CALLS);
@@ -88,7 +88,7 @@ describe("the metrics exposition", () => {
     }
   });
 
-  it("bounds label cardinality without losing counts", async () => {
+  it('bounds label cardinality without losing counts', async () => {
     const telemetry = createTelemetry(createFakeClock());
     const calls = telemetry.counter(CALLS);
     const open = telemetry.gauge(OPEN);
@@ -125,7 +125,7 @@ describe("the metrics exposition", () => {
     expect(families.get('open')?.samples.map(({ labels }) => labels.limit)).toEqual(['kept']);
   });
 
-  it("is shared by overlapping scrapes, including its failure", async () => {
+  it('is shared by overlapping scrapes, including its failure', async () => {
     const telemetry = createTelemetry(createFakeClock());
     let reads = 0;
     let broken = false;
@@ -193,7 +193,7 @@ describe('an instrument', () => {
     expect(series.sum).toBe(0);
   });
 
-  it("of type histogram counts each value in the first bucket that it fits", () => {
+  it('of type histogram counts each value in the first bucket that it fits', () => {
     const bounds = fc.uniqueArray(fc.integer({ min: -100, max: 100 }), { minLength: 1, maxLength: 12 });
     const values = fc.array(fc.integer({ min: -120, max: 120 }), { maxLength: 50 });
     fc.assert(

@@ -52,12 +52,12 @@ const connect = (controlToken: string) => readAccess({ ...NO_FILES, controlToken
 describe.each(SAVED_FORMS)('in %s', (_form, save) => {
   const saved = (text: string): string => fileOf(save(text));
 
-  it("text decodes correctly", async () => {
+  it('text decodes correctly', async () => {
     const text = '# Grüße 😀\n\na\ufeffb\n';
     expect([await readTextFile(saved(text)), readTextFileSync(saved(text))]).toEqual([text, text]);
   });
 
-  it("prices, keys and an export decode correctly", async () => {
+  it('prices, keys and an export decode correctly', async () => {
     expect(await readPrices(saved(PRICES))).toEqual(await readPrices(fileOf(PRICES)));
     for (const keys of [KEY_SET, CERT]) await expect(readUserKeys(saved(keys))).resolves.toBeDefined();
     expect(new ProviderKey('openai', saved('sk-1\n'), LOG).read()).toEqual({ kind: 'key', key: 'sk-1' });
@@ -86,7 +86,7 @@ describe.each(SAVED_FORMS)('in %s', (_form, save) => {
   });
 });
 
-describe("an unparsable file", () => {
+describe('an unparsable file', () => {
   it.each([
     [
       'prices',
@@ -105,11 +105,11 @@ describe("an unparsable file", () => {
     ['a missing comma', readPrices, PRICES.replace(',\n', '\n'), /the error is in line 3/],
     ['a webhook key', sign, `\u200b${WEBHOOK_KEY}`, /line 1 has .* U\+200B/],
     ['a token', connect, `${TOKEN.trim()}\u2060`, /^(?!.*aaaa).*line 1 has .* U\+2060/],
-  ])("is reported with the cause: %s", async (_what, read, content, message) => {
+  ])('is reported with the cause: %s', async (_what, read, content, message) => {
     await expect(read(fileOf(content))).rejects.toThrow(message);
   });
 
-  it("is not blamed on zero-width joiners in emoji or Persian text", () => {
+  it('is not blamed on zero-width joiners in emoji or Persian text', () => {
     expect(describeFirstOdd('👩\u200d💻 ❤\ufe0f می\u200cشود\t\r\n')).toBeUndefined();
     expect(describeFirstOdd('\r\n\ra\u200db')).toMatch(/^line 3 has .*zero-width joiner/);
   });

@@ -15,13 +15,13 @@ describe('a reply', () => {
     );
   });
 
-  it("with an unknown reason from a newer version is still a denial", () => {
+  it('with an unknown reason from a newer version is still a denial', () => {
     const answers = [{ id: 1n, refusedClass: 'THROTTLED', reason: 'NEW_REASON', waitMs: 5n }];
     const read = readReply(create(ShardReplySchema, { answers }));
     expect(read.answers).toMatchObject([{ kind: 'refused', id: 1, class: 'UNAVAILABLE', waitMs: 5 }]);
   });
 
-  it("with a negative grant is rejected", () => {
+  it('with a negative grant is rejected', () => {
     const message = create(ShardReplySchema, { shares: [{ bucket: 1n, number: 1n, share: -1n }] });
     expect(() => readReply(message)).toThrow(/^shares.share /);
   });

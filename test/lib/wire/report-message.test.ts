@@ -54,7 +54,7 @@ describe('a report', () => {
     expect(readReport(message).priorities).toEqual({ namespace: 'Normal', cluster: 'Low' });
   });
 
-  it("from an older sidecar uses the expected cost as the typical cost", () => {
+  it('from an older sidecar uses the expected cost as the typical cost', () => {
     const [ask] = sample.asks as [SidecarReport['asks'][number]];
     const cost = createRequestCost();
     const message = toReportMessage({ ...sample, asks: [{ ...ask, cost }] });
@@ -64,7 +64,7 @@ describe('a report', () => {
     expect(readReport(message).asks[0]?.cost).toEqual(cost);
   });
 
-  it("from a sidecar that omits cache reads uses its plain token counts for units that include them", () => {
+  it('from a sidecar that omits cache reads uses its plain token counts for units that include them', () => {
     const used = [1, 0, 500, 20, 520, 0, 1, 1, 9];
     const { ends } = readReport({
       ...toReportMessage(sample),
@@ -214,7 +214,7 @@ describe('a report', () => {
     expect(report.ends[0]?.used?.slice(0, 2)).toEqual([Number.NaN, 5]);
   });
 
-  it("from a newer version is decoded without its unknown parts", () => {
+  it('from a newer version is decoded without its unknown parts', () => {
     const later = { ...ask, costAt: [0, 11, 96, 192], costAmounts: [1, 2, 3, 4], metering: 'partly' };
     const ends = [{ id: 1n, used: Array(14).fill(1) }];
     const { asks } = readReport(create(ShardReportSchema, { ...good, asks: [later], ends }));

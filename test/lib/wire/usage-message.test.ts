@@ -10,8 +10,8 @@ const toUsageMessage = (...given: Parameters<typeof toUsageMessageInSteps>) =>
   atOnce(toUsageMessageInSteps(...given));
 const read = (rows: unknown) => readUsage({ seq: 1n, sums: JSON.stringify(rows) }).sums;
 
-describe("a usage report", () => {
-  it("has the row format of the contract, which later versions may extend", () => {
+describe('a usage report', () => {
+  it('has the row format of the contract, which later versions may extend', () => {
     const sum = {
       hourMs: 5 * HOUR_MS,
       namespace: 'unknown',
@@ -45,10 +45,7 @@ describe("a usage report", () => {
     expect(read([ROW.slice(0, -1)])).toMatchObject([{ spendMicros: 7, guessedMicros: 0 }]);
   });
 
-  it.each([
-    [ROW],
-    [[...ROW, '', '', '']],
-  ])("from an older sidecar has no cache data (%#)", (row) => {
+  it.each([[ROW], [[...ROW, '', '', '']]])('from an older sidecar has no cache data (%#)', (row) => {
     expect(read([row])).toMatchObject([{ inputTokens: 5, cacheReadTokens: 0, cacheUnknownTokens: 5 }]);
   });
 
@@ -90,7 +87,7 @@ describe("a usage report", () => {
     [[ROW.with(7, '1')], 'calls is no whole number'],
     [Array(1_001).fill(ROW), 'send at most 1000'],
     [[ROW.with(1, 'x'.repeat(2 ** 18))], 'send less'],
-  ])("is rejected with the name of the invalid field (%#)", (rows, problem) => {
+  ])('is rejected with the name of the invalid field (%#)', (rows, problem) => {
     expect(() => read(rows)).toThrow(problem);
   });
 });

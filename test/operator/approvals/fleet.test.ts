@@ -51,7 +51,7 @@ function createKeeper(keys = new MemoryKeys()) {
   };
 }
 
-it("one approval releases only one call across two sidecars, and requests survive a replica stop", async () => {
+it('one approval releases only one call across two sidecars, and requests survive a replica stop', async () => {
   const { sidecars, replicas, person } = await startFleet(
     payments(['{name: a, unit: Concurrency, per: [pod], max: 9}']),
   );
@@ -69,7 +69,7 @@ it("one approval releases only one call across two sidecars, and requests surviv
   expect(sidecars.flatMap(({ bank }) => bank.calls)).toHaveLength(1);
 });
 
-it("denies the call if the control plane does not support approvals", async () => {
+it('denies the call if the control plane does not support approvals', async () => {
   const control = await startScripted(payments(['{name: a, unit: Concurrency, per: [pod], max: 9}']));
   const governed = await startControlled([control.address], { upstreams: { bank: '/tools' } });
   const reason = await until(
@@ -79,7 +79,7 @@ it("denies the call if the control plane does not support approvals", async () =
   expect(reason).toBe('APPROVAL_UNAVAILABLE');
 });
 
-it("only one of several concurrent claims across replicas gets the approval", async () => {
+it('only one of several concurrent claims across replicas gets the approval', async () => {
   const keys = new MemoryKeys();
   const { keeper, store } = createKeeper(keys);
   const { id } = await keeper.consult(QUESTION, 'first');
@@ -92,7 +92,7 @@ it("only one of several concurrent claims across replicas gets the approval", as
   expect(await keeper.history()).toMatchObject([{ id, by: 'bob', state: 'approved' }]);
 });
 
-it("an expired request is deleted with its arguments", async () => {
+it('an expired request is deleted with its arguments', async () => {
   const { keeper, books, store } = createKeeper();
   await keeper.consult(QUESTION, 'first');
   await until(() => books.recent('a').length, Boolean);
@@ -100,7 +100,7 @@ it("an expired request is deleted with its arguments", async () => {
   expect((await store.read('/')).entries).toEqual([]);
 });
 
-it("a sidecar can request approval only in its own namespace and cannot rename a budget", async () => {
+it('a sidecar can request approval only in its own namespace and cannot rename a budget', async () => {
   const { keeper } = createKeeper();
   const problemOf = async (question: object): Promise<string> => {
     const request = create(ApprovalRequestSchema, {
@@ -150,7 +150,7 @@ it.each([
     { rule: 'ClusterRateLimitPolicy/p/day/USD/tenant/Day', key: ['trusted', '', 'b'] },
     'another namespace',
   ],
-])("a sidecar cannot request approval for %s", async (_name, changed, problem) => {
+])('a sidecar cannot request approval for %s', async (_name, changed, problem) => {
   const { keeper } = createKeeper();
   const ask = (budget: object) => {
     const question = JSON.stringify({ ...QUESTION, budget: { ...BUDGET, ...budget } });

@@ -25,7 +25,7 @@ function signed(
   return { 'webhook-id': id, 'webhook-timestamp': seconds, 'webhook-signature': `v1,${signature}` };
 }
 
-it("retries a request until it is accepted, and uses only the first validly signed verdict", async () => {
+it('retries a request until it is accepted, and uses only the first validly signed verdict', async () => {
   let attempts = 0;
   const receiver = await startRecorder((response) => response.writeHead(attempts++ === 0 ? 500 : 204).end());
   const { sidecars, replicas, person } = await startFleet(
@@ -68,7 +68,7 @@ it("retries a request until it is accepted, and uses only the first validly sign
   expect([await paying, await person.list()]).toMatchObject(['APPROVAL_DENIED', [{ by: 'ann (webhook)' }]]);
 });
 
-it("accepts a signature from any key in the file, even among other signatures", async () => {
+it('accepts a signature from any key in the file, even among other signatures', async () => {
   const keys = [Buffer.alloc(32, 8), KEY].map((key) => `whsec_${key.toString('base64')}`);
   const headers = signed('{}', { seconds: '0' });
   const signer = new WebhookSigner(keyFile(keys.join('\n')), { wallMs: () => 0 });

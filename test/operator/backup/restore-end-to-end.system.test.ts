@@ -174,7 +174,7 @@ it('resumes from a snapshot of etcd, within the budget', { timeout: 600_000 }, a
   await expectToGoOn(world);
 });
 
-it("a backup of an emptied etcd does not overwrite an earlier backup", async () => {
+it('a backup of an emptied etcd does not overwrite an earlier backup', async () => {
   const folder = createFolder({ 'policy.yaml': policy(1_000) });
   onTestFinished(() => folder.remove());
   const saveNew = async (): Promise<readonly (number | null)[]> => {

@@ -67,7 +67,7 @@ beforeEach(async () => {
 });
 
 describe('a backup', () => {
-  it("is refused for an empty etcd, so that it cannot replace a good file", async () => {
+  it('is refused for an empty etcd, so that it cannot replace a good file', async () => {
     await expect(takeBackup(store, wallMs)).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
@@ -83,7 +83,7 @@ describe('a backup', () => {
     ['cut off', (text: string) => text.slice(0, text.trimEnd().lastIndexOf('\n')), 'cut off or changed'],
     ['edited', (text: string) => text.replace('1000', '9000'), 'cut off or changed'],
     ['something else', () => 'hello', 'is no backup'],
-  ])("is rejected when it is %s", async (_, damage, problem) => {
+  ])('is rejected when it is %s', async (_, damage, problem) => {
     const text = damage(formatBackup(await save()));
     expect(() => parseBackup(text, 'file')).toThrow(problem);
   });
@@ -99,7 +99,7 @@ describe('a restore', () => {
     expect((await store.read(KEY_PREFIX)).entries).toHaveLength(1);
   });
 
-  it("blocks shard ownership if interrupted, and can be retried", async () => {
+  it('blocks shard ownership if interrupted, and can be retried', async () => {
     const backup = await save();
     const holders = async (): Promise<number> => readCluster(await store.read(CLUSTER_PREFIX)).holders.size;
     await expect(restoreFrom(backup, { store: breaking(store, 3) })).rejects.toThrow('cut off');
@@ -124,7 +124,7 @@ describe('a restore', () => {
     expect(await publish(store)).toMatchObject({ kind: 'unchanged' });
   });
 
-  it("records the gap in a tamper-evident audit entry", async () => {
+  it('records the gap in a tamper-evident audit entry', async () => {
     const backup = await save();
     wallMs += HOUR_MS;
     await restoreFrom(backup);
@@ -179,7 +179,7 @@ describe('a restore', () => {
       { accounts: [{ ...chunk, cluster: 'eu', leasedBefore: 0, spent: 0 }] },
       [150],
     ],
-  ])("of a multi-cluster budget, %s", async (_, scope, totals, expected) => {
+  ])('of a multi-cluster budget, %s', async (_, scope, totals, expected) => {
     const documents = readDocuments([POLICY.replace('"Day"', `"Day","scope":"${scope}"`)]);
     await new Registry(lost, clock).publish({ documents, by: 'ann', conditions: [] });
     const claim = await put(lost, claimKey(SHARD), '');
@@ -203,7 +203,7 @@ describe('a restore', () => {
     expect((await readSavedUse(store, SHARD)).map(({ used }) => used)).toEqual(expected);
   });
 
-  it("restores each call in the usage history once, even from the middle of a compaction", async () => {
+  it('restores each call in the usage history once, even from the middle of a compaction', async () => {
     const intake = new UsageIntake(lost, clock);
     const report = async (seq: number): Promise<void> => {
       const sums = [sumOf(), sumOf({ hourMs: START_MS - HOUR_MS })];

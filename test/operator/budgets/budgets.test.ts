@@ -52,7 +52,7 @@ async function spend(sidecar: Governed): Promise<number> {
   return allowed;
 }
 
-it("a top-up applies once through any replica and survives the loss of its owner", async () => {
+it('a top-up applies once through any replica and survives the loss of its owner', async () => {
   const first = await world.start(POLICY);
   const act = budgetAct(BUCKET, { kind: 'add', units: 5 });
   expect(await post(first, act)).toMatchObject({ units: 5, limit: 2, extra: 5 });
@@ -64,7 +64,7 @@ it("a top-up applies once through any replica and survives the loss of its owner
   expect(await post(third, budgetAct(BUCKET, { kind: 'reset' }))).toMatchObject({ extra: 7 });
 });
 
-it("a denied sidecar resumes immediately after a reset", async () => {
+it('a denied sidecar resumes immediately after a reset', async () => {
   const replica = await world.start(POLICY);
   const sidecar = await startControlled([replica.address]);
   await spend(sidecar);
@@ -80,7 +80,7 @@ it('an action on a budget that is not active is rejected, and its id stays free'
   expect(await post(replica, act)).toMatchObject({ extra: 1 });
 });
 
-it("deletes a corrupt action instead of waiting for it", async () => {
+it('deletes a corrupt action instead of waiting for it', async () => {
   const replica = await world.start(POLICY);
   const key = '/flyball/v1/budgets/asked/damaged';
   world.keys.write([], [{ kind: 'put', key, value: '{' }]);

@@ -65,7 +65,7 @@ function eventsOf(shares: readonly KeyLoss[]): [EventObject, EventText][] {
   return events;
 }
 
-it("a write-off is saved atomically with its usage before it is announced", async () => {
+it('a write-off is saved atomically with its usage before it is announced', async () => {
   const keys = new MemoryKeys();
   const store = createMemoryStore(clock, keys);
   const claim = keys.write([], [{ kind: 'put', key: claimKey(0), value: '' }]);
@@ -89,7 +89,7 @@ it("a write-off is saved atomically with its usage before it is announced", asyn
   expect(new Set(written.map(({ modRevision }) => modRevision)).size).toBe(1);
 });
 
-it("users cannot submit a write-off as an action", () => {
+it('users cannot submit a write-off as an action', () => {
   const { writeOffs } = record([lostShare('USD/agent', 'coder')]);
   expect(writeOffs.map(({ act }) => parseBudgetAction(act))).toEqual([undefined]);
 });
@@ -145,7 +145,7 @@ it.each([
   expect(messages[0]).not.toContain('ann');
 });
 
-it("many lost sidecars produce one notice, which resolves after 15 minutes", () => {
+it('many lost sidecars produce one notice, which resolves after 15 minutes', () => {
   const notices = new WriteOffNotices(toCommand);
   const shares = Array.from({ length: 30 }, (_, at) => lostShare('USD/agent', 'coder', { holder: `${at}` }));
   for (const loss of record(shares).losses) notices.add(loss);

@@ -7,7 +7,7 @@ function failAt(...seconds: readonly number[]): DrawFailures {
   return failures;
 }
 
-it("reports an outage with the latest cause after ten seconds of failures", () => {
+it('reports an outage with the latest cause after ten seconds of failures', () => {
   expect(failAt(0, 9).outage(9_000)).toBeUndefined();
   expect(failAt(0, 9, 12).outage(12_000)).toEqual({
     shards: [7],
@@ -16,7 +16,7 @@ it("reports an outage with the latest cause after ten seconds of failures", () =
   });
 });
 
-it("does not report an outage for one failure of a mostly idle shard", () => {
+it('does not report an outage for one failure of a mostly idle shard', () => {
   expect(failAt(0).outage(29_000)).toBeUndefined();
   expect(failAt(0, 32).outage(32_000)?.durationMs).toBe(32_000);
 });

@@ -89,7 +89,7 @@ it('a budget that the hub does not have is logged once', async () => {
   expect(warnings.filter((text) => text.includes('no such budget'))).toHaveLength(1);
 });
 
-it("serves a maximum-size lease request with long names", async () => {
+it('serves a maximum-size lease request with long names', async () => {
   const { draw } = await openLink('eu', hub);
   const chunks = Array(MOST_CHUNKS).fill({ ...REPORT, name: { ...REPORT.name, key: ['語'.repeat(2_000)] } });
   await expect.poll(async () => (await draw({ chunks }))?.chunks.length, PATIENCE).toBe(MOST_CHUNKS);
@@ -99,7 +99,7 @@ it.each([
   ['chunks.wanted is no whole number', { wanted: 0.5 }],
   ['chunks.returned is above', { returned: 1 }],
   ['chunks.name names no bucket', { name: { ...REPORT.name, payer: 'x'.repeat(20_000) } }],
-])("rejects an invalid lease request: %s", async (text, change) => {
+])('rejects an invalid lease request: %s', async (text, change) => {
   await (await openLink('eu', hub)).expectWarning(text, { chunks: [{ ...REPORT, ...change }] });
 });
 
@@ -120,7 +120,7 @@ it('a renewed certificate is used without a restart', async () => {
   await expect.poll(() => draw(), PATIENCE).toBeDefined();
 });
 
-it("reports when the control plane is not a hub", async () => {
+it('reports when the control plane is not a hub', async () => {
   const own = new ControlWorld();
   onTestFinished(() => own.close());
   await (await openLink('eu', await startHub(own, undefined))).expectWarning('start it with --clusters');
@@ -135,7 +135,7 @@ it.each([
   await expect(new ControlWorld().start(POLICY, { settings })).rejects.toThrow(text);
 });
 
-it("--clusters accepts only unique, non-empty names", () => {
+it('--clusters accepts only unique, non-empty names', () => {
   const { parse } = HUB_SETTINGS.clusters.parser;
   expect(parse('eu, us,eu')).toEqual({ kind: 'valid', value: ['eu', 'us'] });
   expect(parse('eu,').kind).toBe('invalid');

@@ -110,7 +110,7 @@ async function restoreWithoutUs(lost: number) {
   return { world, hub, eu, us };
 }
 
-it("a denial explains that the hub leased nothing, and the hub listens for clusters", {
+it('a denial explains that the hub leased nothing, and the hub listens for clusters', {
   timeout: 600_000,
 }, async () => {
   const world = await createWorld();

@@ -135,7 +135,7 @@ async function play(world: World): Promise<StoredHistory> {
   return reader;
 }
 
-describe("under message loss, duplication and failures", () => {
+describe('under message loss, duplication and failures', () => {
   const seeds = [0, 1].map((at) => 10 * Number(process.env.SEED ?? 1) + at);
 
   it.each(seeds)('every sum counts once, in its hour and under its names (seed %i)', async (seed) => {
@@ -149,7 +149,7 @@ describe("under message loss, duplication and failures", () => {
     );
   });
 
-  it.each(seeds)("each agent keeps its total, however little space there is (seed %i)", async (seed) => {
+  it.each(seeds)('each agent keeps its total, however little space there is (seed %i)', async (seed) => {
     const world = new World(seed, SMALL);
     const reader = await play(world);
     await world.fold();

@@ -65,7 +65,7 @@ describe('a report', () => {
     expect(await calls()).toBe(JOURNAL_SLOTS + 1);
   });
 
-  it("waits behind only one report from a flooding namespace, whose backlog is bounded", async () => {
+  it('waits behind only one report from a flooding namespace, whose backlog is bounded', async () => {
     const sums = agents(MAX_REPORT_ROWS);
     for (let at = 0; at < 20; at++)
       intake.take({ namespace: 'flood', instance: `i${at}` }, { seq: 1, sums }, () => undefined);
@@ -78,7 +78,7 @@ describe('a report', () => {
     expect(await calls()).toBe(MAX_OF_NAMESPACE + 1);
   });
 
-  it("is deduplicated even if another namespace floods the replica with sidecars", () => {
+  it('is deduplicated even if another namespace floods the replica with sidecars', () => {
     const marks: Marks = new Map();
     const own = senderOf({ namespace: 'team', instance: 'one' });
     mark(marks, own, 7, wallMs);
@@ -91,8 +91,8 @@ describe('a report', () => {
   });
 });
 
-describe("the stored history", () => {
-  it("stays within its size limit for any names", async () => {
+describe('the stored history', () => {
+  it('stays within its size limit for any names', async () => {
     const room = { rows: 1_000, bytes: 5_000 };
     await report(agents(300).map((sum) => ({ ...sum, session: randomBytes(60).toString('hex') })));
     await foldJournal(store, wallMs, { ...ROOMS, hour: room });
@@ -100,7 +100,7 @@ describe("the stored history", () => {
     expect(await calls()).toBe(300);
   });
 
-  it("is compacted with age and eventually deleted", async () => {
+  it('is compacted with age and eventually deleted', async () => {
     const rooms = { ...ROOMS, old: { ...ROOMS.old, rows: 1 }, fullDays: 3, keptDays: 10 };
     for (let day = 0; day < rooms.keptDays + 5; day++) {
       wallMs = START_MS + day * DAY_MS;
@@ -122,7 +122,7 @@ describe("the stored history", () => {
     expect((await store.read(USAGE_PREFIX)).revision).toBe(revision);
   });
 
-  it("stays usable if one segment is corrupt", async () => {
+  it('stays usable if one segment is corrupt', async () => {
     await report([sumOf(), sumOf({ hourMs: START_MS - HOUR_MS })]);
     await foldJournal(store, wallMs);
     await store.write([], [{ kind: 'put', key: (await pieces())[0]?.key ?? '', value: 'damaged' }]);
@@ -131,7 +131,7 @@ describe("the stored history", () => {
 });
 
 describe('a query', () => {
-  it("restarts if a segment is replaced before it is read", async () => {
+  it('restarts if a segment is replaced before it is read', async () => {
     await report([sumOf()]);
     await foldJournal(store, wallMs);
     await report([sumOf()]);
@@ -144,7 +144,7 @@ describe('a query', () => {
     ]);
   });
 
-  it("returns the hours that start in its span, with a revision that depends only on them", async () => {
+  it('returns the hours that start in its span, with a revision that depends only on them', async () => {
     const spans = [-2, -1, 0].map((hour) => ({
       fromMs: START_MS + hour * HOUR_MS,
       toMs: START_MS + (hour + 1) * HOUR_MS,

@@ -32,7 +32,7 @@ it.each<[string, Metadata, string]>([
   ['no workload', { name: 'alone' }, 'alone'],
   ['no workload and no name yet', { generateName: 'alone-' }, 'alone'],
   ['a name that is too long', { name: `${'x'.repeat(62)}.y` }, 'x'.repeat(62)],
-])("derives the agent name for a pod of %s", (_workload, metadata, name) => {
+])('derives the agent name for a pod of %s', (_workload, metadata, name) => {
   expect(namesOf(metadata, 'stable')).toEqual({ agent: name });
   expect(namesOf(metadata, 'per-run')).toEqual({ agent: name });
 });
@@ -57,6 +57,6 @@ it.each<[string, Metadata, string]>([
   expect(namesOf(metadata, 'per-run')).toEqual({ agent: earlier });
 });
 
-it("keeps a name that is entirely random", () => {
+it('keeps a name that is entirely random', () => {
   expect(namesOf(owned('Sandbox', UUID), 'stable')).toEqual({ agent: UUID });
 });

@@ -57,7 +57,7 @@ it("the installation's capture mode is the default for pods", () => {
   expect(JSON.stringify(inject(unnamed).spec)).not.toMatch(/capture/i);
 });
 
-it("rejects a pod with an unknown mode and lists the valid modes", () => {
+it('rejects a pod with an unknown mode and lists the valid modes', () => {
   expect(injectSidecar(podOf('true'), PLACE, injectionSettings())).toEqual({
     kind: 'refused',
     problem: expect.stringMatching(/flyball.dev\/capture.*"true".*off, hooks, all/),
@@ -72,7 +72,7 @@ it.each<[string, Partial<Container>]>([
     'defined twice',
     { env: [fromOwn('NODE_OPTIONS'), fromOwn('PYTHONPATH'), { name: 'PYTHONPATH', value: '$(PYTHONPATH)' }] },
   ],
-])("preserves user values that are %s, even if the container is copied into a new pod", (_, container) => {
+])('preserves user values that are %s, even if the container is copied into a new pod', (_, container) => {
   const { agent } = inject(podOf('hooks', container));
   for (const each of [agent, inject(podOf('hooks', agent?.container)).agent]) {
     expect(each?.env.NODE_OPTIONS?.split(' ').sort()).toEqual([HOOKS.NODE_OPTIONS, '--title=own']);
@@ -110,7 +110,7 @@ it("in mode `all`, the sidecar inherits the container's proxy and CAs", () => {
   expect(warnings).toEqual([]);
 });
 
-it("in mode `all` with the forward proxy, HTTPS goes to the capture port and HTTP to the proxy", () => {
+it('in mode `all` with the forward proxy, HTTPS goes to the capture port and HTTP to the proxy', () => {
   expect(inject(podOf('all', {}, { 'flyball.dev/forward-proxy': 'true' })).agent?.env).toMatchObject({
     HTTPS_PROXY: 'http://127.0.0.1:15583',
     HTTP_PROXY: 'http://127.0.0.1:15580',
@@ -120,7 +120,7 @@ it("in mode `all` with the forward proxy, HTTPS goes to the capture port and HTT
 it.each([
   CA_IN_IMAGE,
   { name: 'ALL_PROXY', value: 'socks5://proxy.corp' },
-])("in mode `all`, a container that would lose its $name gets only the hooks, as the status reports", (variable) => {
+])('in mode `all`, a container that would lose its $name gets only the hooks, as the status reports', (variable) => {
   const { agent, annotations } = inject(podOf('all', { env: [CORPORATE, variable] }));
   expect(agent?.env).toMatchObject({
     ...HOOKS,
@@ -153,7 +153,7 @@ it('in mode `all`, Java gets the proxy and a trust store, and keeps its own opti
   );
 });
 
-it("skips a JVM with its own trust store and reports that in the status", () => {
+it('skips a JVM with its own trust store and reports that in the status', () => {
   const { agent, annotations } = inject(podOf('all', { args: ['-Djavax.net.ssl.trustStore=/own.jks'] }));
   expect(agent?.env).not.toHaveProperty('JDK_JAVA_OPTIONS');
   expect(annotations?.[UNGOVERNED]).toContain('calls of Java are not captured');

@@ -20,7 +20,7 @@ function inject(env: EnvVariable[], value = 'true') {
 
 const CORPORATE = { name: 'HTTPS_PROXY', value: 'http://proxy.corp:3128' };
 
-it("chains the sidecar between the container and its original proxy", () => {
+it('chains the sidecar between the container and its original proxy', () => {
   const { agent, sidecar } = inject([CORPORATE, { name: 'NO_PROXY', value: '.corp' }]);
   const own = 'http://127.0.0.1:15580';
   expect(agent).toMatchObject({ HTTPS_PROXY: own, http_proxy: own, NODE_USE_ENV_PROXY: '1' });
@@ -30,7 +30,7 @@ it("chains the sidecar between the container and its original proxy", () => {
   expect(sidecar).toMatchObject({ FLYBALL_FORWARD_PROXY: 'true', FLYBALL_1_HTTPS_PROXY: CORPORATE.value });
 });
 
-it("changes nothing when disabled", () => {
+it('changes nothing when disabled', () => {
   const { agent, sidecar } = inject([CORPORATE], 'false');
   expect(agent?.HTTPS_PROXY).toBe(CORPORATE.value);
   expect(sidecar).not.toHaveProperty('FLYBALL_FORWARD_PROXY');

@@ -17,7 +17,7 @@ function injectText(text: string): Extract<InjectedYaml, { kind: 'read' }> {
   return injected;
 }
 
-describe("injects the sidecar into workloads idempotently", () => {
+describe('injects the sidecar into workloads idempotently', () => {
   it.each(readdirSync(FOLDER).filter((file) => !file.includes('.injected.')))('%s', (file) => {
     const { text, pods } = injectText(readFileSync(new URL(file, FOLDER), 'utf8'));
     const said = pods.map(({ found, injection }) => {
@@ -43,7 +43,7 @@ describe("injects the sidecar into workloads idempotently", () => {
 it.each([
   '',
   '/run/$(FLYBALL_RUN)',
-])("keeps the settings of a container that already points at the sidecar: %j", (run) => {
+])('keeps the settings of a container that already points at the sidecar: %j', (run) => {
   const env = [{ name: 'OPENAI_BASE_URL', value: `http://127.0.0.1:15580${run}/@writer/openai/v1` }];
   const pod: Pod = { metadata: { name: 'coder' }, spec: { containers: [{ name: 'agent', env }] } };
   const injection = injectSidecar(pod, PLACE, SETTINGS);
@@ -60,7 +60,7 @@ it.each([
   [['sh', '-c', 'npx @google/gemini-cli -p hi'], 1],
   [['python', 'agent.py'], 0],
   [['python', 'agent.py', '--provider', 'gemini', '--url=https://example.com/gemini'], 0],
-])("warns about %s if environment variables cannot point it at the sidecar", (command, warnings) => {
+])('warns about %s if environment variables cannot point it at the sidecar', (command, warnings) => {
   const pod: Pod = { metadata: { name: 'coder' }, spec: { containers: [{ name: 'agent', command }] } };
   const injection = injectSidecar(pod, PLACE, SETTINGS);
   expect(injection.kind === 'injected' && injection.warnings).toHaveLength(warnings);
@@ -105,7 +105,7 @@ it.each<[installation: string | undefined, annotation: string | undefined, reque
   [undefined, '0.5', '50m', '500m'],
   ['1', '500m', '50m', '500m'],
   ['1', '20m', '20m', '20m'],
-])("with CPU limits of %s for the installation and %s for the pod, the sidecar gets %s and %s", (...row) => {
+])('with CPU limits of %s for the installation and %s for the pod, the sidecar gets %s and %s', (...row) => {
   const [cpuLimit, annotation, request, limit] = row;
   const annotations = annotation === undefined ? {} : { 'flyball.dev/sidecar-cpu-limit': annotation };
   const pod: Pod = { metadata: { annotations }, spec: { containers: [{ name: 'agent' }] } };
@@ -147,7 +147,7 @@ function decide({ label, annotation, namespace, spec, annotations }: Asked): str
 
 const NOT_ASKED = 'skipped: no label or annotation asks for it';
 
-describe("pod selection for injection", () => {
+describe('pod selection for injection', () => {
   it.each<[Asked, string]>([
     [{}, NOT_ASKED],
     [{ namespace: 'enabled' }, 'injected'],
@@ -176,7 +176,7 @@ describe("pod selection for injection", () => {
   });
 });
 
-describe("a pod that requests a sidecar", () => {
+describe('a pod that requests a sidecar', () => {
   it.each<[string, Asked, string]>([
     [
       'is told what is wrong with its annotations',
@@ -240,7 +240,7 @@ describe("a pod that requests a sidecar", () => {
   });
 });
 
-it("only the sidecar receives webhook keys from their Secret", () => {
+it('only the sidecar receives webhook keys from their Secret', () => {
   const annotations = { 'flyball.dev/task-webhooks': 'http://127.0.0.1:8080/done' };
   const pod: Pod = { metadata: { name: 'coder', annotations }, spec: { containers: [{ name: 'agent' }] } };
   const injection = injectSidecar(pod, PLACE, SETTINGS);

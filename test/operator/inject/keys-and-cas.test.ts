@@ -42,19 +42,19 @@ const fromSecret = (name: string, key: string) => ({
   valueFrom: { secretKeyRef: { name: 'llm', key } },
 });
 
-describe("a provider API key", () => {
+describe('a provider API key', () => {
   it.each<[Record<string, string>, number]>([
     [{}, 1],
     [{ 'flyball.dev/capture': 'hooks' }, 0],
     [{ 'flyball.dev/upstreams': 'openai=openai+https://api.deepseek.com/v1' }, 0],
-  ])("for a catalog provider with annotations %j triggers %i warnings", (annotations, count) => {
+  ])('for a catalog provider with annotations %j triggers %i warnings', (annotations, count) => {
     const { warnings } = inject(annotations, [{ env: [fromSecret('DEEPSEEK_API_KEY', 'token')] }]);
     expect(warnings).toEqual(
       Array(count).fill(expect.stringMatching(/direct calls to deepseek are not governed/)),
     );
   });
 
-  it("for a catalog provider is bound to the upstream that the pod names", () => {
+  it('for a catalog provider is bound to the upstream that the pod names', () => {
     const annotations = {
       ...keys('deepseek=llm/token'),
       'flyball.dev/upstreams': 'deepseek=deepseek+https://api.deepseek.com',
@@ -91,7 +91,7 @@ describe("a provider API key", () => {
     expect([Object.fromEntries(others), warnings]).toEqual([expected, []]);
   });
 
-  it("is mounted only in the sidecar and does not block pod startup", () => {
+  it('is mounted only in the sidecar and does not block pod startup', () => {
     const { spec, sidecar, told } = inject(
       keys('openai=llm/token,gemini=llm/token'),
       [{}],
@@ -130,12 +130,12 @@ describe("a provider API key", () => {
   it.each([
     ['http://gateway/v1', 'openai.1=/var/run/flyball-keys/llm/token'],
     ['http://$(HOST)/v1', ''],
-  ])("for the gateway %s is not sent to the provider itself", (url, files) => {
+  ])('for the gateway %s is not sent to the provider itself', (url, files) => {
     const { told } = inject(keys('openai=llm/token'), [env({ OPENAI_BASE_URL: url })]);
     expect(told.FLYBALL_PROVIDER_KEYS).toBe(files);
   });
 
-  it("is not used while its base URL is ambiguous, until the pod specifies one", () => {
+  it('is not used while its base URL is ambiguous, until the pod specifies one', () => {
     const containers = [{}, env({ OPENAI_BASE_URL: 'https://other.example/v1', OPENAI_API_KEY: 'own' })];
     const { told, agents, warnings } = inject(keys('openai=llm/token'), containers);
     expect([told.FLYBALL_PROVIDER_KEYS, agents[1]?.OPENAI_API_KEY]).toEqual(['', 'own']);
@@ -187,7 +187,7 @@ describe("a provider API key", () => {
   });
 });
 
-it("injecting a file sets up keys and CAs as the webhook does", () => {
+it('injecting a file sets up keys and CAs as the webhook does', () => {
   const annotations = { ...keys('openai=llm'), 'flyball.dev/upstream-ca': 'company' };
   const container = { ...env({ SSL_CERT_DIR: '/ca' }), volumeMounts: [{ name: 'ca', mountPath: '/ca' }] };
   const given: Parameters<typeof decide> = [annotations, [container], [{ name: 'ca' }]];
@@ -222,7 +222,7 @@ describe('private CAs', () => {
     expect(Object.keys(told).filter((variable) => !variable.startsWith('FLYBALL_'))).toEqual([]);
   });
 
-  it("are found in system locations and next to the service account token", () => {
+  it('are found in system locations and next to the service account token', () => {
     const system = { volumeMounts: [{ name: 'trust', mountPath: '/etc/ssl/certs' }] };
     const { told } = inject({}, [system, env({ SSL_CERT_FILE: SERVICE_ACCOUNT })]);
     expect(told.FLYBALL_POD_CAS).toBe(`/var/run/flyball-ca/trust:${SERVICE_ACCOUNT}`);
@@ -233,7 +233,7 @@ describe('private CAs', () => {
     [env({ SSL_CERT_FILE: 'ca.pem' }), 'is no absolute path'],
     [env({ SSL_CERT_FILE: '$(HOME)/ca.pem' }), 'is not written out in env'],
     [{ env: [fromSecret('SSL_CERT_FILE', 'path')] }, 'is not written out in env'],
-  ])("of %j cannot be inherited, and a warning names the annotation that fixes this", (fields, why) => {
+  ])('of %j cannot be inherited, and a warning names the annotation that fixes this', (fields, why) => {
     const container = { ...fields, volumeMounts };
     expect(inject({}, [container]).warnings).toEqual([
       expect.stringMatching(`because SSL_CERT_FILE ${why}; .* flyball.dev/upstream-ca$`),
@@ -245,7 +245,7 @@ describe('private CAs', () => {
   });
 });
 
-it("a pod cannot lower the maximum body size, which would evade runaway detection", () => {
+it('a pod cannot lower the maximum body size, which would evade runaway detection', () => {
   const kindWith = (size: string) => decide({ 'flyball.dev/max-body': size }, [{}]).injection.kind;
   expect(kindWith('64MiB')).toBe('injected');
   expect(kindWith('1KiB')).not.toBe('injected');

@@ -53,7 +53,7 @@ it.each<[string, Pod, Partial<Container>]>([
   ['the CAs of the agent', podOf({}, trusting('one')), trusting('one')],
   ['capture', podOf({ 'flyball.dev/capture': 'all' }), {}],
   ['the forward proxy', podOf({ 'flyball.dev/forward-proxy': 'true' }), {}],
-])("a container with %s that is added later is injected like an original one", (_case, pod, change) => {
+])('a container with %s that is added later is injected like an original one', (_case, pod, change) => {
   const late = { ...DAPRD, ...change };
   const after = injected(withContainer(injected(pod), late));
   expect(normalized(after)).toEqual(normalized(injected(withContainer(pod, late))));

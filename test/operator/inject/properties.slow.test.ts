@@ -142,7 +142,7 @@ describe('for every pod', () => {
     );
   });
 
-  it("calls reach their original upstream, regardless of ConfigMaps and Secrets", () => {
+  it('calls reach their original upstream, regardless of ConfigMaps and Secrets', () => {
     let led = 0;
     fc.assert(
       fc.property(pods, data, (pod, cluster) => {

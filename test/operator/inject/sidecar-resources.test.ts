@@ -97,7 +97,7 @@ describe('a sidecar', () => {
       [{ type: 'Pod', max: { cpu: 1, memory: '1Gi' } }],
       resourcesOf('1 1Gi', '1 1Gi'),
     ],
-  ])("in a pod with pod-level resources: they %s", (_, resources, limits, pod) => {
+  ])('in a pod with pod-level resources: they %s', (_, resources, limits, pod) => {
     expect(inject({ ...BARE, resources }, limits)).toEqual({
       sidecar: resourcesOf('50m 128Mi', '- 512Mi'),
       pod,
@@ -127,6 +127,6 @@ it.each<['cpu' | 'memory', string | number, number | undefined]>([
   ['memory', '400m', 1],
   ['memory', '1e999', undefined],
   ['memory', 'much', undefined],
-])("parses the %s quantity %s as %s", (resource, text, amount) => {
+])('parses the %s quantity %s as %s', (resource, text, amount) => {
   expect(readAmount(resource, text)).toBe(amount);
 });

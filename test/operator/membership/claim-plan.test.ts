@@ -67,7 +67,7 @@ describe('replicas that follow their plans', () => {
     { maxLength: 60 },
   );
 
-  it("converge on one owner per shard once membership is stable, despite stale reads", () => {
+  it('converge on one owner per shard once membership is stable, despite stale reads', () => {
     fc.assert(
       fc.property(steps, (history) => {
         const world = new ClaimWorld();

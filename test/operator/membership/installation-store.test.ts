@@ -59,7 +59,7 @@ describe('a store of one installation', () => {
     await put(open('a'), '1');
   });
 
-  it("is reclaimed after etcd is emptied, unless another installation claims it first", async () => {
+  it('is reclaimed after etcd is emptied, unless another installation claims it first', async () => {
     const store = open('a');
     await put(store, '1');
     remove(INSTALLATION_KEY);
@@ -87,7 +87,7 @@ describe('a store of one installation', () => {
     expect([store.health.kind, stored(INSTALLATION_KEY)]).toEqual(['well', 'a']);
   });
 
-  it("is readable while etcd is too full to store the id, but not while etcd is unresponsive", async () => {
+  it('is readable while etcd is too full to store the id, but not while etcd is unresponsive', async () => {
     const failing = (code: 'EXHAUSTED' | 'UNAVAILABLE') => ({
       write: () => Promise.reject(new Problem(code, code)),
     });

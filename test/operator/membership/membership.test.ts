@@ -76,7 +76,7 @@ const shardsOf = ({ own }: Replica): ReplicaClaim[] =>
   [...own.keys()].filter((claim) => claim !== 'publisher').sort((a, b) => Number(a) - Number(b));
 
 describe('a replica', () => {
-  it("acquires every claim when alone and publishes its address", async () => {
+  it('acquires every claim when alone and publishes its address', async () => {
     const a = join('a');
     await until(
       () => a.own.size,
@@ -89,7 +89,7 @@ describe('a replica', () => {
       expect(cluster?.holders.get(claim)).toMatchObject({ replica: 'a', epoch });
   });
 
-  it("that joins gets its shards after the others release them", async () => {
+  it('that joins gets its shards after the others release them', async () => {
     const a = join('a');
     await until(
       () => a.own.size,
@@ -106,7 +106,7 @@ describe('a replica', () => {
     expect(a.own.has('publisher')).toBe(true);
   });
 
-  it("leases shares once all replicas support them, and hands no shard to one that does not", async () => {
+  it('leases shares once all replicas support them, and hands no shard to one that does not', async () => {
     const old = createMemoryStore(clock, keys);
     const entry = { address: 'old:1', healthPort: 2, policies: '', lease: 'of an earlier version' };
     await old.write([], [{ kind: 'put', key: memberKey('old'), value: JSON.stringify(entry) }]);
@@ -124,7 +124,7 @@ describe('a replica', () => {
     await old.close();
   });
 
-  it("that leaves releases all its claims, which the others take over immediately", async () => {
+  it('that leaves releases all its claims, which the others take over immediately', async () => {
     const a = join('a');
     const b = join('b');
     await until(
@@ -140,7 +140,7 @@ describe('a replica', () => {
     );
   });
 
-  it("whose store lease expires loses all claims and rejoins with higher epochs", async () => {
+  it('whose store lease expires loses all claims and rejoins with higher epochs', async () => {
     const a = join('a');
     await until(
       () => a.own.size,
@@ -173,7 +173,7 @@ describe('a replica', () => {
     expect(a.events).toEqual(['lost 7']);
   });
 
-  it("claims nothing while another replica has its name", async () => {
+  it('claims nothing while another replica has its name', async () => {
     const a = join('a');
     await until(
       () => a.own.size,
@@ -190,7 +190,7 @@ describe('a replica', () => {
     expect(impostor.own.size).toBe(0);
   });
 
-  it("that sees only itself tries every claim but gets none that another replica holds", async () => {
+  it('that sees only itself tries every claim but gets none that another replica holds', async () => {
     const a = join('a');
     await until(
       () => a.own.size,

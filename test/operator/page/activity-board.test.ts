@@ -55,7 +55,7 @@ describe('the agents of a replica', () => {
     ]);
   });
 
-  it("are removed when their reporting stream closes, not when an earlier one does", () => {
+  it('are removed when their reporting stream closes, not when an earlier one does', () => {
     const board = new ActivityBoard();
     board.post({ instance: '1', namespace: 'team' }, STREAM, textOf({}));
     board.ended('1', {});
@@ -72,7 +72,7 @@ describe('the agents of a replica', () => {
     expect(() => board.post({ instance: '1', namespace: 'team' }, STREAM, '[1]')).toThrow('no agent');
   });
 
-  it("use bounded memory, of which one namespace gets at most half", () => {
+  it('use bounded memory, of which one namespace gets at most half', () => {
     const board = new ActivityBoard(100_000);
     const decisions = Array.from({ length: 50 }, (_, at) => denial(at));
     for (let at = 0; at < 500; at++)

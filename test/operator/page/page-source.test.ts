@@ -32,7 +32,7 @@ function greet(address: string): ControlClient {
   return client;
 }
 
-describe("the web UI state", () => {
+describe('the web UI state', () => {
   it('has the limits of both replicas and the agents of all sidecars, at each replica', async () => {
     const names = REPLICAS.map((replica) =>
       [...'abcdefghijklmnop'].find(
@@ -91,7 +91,7 @@ describe("the web UI state", () => {
     await until(stateOf(replica), ({ sidecarsIn }) => sidecarsIn?.get('default')?.silent === 1);
   });
 
-  it("includes manual stops, and policy stops for the agents that they select", async () => {
+  it('includes manual stops, and policy stops for the agents that they select', async () => {
     const selected = named('some', '  selector: {matchLabels: {team: a}}\n  stops: [{allCalls: true}]\n');
     const replica = await world.start(`${selected}---\n${named('all', '  stops: [{user: ben}]\n')}`);
     const act = { kind: 'stop', by: 'ann', atMs: 0, untilMs: Number.POSITIVE_INFINITY, reason: '' } as const;
@@ -108,8 +108,8 @@ describe("the web UI state", () => {
   });
 });
 
-describe("the web UI history", () => {
-  it("counts a report sent to two replicas once, and ignores an invalid one", async () => {
+describe('the web UI history', () => {
+  it('counts a report sent to two replicas once, and ignores an invalid one', async () => {
     const replicas = [await world.start(named('test')), await world.start(named('test'))];
     for (const { address } of replicas) {
       const client = greet(address);
@@ -137,8 +137,8 @@ describe("the web UI history", () => {
   });
 });
 
-describe("web UI actions", () => {
-  it("keep the first verdict on a request", async () => {
+describe('web UI actions', () => {
+  it('keep the first verdict on a request', async () => {
     const { address, pageSource } = await world.start(named('test'));
     const client = greet(address);
     const question = {

@@ -46,7 +46,7 @@ async function startFetching(body: string | number) {
 }
 
 describe('the daily fetch', () => {
-  it("runs once a day on one replica and does not download unchanged prices", async () => {
+  it('runs once a day on one replica and does not download unchanged prices', async () => {
     const { server, priceAfter, logged } = await startFetching(miniAt(1));
     expect([await priceAfter(0), await priceAfter(23), await priceAfter(1)]).toEqual([1, 1, 1]);
     server.body = miniAt(2);
@@ -59,7 +59,7 @@ describe('the daily fetch', () => {
     ['an error', 503, 'its status is 503'],
     ['a file that was cut off', miniAt(2).slice(0, 9_000), 'cut off'],
     ['an endless file', ' '.repeat(2 ** 24 + 1), 'larger than 16 MiB'],
-  ])("changes nothing after %s, logs the cause without the query string, and retries in an hour", async (_what, body, why) => {
+  ])('changes nothing after %s, logs the cause without the query string, and retries in an hour', async (_what, body, why) => {
     const { server, priceAfter, logged } = await startFetching(body);
     expect(await priceAfter(0)).toBeUndefined();
     expect(logged).toEqual([expect.stringMatching(new RegExp(`/latest [^?]*${why}`))]);
@@ -67,7 +67,7 @@ describe('the daily fetch', () => {
     expect([await priceAfter(0), await priceAfter(1)]).toEqual([undefined, 2]);
   });
 
-  it("continues after the clock was temporarily ahead", async () => {
+  it('continues after the clock was temporarily ahead', async () => {
     const { server, clock, priceAfter } = await startFetching(miniAt(1));
     await priceAfter(9_000);
     clock.setWall(Date.now());
@@ -76,7 +76,7 @@ describe('the daily fetch', () => {
   });
 });
 
-it("fetched prices reach running and new sidecars through any replica, and survive an outage", async () => {
+it('fetched prices reach running and new sidecars through any replica, and survive an outage', async () => {
   const policies = policyOf([
     '{name: calls, match: {upstreams: [none]}, unit: Requests, rates: [{limit: 1, window: 1m}]}',
   ]);

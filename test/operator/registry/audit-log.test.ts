@@ -40,8 +40,8 @@ const problemOf = (lines: readonly string[]) => {
 /** The index of a revision's entry. */
 const at = (revision: number) => record.findIndex((line) => readEntry(line)?.revision === revision);
 
-describe("the registry audit log", () => {
-  it("passes verification as written and reports its latest entry", () => {
+describe('the registry audit log', () => {
+  it('passes verification as written and reports its latest entry', () => {
     expect(verifyAuditLog(record)).toEqual({
       kind: 'unbroken',
       entries: 4,
@@ -85,11 +85,11 @@ describe("the registry audit log", () => {
       record.with(-1, (record.at(-1) ?? '').replace('default/b', 'default/c')),
       'the head was changed',
     ],
-  ])("fails verification when %s", (_, lines, problem) => {
+  ])('fails verification when %s', (_, lines, problem) => {
     expect(problemOf(lines)).toContain(problem);
   });
 
-  it("fails verification if any line is removed or any character is changed", async () => {
+  it('fails verification if any line is removed or any character is changed', async () => {
     const limits = fc.uniqueArray(fc.tuple(fc.constantFrom('a', 'b', 'c'), fc.integer({ min: 1, max: 3 })), {
       selector: ([name]) => name,
     });

@@ -26,7 +26,7 @@ it.each([
   expect(() => planPublication(undefined, documents, publisher)).toThrow(problem);
 });
 
-it("the largest accepted policy set fits in the message to sidecars", () => {
+it('the largest accepted policy set fits in the message to sidecars', () => {
   const documents = documentsOf(16, MAX_POLICIES_BYTES / 16 - 8);
   expect(planPublication(undefined, documents, publisher).revision).toBe(1);
   const value = toPoliciesMessage({ revision: 2 ** 53 - 1, documents: documents.map(({ text }) => text) });

@@ -17,7 +17,7 @@ const PUBLICATIONS = 60;
 /** On a slow machine an etcd takes seconds to start. */
 const LIMIT_MS = 180_000;
 
-it("records every publication exactly once when etcd is killed mid-write", {
+it('records every publication exactly once when etcd is killed mid-write', {
   timeout: LIMIT_MS,
 }, async () => {
   const etcd = await startEtcd();

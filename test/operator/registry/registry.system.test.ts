@@ -145,7 +145,7 @@ describe.each([
     expect(await snapshot()).toEqual(before);
   });
 
-  it("atomically activates a set that takes many writes", async () => {
+  it('atomically activates a set that takes many writes', async () => {
     const [registry, states] = [open(), followed(open())];
     const large = Array.from({ length: 300 }, (_, i) => documentOf(`policy-${i}`, i + 1));
     expect(await registry.publish(by([documentOf('a')]))).toEqual({ kind: 'published', revision: 1 });
@@ -158,7 +158,7 @@ describe.each([
     expect(new Set(states.map((state) => policiesOf(state)?.documents.length))).not.toContain(299);
   });
 
-  it("reads back to check whether an unacknowledged write succeeded", async () => {
+  it('reads back to check whether an unacknowledged write succeeded', async () => {
     for (const happens of [true, false]) {
       await restore([]);
       let isLost = true;
@@ -181,7 +181,7 @@ describe.each([
     }
   });
 
-  it("rejects non-policies, and reports an oversized policy with its size and the limit", async () => {
+  it('rejects non-policies, and reports an oversized policy with its size and the limit', async () => {
     const registry = open();
     const tooLarge = JSON.parse(documentOf('large'));
     const note = 'x'.repeat(MAX_DOCUMENT_BYTES / 5);
@@ -290,7 +290,7 @@ describe.each([
     };
   });
 
-  it("does not activate a policy that was tampered with", async () => {
+  it('does not activate a policy that was tampered with', async () => {
     await open().publish(by([documentOf('a')]));
     const edited = (await snapshot())
       .filter(({ key }) => key.startsWith(DOCUMENTS_PREFIX))

@@ -33,7 +33,7 @@ const byUser = (records: readonly UseRecord[]): Record<string, number> =>
   Object.fromEntries(records.map(({ key, used }) => [key[2], used]));
 
 describe("a shard's saved usage", () => {
-  it("is loaded by the next owner", async () => {
+  it('is loaded by the next owner', async () => {
     const [ann, bob] = [recordOf('ann', 3), recordOf('bob', 4, 99)];
     const table = own();
     await table.save({ forgotten: [], records: [ann, bob] });
@@ -42,12 +42,12 @@ describe("a shard's saved usage", () => {
     expect(await own().load(9)).toEqual({ saved, isFirst: false });
   });
 
-  it("reports only once that the shard never had an owner", async () => {
+  it('reports only once that the shard never had an owner', async () => {
     expect(await own().load(9)).toEqual({ saved: [], isFirst: true });
     expect(await own().load(9)).toEqual({ saved: [], isFirst: false });
   });
 
-  it("is handed over only to the next owner, as current usage", async () => {
+  it('is handed over only to the next owner, as current usage', async () => {
     const [ann, bob, cid] = [recordOf('ann', 3), recordOf('bob', 4, 0), recordOf('cid', 5, 0)];
     const former = own();
     await former.save({ forgotten: [], records: [ann] });
@@ -60,12 +60,12 @@ describe("a shard's saved usage", () => {
     expect(await own().load(9)).toEqual({ saved: [ann], isFirst: false });
   });
 
-  it("can record that there is no other usage", async () => {
+  it('can record that there is no other usage', async () => {
     await own().handOver([]);
     expect(await own().load(9)).toEqual({ saved: [], isFirst: false, handedOver: [] });
   });
 
-  it("is not trusted by an owner that cannot ensure that it is the last reader", async () => {
+  it('is not trusted by an owner that cannot ensure that it is the last reader', async () => {
     await own().handOver([recordOf('ann', 3, 0)]);
     const write = (): Promise<never> => Promise.reject(new Problem('UNAVAILABLE', 'no answer'));
     await expect(own({ ...store, write }).load(9)).rejects.toThrow('no answer');
@@ -78,19 +78,19 @@ describe("a shard's saved usage", () => {
     expect((await own().load(9)).handedOver).toBeUndefined();
   });
 
-  it("is saved when a key is deleted and reused in one step", async () => {
+  it('is saved when a key is deleted and reused in one step', async () => {
     const table = own();
     await table.save({ forgotten: [recordOf('ann', 3)], records: [recordOf('ann', 1)] });
     expect(byUser((await own().load(9)).saved)).toEqual({ ann: 1 });
   });
 
-  it("can span several writes", async () => {
+  it('can span several writes', async () => {
     const records = Array.from({ length: 300 }, (_, i) => recordOf(`user ${i}`, i));
     await own().save({ forgotten: [], records });
     expect(byUser((await own().load(9)).saved)).toEqual(byUser(records));
   });
 
-  it("is saved exactly at shutdown for a bounded number of keys, smallest limits first", async () => {
+  it('is saved exactly at shutdown for a bounded number of keys, smallest limits first', async () => {
     const many = Array.from({ length: 9_000 }, (_, i) => recordOf(`user ${i}`, 1));
     const table = own();
     await table.save({ forgotten: [], records: [recordOf('user 8999', 2)] });
@@ -99,7 +99,7 @@ describe("a shard's saved usage", () => {
     expect([used.team, used['user 0'], used['user 8999']]).toEqual([7, 1, 2]);
   });
 
-  it("is handed over completely or not at all", async () => {
+  it('is handed over completely or not at all', async () => {
     await own().handOver(Array.from({ length: 20_000 }, (_, i) => recordOf(`user ${i}`, 1)));
     expect((await own().load(9)).handedOver).toBeUndefined();
   });
@@ -113,7 +113,7 @@ describe("a shard's saved usage", () => {
     expect(byUser((await own().load(9)).saved)).toEqual({ ann: 3 });
   });
 
-  it("is not rolled back by an abandoned write that lands late", async () => {
+  it('is not rolled back by an abandoned write that lands late', async () => {
     const late: (() => void)[] = [];
     let isSilent = false;
     const table = own({
@@ -151,7 +151,7 @@ describe("a shard's saved usage", () => {
     expect(byUser((await own().load(9)).saved)).toEqual({ ann: 1 });
   });
 
-  it("is still saved after a write that succeeded without a response", async () => {
+  it('is still saved after a write that succeeded without a response', async () => {
     let isAnswered = false;
     const table = own({
       ...store,

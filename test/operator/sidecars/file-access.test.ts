@@ -113,7 +113,7 @@ const NOTHING: AccessSettings = {
   tokenFile: undefined,
 };
 
-describe("access to a replica", () => {
+describe('access to a replica', () => {
   it.each<[string, () => Partial<AccessSettings>, RegExp]>([
     [
       'an open address in plain text',
@@ -136,13 +136,13 @@ describe("access to a replica", () => {
     ['a file that is not there', () => ({ tokenFile: folder.pathOf('missing') }), /cannot be read/],
     ['a token that can be guessed', () => ({ tokenFile: folder.pathOf('short') }), /at least 16/],
     ['a file without tokens', () => ({ tokenFile: folder.pathOf('empty') }), /at least 16/],
-  ])("is denied to %s", async (_what, settings, message) => {
+  ])('is denied to %s', async (_what, settings, message) => {
     writeFileSync(folder.pathOf('short'), 'secret\n');
     writeFileSync(folder.pathOf('empty'), '\n');
     await expect(FileAccess.open({ ...NOTHING, ...settings() }, SILENT)).rejects.toThrow(message);
   });
 
-  it("reloads its files, and keeps the old settings while they are invalid", async () => {
+  it('reloads its files, and keeps the old settings while they are invalid', async () => {
     const tokenFile = folder.pathOf('tokens');
     const access = await FileAccess.open({ ...NOTHING, tokenFile }, SILENT);
     const admits = (token: string): Promise<boolean> => {

@@ -56,7 +56,7 @@ const granted = (sidecar: AskingSidecar) =>
   );
 
 describe('a sidecar that is forgotten', () => {
-  it.each([0, 1] as const)("has its shares released immediately, through replica %i", async (asked) => {
+  it.each([0, 1] as const)('has its shares released immediately, through replica %i', async (asked) => {
     const [dead, other] = [start('dead'), start('other')];
     await granted(dead);
     dead.disconnect();
@@ -69,7 +69,7 @@ describe('a sidecar that is forgotten', () => {
     expect(await forget(replicas[asked], 'dead')).toEqual({ outcome: 'unknown', sidecars: [] });
   });
 
-  it("but still alive is registered again when it connects", async () => {
+  it('but still alive is registered again when it connects', async () => {
     const sidecar = start('alive');
     await granted(sidecar);
     sidecar.disconnect();
@@ -84,7 +84,7 @@ describe('a sidecar that is forgotten', () => {
   });
 });
 
-it("a connected sidecar cannot be forgotten, even through another replica", async () => {
+it('a connected sidecar cannot be forgotten, even through another replica', async () => {
   const [first, second] = replicas;
   const sidecar = start('alive', 'alive', [first]);
   await until(first.view, (view) => view.sidecars.length === 1);
@@ -102,7 +102,7 @@ const forgetOnceKnown = (replica: WorldReplica, name: string): Promise<ForgetRep
     ({ outcome }) => outcome !== 'unknown',
   );
 
-it("forgets only the specified instance when several share a name", async () => {
+it('forgets only the specified instance when several share a name', async () => {
   const [one, two] = [start('one', 'twin'), start('two', 'twin')];
   await until(replicas[0].view, (view) => view.sidecars.length === 2);
   one.disconnect();

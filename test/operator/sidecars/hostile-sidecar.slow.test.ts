@@ -149,7 +149,7 @@ describe('a sidecar that breaks the protocol receives the error, and loses its s
   });
 });
 
-describe("a sidecar cannot impersonate another", () => {
+describe('a sidecar cannot impersonate another', () => {
   const foreign = 'RateLimitPolicy/other/shared/calls/Requests//60000';
   const call = {
     ...toSharedCall(createCall({ tenant: 'default', pod: 'thief' }), []),
@@ -170,7 +170,7 @@ describe("a sidecar cannot impersonate another", () => {
   it.each([
     ['of another tenant', { tenant: 'other', pod: 'thief' }],
     ['of another pod', { tenant: 'default', pod: 'other' }],
-  ])("in reserve requests for calls %s", async (_what, call) => {
+  ])('in reserve requests for calls %s', async (_what, call) => {
     const client = await join('thief');
     const asks = [{ ...askOf(1, ''), call: createCall(call) }];
     client.say({
@@ -207,7 +207,7 @@ describe("a sidecar cannot impersonate another", () => {
     });
   });
 
-  it("by using its instance id", async () => {
+  it('by using its instance id', async () => {
     const victim = await join('victim');
     const thief = connect();
     thief.hello({ instance: 'victim', name: 'thief' });
@@ -236,7 +236,7 @@ describe('a sidecar', () => {
     expect(answers[0]?.limits[0]?.remaining).toBe(8);
   });
 
-  it("that floods a replica without reading does not delay others", async () => {
+  it('that floods a replica without reading does not delay others', async () => {
     const flood = await join('flood');
     flood.pause();
     const report = toReportMessage({
@@ -250,7 +250,7 @@ describe('a sidecar', () => {
     expect(await count('flyball_control_reports_total{outcome="taken"}')).toBeLessThan(reports / 10);
   });
 
-  it("that sends very long policy errors does not lock out others", async () => {
+  it('that sends very long policy errors does not lock out others', async () => {
     const liar = await join('liar');
     await adopt(liar);
     liar.say({ case: 'policiesApplied', value: { revision: 1n, problem: '\0'.repeat(400_000) } });
@@ -258,12 +258,12 @@ describe('a sidecar', () => {
     await adopt(await join('good'));
   });
 
-  it("that keeps opening streams retains only the newest two", async () => {
+  it('that keeps opening streams retains only the newest two', async () => {
     const [first] = [await join('many'), await join('many'), await join('many')];
     expect(await first.ended).toMatchObject({ code: status.UNAVAILABLE });
   });
 
-  it("that restarts repeatedly is eventually rejected", async () => {
+  it('that restarts repeatedly is eventually rejected', async () => {
     const ends = Array.from({ length: 33 }, (_, i) => {
       const client = connect();
       client.hello({ instance: `run ${i}`, name: 'flood' });

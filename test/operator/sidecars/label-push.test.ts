@@ -59,7 +59,7 @@ it('a sidecar gets its labels before its first policies', async () => {
   expect(cases.filter((each) => each === 'labels' || each === 'policies')).toEqual(['labels', 'policies']);
 });
 
-it("pushes a label change to affected sidecars without an API request", async () => {
+it('pushes a label change to affected sidecars without an API request', async () => {
   const { api, putPod, connect } = await startCluster(['a', 'b']);
   const [a, b] = [await connect('a'), await connect('b')];
   api.requests.length = 0;

@@ -32,7 +32,7 @@ function start(instance: string, place: string): AskingSidecar {
   return sidecar;
 }
 
-it("two live sidecars with one name survive brief disconnections and are reported as duplicates", async () => {
+it('two live sidecars with one name survive brief disconnections and are reported as duplicates', async () => {
   const first = start('first', 'here');
   expect(await first.ask([RULE])).toMatchObject({ kind: 'granted' });
   const second = start('second', '');
@@ -56,7 +56,7 @@ it("a sidecar immediately frees a dead namesake's shares, whether or not its dea
   }
 });
 
-it("a sidecar that crashed 32 times in a day can still connect, and only its oldest run is evicted", async () => {
+it('a sidecar that crashed 32 times in a day can still connect, and only its oldest run is evicted', async () => {
   await replica.close();
   const runs = Array.from({ length: 32 }, (_, run) => ({
     ...sidecarOf(`run ${run}`, 'pod-1'),

@@ -74,8 +74,8 @@ const savedBy = (replica: string) =>
 
 const forgotten = async () => toForgotten(await store.read(FORGOTTEN_PREFIX));
 
-describe("a disconnected sidecar", () => {
-  it("stays registered for one day, however often replicas are replaced", async () => {
+describe('a disconnected sidecar', () => {
+  it('stays registered for one day, however often replicas are replaced', async () => {
     await list('gone', FAR);
     for (const name of ['a', 'b', 'c']) {
       const { register, reconciler } = join(name);
@@ -93,20 +93,20 @@ describe("a disconnected sidecar", () => {
     expect([register.sweep(), await expected()]).toEqual([['far'], []]);
   });
 
-  it("stays registered after an outage of any length if it was connected when the outage began", async () => {
+  it('stays registered after an outage of any length if it was connected when the outage began', async () => {
     await list('gone', FAR);
     clock.advance(2 * MISSED_MS);
     expect(await join('a').expected()).toEqual(['far']);
   });
 
-  it("keeps its disconnection time across a replica restart", async () => {
+  it('keeps its disconnection time across a replica restart', async () => {
     await list('a', { ...FAR, lastSeenAtMs: clock.wallMs() - HOUR_MS });
     const { register } = join('a');
     await until(() => register.has('far'), Boolean);
     expect(register.missingMs('far')).toBe(HOUR_MS);
   });
 
-  it("is not declared dead when a sidecar with its name connects from another machine", async () => {
+  it('is not declared dead when a sidecar with its name connects from another machine', async () => {
     await list('gone', FAR);
     const { register, expected } = join('a');
     register.add(sidecarOf('namesake', 'pod', 'elsewhere'));
@@ -116,8 +116,8 @@ describe("a disconnected sidecar", () => {
   });
 });
 
-describe("a sidecar that has exited", () => {
-  it("is not awaited by any replica, despite stale records from a departed replica", async () => {
+describe('a sidecar that has exited', () => {
+  it('is not awaited by any replica, despite stale records from a departed replica', async () => {
     await list('gone', FAR);
     const { reconciler, markDead, expected } = join('a');
     markDead('far');
@@ -126,7 +126,7 @@ describe("a sidecar that has exited", () => {
     expect(await join('b').expected()).toEqual([]);
   });
 
-  it("is not awaited if its next run connected first", async () => {
+  it('is not awaited if its next run connected first', async () => {
     await list('gone', FAR);
     const { register, expected } = join('a');
     register.add(sidecarOf('next', 'pod', 'here'));

@@ -35,7 +35,7 @@ async function replaceReplica(): Promise<WorldReplica> {
   return second;
 }
 
-it("a new replica lists a disconnected sidecar and frees its shares when it is forgotten", async () => {
+it('a new replica lists a disconnected sidecar and frees its shares when it is forgotten', async () => {
   const replica = await replaceReplica();
   expect((await replica.view()).missing).toMatchObject([{ name: 'far' }]);
   const url = `http://127.0.0.1:${replica.healthPort}/v1/forget?sidecar=default/far`;
@@ -44,7 +44,7 @@ it("a new replica lists a disconnected sidecar and frees its shares when it is f
   expect(await connect(replica, 'other', 'near').ask(SLOT)).toMatchObject({ kind: 'granted' });
 });
 
-it("a new replica stops waiting for a sidecar that restarted on the same machine", async () => {
+it('a new replica stops waiting for a sidecar that restarted on the same machine', async () => {
   const replica = await replaceReplica();
   expect((await replica.view()).missing).toHaveLength(1);
   expect(await connect(replica, 'second run', 'far').ask(SLOT)).toMatchObject({ kind: 'granted' });

@@ -64,7 +64,7 @@ describe('a sidecar', () => {
     expect([await known(), isDone]).toEqual([['one'], true]);
   });
 
-  it("that reconnects with newer policies has its record updated", async () => {
+  it('that reconnects with newer policies has its record updated', async () => {
     const { register, registered } = open('a');
     register.add(sidecarOf('one'));
     await until(
@@ -77,7 +77,7 @@ describe('a sidecar', () => {
     expect(await until(revisions, ([revision]) => revision !== 0)).toEqual([2]);
   });
 
-  it("is recognized immediately if it reconnects while it may have shares, and expires later", async () => {
+  it('is recognized immediately if it reconnects while it may have shares, and expires later', async () => {
     const { register, registered, clock } = open('a');
     register.add(sidecarOf('one'));
     register.add(sidecarOf('two'));
@@ -97,7 +97,7 @@ describe('a sidecar', () => {
     expect(await until(known, (found) => found.length < 2)).toEqual(['one']);
   });
 
-  it("stays registered across a crash and restart of its replica", async () => {
+  it('stays registered across a crash and restart of its replica', async () => {
     const first = open('a');
     first.register.add(sidecarOf('one'));
     await until(
@@ -114,7 +114,7 @@ describe('a sidecar', () => {
     expect(second.register.connected.map(({ instance }) => instance)).toEqual(['two']);
   });
 
-  it("counts as disconnected from a restarted replica until it reconnects", async () => {
+  it('counts as disconnected from a restarted replica until it reconnects', async () => {
     const first = open('a');
     first.register.add(sidecarOf('one'));
     const seenAt = async () => (await readRegisters(store)).flatMap(([, found]) => found.map(lastSeenAtMs));
@@ -127,7 +127,7 @@ describe('a sidecar', () => {
     await until(seenAt, ([at]) => at === undefined);
   });
 
-  it("that was declared dead stays unregistered until it connects, despite stale replica records", async () => {
+  it('that was declared dead stays unregistered until it connects, despite stale replica records', async () => {
     open('crashed').register.add(sidecarOf('one'));
     await until(known, (found) => found.length > 0);
     await store.write([], [{ kind: 'put', key: forgottenKey('one'), value: '' }]);
@@ -138,7 +138,7 @@ describe('a sidecar', () => {
     expect(await until(known, (found) => found.length > 0)).toEqual(['one', 'one']);
   });
 
-  it("that is connected counts as alive, even if it was declared dead", async () => {
+  it('that is connected counts as alive, even if it was declared dead', async () => {
     const { register } = open('a');
     register.add(sidecarOf('one'));
     await until(known, (found) => found.length > 0);
@@ -148,7 +148,7 @@ describe('a sidecar', () => {
   });
 });
 
-it("registers thousands of simultaneous sidecars in a few writes", async () => {
+it('registers thousands of simultaneous sidecars in a few writes', async () => {
   let writes = 0;
   const { register, registered } = open('a', {
     ...store,

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { TurnQueue } from '../../../operator/sidecars/turn-queue.ts';
 import { until } from '../../sidecar/until.ts';
 
-it("a lightly loaded worker waits for only one item from each other worker", async () => {
+it('a lightly loaded worker waits for only one item from each other worker', async () => {
   const queue = new TurnQueue();
   const done: string[] = [];
   const workerOf = (name: string, pieces: number) => ({
@@ -22,7 +22,7 @@ it("a lightly loaded worker waits for only one item from each other worker", asy
   expect(done.slice(0, 5)).toEqual(['much', 'more', 'little', 'much', 'more']);
 });
 
-it("yields to the event loop while work is pending", async () => {
+it('yields to the event loop while work is pending', async () => {
   const queue = new TurnQueue();
   let isOver = false;
   queue.add({ work: () => !isOver });

@@ -61,7 +61,7 @@ async function loseStop() {
   return { backup, options };
 }
 
-it("a stop newer than the backup stays in force, even on a sidecar that connects after another stop", async () => {
+it('a stop newer than the backup stays in force, even on a sidecar that connects after another stop', async () => {
   const { backup, options } = await loseStop();
   const replica = await world.start(POLICY, { store: await restoreToNewEtcd(backup) });
   const admin = adminClient(new URL(`http://127.0.0.1:${replica.healthPort}`));
@@ -169,7 +169,7 @@ it.each([
   );
 });
 
-it("actions after a restore take precedence within their permissions, including an early resume", async () => {
+it('actions after a restore take precedence within their permissions, including an early resume', async () => {
   const lost = await Plane.start();
   await lost.act(stop('again'));
   const backup = await lost.backup();
@@ -196,7 +196,7 @@ it('a recovered stop survives a second restore of the same backup, and an expire
   expect(await second.agents()).toEqual(['a', 'b']);
 });
 
-it("a sidecar cannot forge or lift a stop, and its list is ignored a day after the restore", async () => {
+it('a sidecar cannot forge or lift a stop, and its list is ignored a day after the restore', async () => {
   const lost = await Plane.start();
   await lost.act(stop('kept'));
   const backup = await lost.backup();

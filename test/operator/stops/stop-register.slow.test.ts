@@ -47,7 +47,7 @@ function createRegister(keys = new MemoryKeys(), wallMs = () => 1_000): StopRegi
   return new StopRegister(store, { wallMs });
 }
 
-it("a stop on a label applies to the sidecars that have it", async () => {
+it('a stop on a label applies to the sidecars that have it', async () => {
   const replica = await world.start(POLICY);
   const join = (team: string) =>
     startControlled([replica.address], {
@@ -93,7 +93,7 @@ it('neither a lost control plane nor a restart of the sidecar lifts a stop', asy
   );
 });
 
-it("a new sidecar denies stopped calls even if its replica receives policies before stops", async () => {
+it('a new sidecar denies stopped calls even if its replica receives policies before stops', async () => {
   await createRegister(world.keys).act(actionOf({}));
   const real = createMemoryStore(createClock(), world.keys);
   let letHear = (): void => undefined;
@@ -133,7 +133,7 @@ it('a stop works while the policies of the replica are broken', async () => {
   await untilStatus(sidecar, 403);
 });
 
-it("concurrent actions do not overwrite each other, up to the bound", async () => {
+it('concurrent actions do not overwrite each other, up to the bound', async () => {
   const keys = new MemoryKeys();
   const [one, other] = [createRegister(keys), createRegister(keys)];
   const outcomes = [];
@@ -202,7 +202,7 @@ it('a sidecar keeps its stops when etcd is emptied, and applies the next action'
   expect(seen).toEqual([['a', 'b'], ['c']]);
 });
 
-it("on a cluster, a quarantine suggests the kubectl command", async () => {
+it('on a cluster, a quarantine suggests the kubectl command', async () => {
   const replica = await world.start(watching('Quarantine'), { settings: { isOnCluster: true } });
   const sidecar = await startControlled([replica.address], { workload: { tenant: 'a' } });
   await loop(sidecar, 17);
@@ -231,7 +231,7 @@ it('a quarantine of a sidecar is listed at the control plane, and lifted there',
   );
 });
 
-it("quarantines leave capacity for other namespaces and for manual stops", async () => {
+it('quarantines leave capacity for other namespaces and for manual stops', async () => {
   const register = createRegister();
   const service = new QuarantineRecorder(register, { wallMs: () => 1_000 }, SILENT);
   const counts = [];

@@ -40,7 +40,7 @@ function filesOf({ certFile, keyFile }: Certificate): Pick<EtcdSettings, 'etcdCe
   return { etcdCert: certFile, etcdKey: keyFile };
 }
 
-describe("an etcd that requires client certificates", () => {
+describe('an etcd that requires client certificates', () => {
   let folder: Folder;
   beforeAll(() => {
     folder = createFolder();
@@ -95,10 +95,7 @@ async function startWithUsers(): Promise<Etcd> {
 }
 
 describe('an etcd on IPv6', () => {
-  it.each([
-    '::1',
-    '127.0.0.1',
-  ])("is reachable at %s when configured like the chart's etcd", async (host) => {
+  it.each(['::1', '127.0.0.1'])("is reachable at %s when configured like the chart's etcd", async (host) => {
     const folder = createFolder();
     onTestFinished(() => folder.remove());
     const { certFile, keyFile } = await createCertificate(folder, 'etcd', `IP:${host}`);
@@ -112,7 +109,7 @@ describe('an etcd on IPv6', () => {
   });
 });
 
-describe("an etcd that requires a password", () => {
+describe('an etcd that requires a password', () => {
   it('is healthy although only its root user may compact it', async () => {
     const { url } = await startWithUsers();
     const user = { name: 'flyball', password: new Secret('right') };
@@ -142,7 +139,7 @@ describe("an etcd that requires a password", () => {
     expect([...kinds]).toEqual(['well']);
   });
 
-  it("accepts the correct password, including for streams and leases", async () => {
+  it('accepts the correct password, including for streams and leases', async () => {
     const etcd = await startWithUsers();
     const urls = [etcd.url];
     const unknown = { code: 'UNAUTHENTICATED', message: expect.stringContaining('check user, password') };

@@ -25,7 +25,7 @@ const write = (store: Store, value: string) => () =>
 it.each([
   'killed',
   'stalled',
-] as const)("stays available and keeps all leases when its leader is %s", async (fate) => {
+] as const)('stays available and keeps all leases when its leader is %s', async (fate) => {
   const [leader, ...others] = await leaderFirst(members);
   const store = open([leader, ...others].map(({ url }) => url));
   let last = '';
@@ -50,7 +50,7 @@ it.each([
   else leader.resume();
 });
 
-it("is unavailable through an isolated member", async () => {
+it('is unavailable through an isolated member', async () => {
   const [leader, one, other] = await leaderFirst(members);
   const store = open([one.url]);
   let last = '';

@@ -42,14 +42,14 @@ const putOnceThere = (store: Store, key: string, value: string) =>
 const healthOf = (store: Store) => () => store.health.kind;
 const valuesOf = (reading: Reading | undefined) => reading?.entries.map(({ value }) => value).join();
 
-describe("a single-node etcd", () => {
+describe('a single-node etcd', () => {
   let etcd: Etcd;
   beforeAll(async () => {
     etcd = await startEtcd();
   });
   afterAll(() => etcd.stop());
 
-  it("that stalls does not hang callers, and the watch resumes afterwards", async () => {
+  it('that stalls does not hang callers, and the watch resumes afterwards', async () => {
     const store = open(etcd.url);
     const seen: Reading[] = [];
     onTestFinished(store.watch('/stalled/', (reading) => seen.push(reading)));
@@ -71,7 +71,7 @@ describe("a single-node etcd", () => {
     await until(healthOf(store), (kind) => kind === 'well');
   });
 
-  it("that stalls does not block process exit once the store is closed", async () => {
+  it('that stalls does not block process exit once the store is closed', async () => {
     const script = `
       const { createEtcdStore } = await import(${JSON.stringify(new URL('../../../operator/store/etcd-store.ts', import.meta.url).href)});
       const { createClock } = await import(${JSON.stringify(new URL('../../../lib/runtime/clock.ts', import.meta.url).href)});
@@ -114,7 +114,7 @@ describe("a single-node etcd", () => {
     expect((await other.read('/leased/')).entries).toEqual([]);
   });
 
-  it("keeps all data and leases after being killed and restarted", async () => {
+  it('keeps all data and leases after being killed and restarted', async () => {
     const store = open(etcd.url);
     let losses = 0;
     const seen: Reading[] = [];
@@ -141,7 +141,7 @@ describe("a single-node etcd", () => {
     expect(losses).toBe(0);
   });
 
-  it("is watched on a new connection when the old ones die silently", async () => {
+  it('is watched on a new connection when the old ones die silently', async () => {
     const relay = await startRelay(etcd.url.host);
     const [store, far] = [open(etcd.url), connect(new URL(`http://${relay.target}`))];
     await put(store, '/cut/a', '1');
@@ -171,7 +171,7 @@ describe("a single-node etcd", () => {
     );
   });
 
-  it("keeps an idle watch open and does not replay listed events", async () => {
+  it('keeps an idle watch open and does not replay listed events', async () => {
     const [store, client] = [open(etcd.url), connect(etcd.url)];
     await put(store, '/quiet/a', '1');
     const seen: Reading[] = [];
@@ -198,7 +198,7 @@ describe("a single-node etcd", () => {
     expect([counts.failures, seen.map(valuesOf)]).toEqual([0, ['1']]);
   });
 
-  it("does not receive a write twice when the response is lost", async () => {
+  it('does not receive a write twice when the response is lost', async () => {
     const relay = await startRelay(etcd.url.host);
     const [near, far] = [open(etcd.url), open(new URL(`http://${relay.target}`))];
     await far.write([], []);
@@ -209,7 +209,7 @@ describe("a single-node etcd", () => {
     expect(valuesOf(await near.read('/lost/'))).toBe('1');
   });
 
-  it("is listed again if the watch revision was compacted", async () => {
+  it('is listed again if the watch revision was compacted', async () => {
     const [store, client] = [open(etcd.url), connect(etcd.url)];
     const seen: Reading[] = [];
     let watches = 0;
@@ -246,7 +246,7 @@ describe("a single-node etcd", () => {
     expect(watches).toBe(2);
   });
 
-  it("that was emptied is reported at its lower revision", async () => {
+  it('that was emptied is reported at its lower revision', async () => {
     const store = open(etcd.url);
     const seen: Reading[] = [];
     await put(store, '/emptied/a', '1');
@@ -265,8 +265,8 @@ describe("a single-node etcd", () => {
   });
 });
 
-describe("an etcd with a one-megabyte quota", () => {
-  it("is compacted, and is full only when its live data exceeds the quota", async () => {
+describe('an etcd with a one-megabyte quota', () => {
+  it('is compacted, and is full only when its live data exceeds the quota', async () => {
     const etcd = await startEtcd(['--quota-backend-bytes', String(2 ** 20)]);
     onTestFinished(() => etcd.stop());
     const [store, client] = [open(etcd.url, 500), connect(etcd.url)];

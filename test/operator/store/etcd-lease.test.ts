@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { grantLease, type LeaseOptions } from '../../../operator/store/etcd-lease.ts';
 import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 
-it("a lease is valid for its TTL from the request time, minus a margin and any system sleep", async () => {
+it('a lease is valid for its TTL from the request time, minus a margin and any system sleep', async () => {
   const clock = createFakeClock();
   const client = {
     call: async () => {

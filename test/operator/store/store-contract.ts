@@ -39,7 +39,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
     };
     const valuesOf = ({ entries }: Reading): string[] => entries.map(({ value }) => value);
 
-    it("lists the entries under a prefix by key, with their revisions", async () => {
+    it('lists the entries under a prefix by key, with their revisions', async () => {
       const [store, key] = [open(), keys()];
       const first = await put(store, key('b'), 'old');
       const second = await put(store, key('a'), 'ä');
@@ -99,7 +99,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       expect(valuesOf(await open().read(key('')))).toEqual(winners);
     });
 
-    it("rejects an oversized write with an explanation", async () => {
+    it('rejects an oversized write with an explanation', async () => {
       const [store, key] = [open(), keys()];
       await expect(put(store, key('large'), 'x'.repeat(2 * 2 ** 20))).rejects.toMatchObject({
         code: 'TOO_LARGE',
@@ -111,7 +111,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       expect(await store.write([], many(MAX_WRITE_CHANGES))).toMatchObject({ kind: 'written' });
     });
 
-    it("sends watchers the initial state and every change under the prefix", async () => {
+    it('sends watchers the initial state and every change under the prefix', async () => {
       const [store, other, key, elsewhere] = [open(), open(), keys(), keys()];
       await put(store, key('a'), '1');
       const seen: Reading[] = [];
@@ -136,7 +136,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       expect(seen.at(-1)).toEqual(await store.read(key('')));
     });
 
-    it("always delivers the latest state to watchers", async () => {
+    it('always delivers the latest state to watchers', async () => {
       const [store, other, key] = [open(), open(), keys()];
       const seen: Reading[] = [];
       onTestFinished(store.watch(key(''), (reading) => seen.push(reading)));
@@ -175,7 +175,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       });
     });
 
-    it("reports a lost lease", async () => {
+    it('reports a lost lease', async () => {
       const [store, key] = [open(), keys()];
       let losses = 0;
       const lease = await store.lease(TTL_MS, () => losses++);
@@ -202,7 +202,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       );
     });
 
-    it("performs no operations after it is closed", async () => {
+    it('performs no operations after it is closed', async () => {
       const [store, other, key] = [open(), open(), keys()];
       let calls = 0;
       store.watch(key(''), () => calls++);

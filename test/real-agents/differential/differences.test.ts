@@ -13,7 +13,7 @@ function observe({ host = 'a.test', body = {}, out = '', headers = {} }) {
   return toObservation({ exitCode: 0, out, err: '', text: out }, folderOf({}).path, [request], []);
 }
 
-it("reports a request to another host as an unexplained difference", () => {
+it('reports a request to another host as an unexplained difference', () => {
   const differences = findDifferences(observe({}), observe({ host: 'b.test' }));
   expect(differences.map((each) => [each.text, explain(each)])).toEqual([
     ['POST a.test/v1/messages: -received', undefined],
@@ -21,7 +21,7 @@ it("reports a request to another host as an unexplained difference", () => {
   ]);
 });
 
-it("a field or line that also varies without Flyball does not mask other differences", () => {
+it('a field or line that also varies without Flyball does not mask other differences', () => {
   const run = (nonce: string, beta: string) =>
     observe({ body: { nonce, beta }, out: `id ${nonce}\n${beta}` });
   const noise = findDifferences(run('x1', 'on'), run('y1', 'on'));

@@ -25,7 +25,7 @@ it('every schema is read completely', () => {
   expect(TOOLS.filter(({ isComplete }) => !isComplete).map(({ names }) => names)).toEqual([]);
 });
 
-it("only the reviewed tools are recognized", () => {
+it('only the reviewed tools are recognized', () => {
   const lines = RECOGNIZED.flatMap(({ names, clients, isNamed, parameters }) => {
     const ways = [
       ...(isNamed ? ['its name'] : []),

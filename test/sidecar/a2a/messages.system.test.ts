@@ -39,7 +39,7 @@ async function serve(toAnswer: (origin: string) => string, type = 'application/j
 }
 
 describe.each(DIALECTS)('in %s %s', (binding, version) => {
-  it("the agent card points at the sidecar, which counts messages but not reads", async () => {
+  it('the agent card points at the sidecar, which counts messages but not reads', async () => {
     const agent = await startAgent({ version });
     const governed = await govern(policyOf([MANY]), { researcher: agent.url });
     const client = await connect(`${governed.url}/upstream/researcher`, binding);
@@ -110,7 +110,7 @@ it.each([
   expect((await post(`${url}/upstream/researcher/rpc`, SEND, headers)).status).toBe(status);
 });
 
-it("an unreachable agent produces an A2A error with the request id", async () => {
+it('an unreachable agent produces an A2A error with the request id', async () => {
   const { url } = await govern(policyOf([MANY]), { researcher: DEAD_UPSTREAM.href });
   const response = await post(`${url}/upstream/researcher`, SEND);
   expect([response.status, await response.json()]).toMatchObject([
@@ -135,8 +135,8 @@ it('bodies pass byte for byte, and the context is the session unless a header na
   expect(sessions).toEqual(['talk', 'own']);
 });
 
-describe("a request that looks like a read is still counted", () => {
-  it("at a server that is not known to use A2A", async () => {
+describe('a request that looks like a read is still counted', () => {
+  it('at a server that is not known to use A2A', async () => {
     const server = await serve(() => '{"id":"t","status":{"state":"working"}}');
     const governed = await govern(policyOf([MANY]), { a2a: server.url });
     for (let round = 0; round < 2; round++) {
@@ -169,7 +169,7 @@ describe("a request that looks like a read is still counted", () => {
   });
 });
 
-describe("an agent card", () => {
+describe('an agent card', () => {
   const toCard = (...interfaces: (readonly [string, string])[]): string =>
     JSON.stringify({
       capabilities: {},

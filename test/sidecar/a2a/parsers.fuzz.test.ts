@@ -40,7 +40,7 @@ test('any JSON-RPC request that is read as A2A can be denied in valid JSON of at
   );
 });
 
-test("no path with a message suffix is treated as a read", () => {
+test('no path with a message suffix is treated as a read', () => {
   const path = fc.string({
     unit: fc.constantFrom('/tasks', '/a', ':cancel', '/message:send', '/MESSAGE%3Astream', '/'),
   });
@@ -53,7 +53,7 @@ test("no path with a message suffix is treated as a read", () => {
   );
 });
 
-test("a stream yields the same task updates for any chunking, with URL-safe ids", () => {
+test('a stream yields the same task updates for any chunking, with URL-safe ids', () => {
   const task = some({
     id: or(anyText),
     status: some({ state: or(fc.constantFrom('working', 'TASK_STATE_CANCELLED')) }),
@@ -77,7 +77,7 @@ test("a stream yields the same task updates for any chunking, with URL-safe ids"
   );
 });
 
-test("no interface in a rewritten agent card bypasses the sidecar", () => {
+test('no interface in a rewritten agent card bypasses the sidecar', () => {
   const url = or(fc.constantFrom('http://near', 'http://far'));
   const binding = or(fc.constantFrom('JSONRPC', 'HTTP+JSON', 'GRPC'));
   const list = or(fc.array(some({ url, protocolBinding: binding, transport: binding, tenant: or(anyText) })));
@@ -103,7 +103,7 @@ test("no interface in a rewritten agent card bypasses the sidecar", () => {
   );
 });
 
-test("a stored delegation is either rejected or has only payers that are valid keys", () => {
+test('a stored delegation is either rejected or has only payers that are valid keys', () => {
   const id = or(fc.oneof(fc.constant('a'), anyText));
   const payer = or(fc.record({ agent: id, user: id, session: id, policies: or(fc.array(id)) }));
   fc.assert(

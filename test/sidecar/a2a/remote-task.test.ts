@@ -92,7 +92,7 @@ it('a task whose agent is silent keeps its slot for a minute, and no longer', as
 it.each([
   'working',
   'completed',
-] as const)("ignores a response saying that another task is %s", async (state) => {
+] as const)('ignores a response saying that another task is %s', async (state) => {
   const { tasks, seen } = follow({ kind: 'task', id: 'other', state });
   await vi.advanceTimersByTimeAsync(59_000);
   expect(seen.settled).toBe(0);
@@ -100,7 +100,7 @@ it.each([
   expect(await tasks.list(CALLER)).toMatchObject([{ state: 'failed', reason: 'REMOTE_LOST' }]);
 });
 
-it("retries a cancellation if the response is about another task", async () => {
+it('retries a cancellation if the response is about another task', async () => {
   const { tasks, seen } = follow({ kind: 'task', id: 'other', state: 'canceled' });
   await vi.advanceTimersByTimeAsync(500);
   for (const task of await tasks.list(CALLER)) await tasks.cancel(task);
@@ -135,7 +135,7 @@ it('a sidecar that stops settles the call, and leaves the task to its agent', as
   expect(await tasks.list(CALLER)).toMatchObject([{ state: 'failed', reason: 'WORKER_LOST' }]);
 });
 
-it("other sidecars find a delegation while it is open, and briefly if its end was missed", async () => {
+it('other sidecars find a delegation while it is open, and briefly if its end was missed', async () => {
   const storage = createStorage();
   const [here, there] = [new Delegations(storage, clock), new Delegations(storage, clock)];
   const payer = {

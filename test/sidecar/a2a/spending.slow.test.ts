@@ -80,7 +80,7 @@ describe('on one sidecar', () => {
     expect(await readUsed(governed)).toMatchObject({ all: 8 });
   });
 
-  it("the caller is charged the provider-reported tokens, including for streams", async () => {
+  it('the caller is charged the provider-reported tokens, including for streams', async () => {
     const tokens = `{name: tokens, match: {when: 'call.agent == "planner"'}, unit: TotalTokens, budget: {limit: 1M, period: Total}}`;
     const { agent, governed, researcher, client } = await start(policyOf([tokens]));
     await begin(client);
@@ -151,7 +151,7 @@ describe('on one sidecar', () => {
     expect(await spendAll(planner, { 'flyball-session': 'talk' })).toBe(1);
   });
 
-  it("a forged or expired delegation id charges no other agent", async () => {
+  it('a forged or expired delegation id charges no other agent', async () => {
     const { agent, planner, researcher, client } = await start(policyOf([calls('each', 'agent', 4)]), {
       reply: async () => 'done',
     });
@@ -307,7 +307,7 @@ describe('on two sidecars with a control plane', () => {
     expect(await spendAll(planner.url)).toBe(3);
   });
 
-  it("the delegation id expires with the task and never appears in task lists", async () => {
+  it('the delegation id expires with the task and never appears in task lists', async () => {
     const { agent, planner, baggage, join } = await start(calls('three', 'session', 3));
     agent.jobs[0]?.end('COMPLETED');
     await until(

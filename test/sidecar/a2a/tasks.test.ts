@@ -45,7 +45,7 @@ describe.each(DIALECTS)('in %s %s', (binding, version) => {
     expect(agent.jobs).toHaveLength(1);
   });
 
-  it("a message that the agent rejects does not count as a tool call", async () => {
+  it('a message that the agent rejects does not count as a tool call', async () => {
     const calls = '{name: calls, unit: ToolCalls, rates: [{limit: 100, window: 744h}]}';
     const { agent, governed, client } = await start({ version }, binding, [calls]);
     await expect(begin(client, { taskId: 'unknown' })).rejects.toThrow();
@@ -102,7 +102,7 @@ it('a stream that is read to its end leaves no task', async () => {
   expect(await listTasks(governed.url)).toEqual([]);
 });
 
-it("a task whose stream is abandoned is charged for its full run time", async () => {
+it('a task whose stream is abandoned is charged for its full run time', async () => {
   const { agent, governed, client } = await start({}, 'JSONRPC', [SLOT, TIME]);
   const leaving = new AbortController();
   await client.sendMessageStream(toMessage('go'), { signal: leaving.signal }).next();

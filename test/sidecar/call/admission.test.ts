@@ -81,7 +81,7 @@ describe('the calls of one request', () => {
     expect(records).toEqual(['allowed mail', 'complete mail', 'allowed search', 'complete search']);
   });
 
-  it("are not charged if one is denied, and that denial supplies the reason", () => {
+  it('are not charged if one is denied, and that denial supplies the reason', () => {
     for (const call of allowedOf(request('mail', 'mail'))) call.settle(USED);
     records = [];
     const { results } = request('search', 'mail', 'search');
@@ -92,14 +92,14 @@ describe('the calls of one request', () => {
     expect(allowedOf(request('search', 'search'))).toHaveLength(2);
   });
 
-  it("wait instead of being denied as too many when an adaptive limit has shrunk", () => {
+  it('wait instead of being denied as too many when an adaptive limit has shrunk', () => {
     context.governor.apply({ revision: 2, rules: [toShrunkRule(TWO_OF_EACH, 'openai', 1)], tools: [] });
     expect(request('mail', 'search').results).toMatchObject([
       { recorded: { denial: { class: 'THROTTLED' } } },
     ]);
   });
 
-  it("get a retry time at which all of them fit", () => {
+  it('get a retry time at which all of them fit', () => {
     const rule = createRule({
       unit: 'ToolCalls',
       shape: { capacity: 3, limit: 1, windowMs: 1_000 },
@@ -113,7 +113,7 @@ describe('the calls of one request', () => {
     expect([denied?.kind, request('mail', 'search', 'mail').results[0]?.kind]).toEqual(['denied', 'allowed']);
   });
 
-  it("can number in the thousands", () => {
+  it('can number in the thousands', () => {
     context.governor.apply({ revision: 2, rules: [], tools: [] });
     expect(allowedOf(request(...Array.from({ length: 5_000 }, () => 'mail')))).toHaveLength(5_000);
   });

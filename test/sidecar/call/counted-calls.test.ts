@@ -47,7 +47,7 @@ describe("a tool call already counted in a model's response", () => {
     expect([call, call].map(allows)).toEqual([true, false]);
   });
 
-  it("is also charged to its own tag if the model call had a different one", () => {
+  it('is also charged to its own tag if the model call had a different one', () => {
     const { allows } = afterAsking([{ ...ONE, per: ['tag:job'] }]);
     const tagged = { ...SAME, keys: { 'tag:job': 'b' } };
     expect([tagged, tagged].map(allows)).toEqual([true, false]);
@@ -59,7 +59,7 @@ describe("a tool call already counted in a model's response", () => {
     ['with other arguments', arriving('send', { to: 'b' })],
     ['with unreadable arguments', arriving('send', UNREADABLE_ARGS)],
     ['that the model asks for again', ASKED],
-  ])("does not match a call %s", (_name, call) => {
+  ])('does not match a call %s', (_name, call) => {
     expect([call, SAME].map(afterAsking().allows)).toEqual([false, true]);
   });
 
@@ -67,7 +67,7 @@ describe("a tool call already counted in a model's response", () => {
     'mail_send_email',
     'mcp_my_mail_send_email',
     'mail-send_email',
-  ])("is matched by its arguments when the model called it %s", (name) => {
+  ])('is matched by its arguments when the model called it %s', (name) => {
     const { allows } = afterAsking([{ ...ONE, match: { tools: ['*_email'] } }]);
     const same = arriving('send_email', { to: 'a' });
     const calls = [
@@ -80,26 +80,26 @@ describe("a tool call already counted in a model's response", () => {
     expect(calls.map(allows)).toEqual([true, false, false, true, false]);
   });
 
-  it("expires after ten minutes", () => {
+  it('expires after ten minutes', () => {
     const { clock, allows } = afterAsking();
     clock.advance(MATCH_MS);
     expect(allows(SAME)).toBe(false);
   });
 
-  it("is evicted after too many newer calls", () => {
+  it('is evicted after too many newer calls', () => {
     const { governor, allows } = afterAsking();
     for (let n = 0; n < MAX_COUNTED_CALLS; n++)
       governor.countedCalls.remember(fromModel('send', { n }), governor.views.rules);
     expect(allows(SAME)).toBe(false);
   });
 
-  it("is removed when its charge is refunded", () => {
+  it('is removed when its charge is refunded', () => {
     const { asked, allows } = afterAsking([ONE]);
     asked?.abandon();
     expect([SAME, SAME].map(allows)).toEqual([true, false]);
   });
 
-  it("is subject to other limits, and stays matched if they deny or hold it or it is abandoned", () => {
+  it('is subject to other limits, and stays matched if they deny or hold it or it is abandoned', () => {
     const { start, allows } = afterAsking();
     const other = start(arriving('search'));
     expect(allows(SAME)).toBe(false);
@@ -110,7 +110,7 @@ describe("a tool call already counted in a model's response", () => {
     expect(held.allowed).toBeDefined();
   });
 
-  it("stays matched if it does not reach its server", () => {
+  it('stays matched if it does not reach its server', () => {
     const { start, allows } = afterAsking();
     start(SAME).allowed?.settle({
       actual: UNSENT,
@@ -134,7 +134,7 @@ describe("a tool call already counted in a model's response", () => {
     ['user', { user: 'alice' }],
     ['user', { user: 'bob', userVerified: true }],
     ['session', { session: 'other' }],
-  ])("is charged again if it arrives with a different %s: %o", (part, caller) => {
+  ])('is charged again if it arrives with a different %s: %o', (part, caller) => {
     const { allows } = afterAsking([{ ...ONE, per: [part] }]);
     const named = { ...SAME, ...caller };
     expect([named, named].map(allows)).toEqual([true, false]);
@@ -143,7 +143,7 @@ describe("a tool call already counted in a model's response", () => {
   it.each<[string, Partial<Call>]>([
     ['user', { user: UNKNOWN }],
     ['session', { session: SAME.pod }],
-  ])("is not charged again if it arrives without a %s", (part, caller) => {
+  ])('is not charged again if it arrives without a %s', (part, caller) => {
     const { allows } = afterAsking([{ ...ONE, per: [part] }]);
     const nameless = { ...SAME, ...caller };
     expect([nameless, nameless, nameless].map(allows)).toEqual([true, true, false]);
@@ -152,7 +152,7 @@ describe("a tool call already counted in a model's response", () => {
   it.each([
     { limits: [ONE], restrictedTools: ['send'] },
     { limits: [{ ...ONE, rates: [{ limit: 0, window: '744h' }] }] },
-  ])("is denied if it has since been forbidden: %#", (spec) => {
+  ])('is denied if it has since been forbidden: %#', (spec) => {
     const { governor, allows } = afterAsking();
     governor.apply(planOf(spec));
     expect(allows(SAME)).toBe(false);

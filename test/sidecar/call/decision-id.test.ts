@@ -4,7 +4,7 @@ import { createDecisionIds, isDecisionId, toSequence } from '../../../sidecar/ca
 const WALL_MS = 1_764_000_000_000;
 
 describe('decision ids', () => {
-  it("are unique, use 26 ULID characters and sort in creation order", () => {
+  it('are unique, use 26 ULID characters and sort in creation order', () => {
     const ids = createDecisionIds(WALL_MS);
     const made = Array.from({ length: 5_000 }, () => ids.next());
     expect(made.every((id) => /^[0-9A-HJKMNP-TV-Z]{26}$/.test(id) && isDecisionId(id))).toBe(true);
@@ -12,7 +12,7 @@ describe('decision ids', () => {
     expect(made.toSorted()).toEqual(made);
   });
 
-  it("encode the process start time, like a ULID", () => {
+  it('encode the process start time, like a ULID', () => {
     // 1764000000000 in base 32 (0-9 A-V), rewritten in the alphabet of ULIDs.
     const time = [...WALL_MS.toString(32)].map(
       (digit) => '0123456789ABCDEFGHJKMNPQRSTVWXYZ'[parseInt(digit, 32)],
@@ -25,7 +25,7 @@ describe('decision ids', () => {
     expect(first.size).toBe(20);
   });
 
-  it("encode a sequence number", () => {
+  it('encode a sequence number', () => {
     const ids = createDecisionIds(WALL_MS, 2 ** 40 - 1);
     const sequences = Array.from({ length: 3_000 }, () => toSequence(ids.next()));
     expect(sequences).toEqual(Array.from({ length: 3_000 }, (_, n) => n));
@@ -41,7 +41,7 @@ describe('decision ids', () => {
     '0'.repeat(27),
     `${'0'.repeat(25)}\n`,
     '日'.repeat(26),
-  ])("do not include \"%s\", which still maps to a number", (text) => {
+  ])('do not include "%s", which still maps to a number', (text) => {
     expect(isDecisionId(text)).toBe(false);
     expect(Number.isInteger(toSequence(text))).toBe(true);
   });

@@ -19,20 +19,20 @@ function refused(call: Parameters<DeniedCallers['numberOf']>[0]): {
   return { callers, number };
 }
 
-describe("a caller that sends a retry count", () => {
+describe('a caller that sends a retry count', () => {
   it('is recognized on another connection', () => {
     const { callers, number } = refused(FIRST);
     expect(callers.numberOf(REPEAT, 1)).toBe(number);
     expect(callers.size).toBe(0);
   });
 
-  it("is distinct from a simultaneous first attempt, even on the same connection", () => {
+  it('is distinct from a simultaneous first attempt, even on the same connection', () => {
     const { callers, number } = refused(FIRST);
     expect(callers.numberOf(FIRST, 999)).not.toBe(number);
     expect(callers.size).toBe(1);
   });
 
-  it("is recognized by a later identical first attempt, since some clients never increment the count", () => {
+  it('is recognized by a later identical first attempt, since some clients never increment the count', () => {
     const { callers, number } = refused(FIRST);
     expect(callers.numberOf(FIRST, 1_000)).toBe(number);
   });
@@ -61,7 +61,7 @@ describe("a caller that sends a retry count", () => {
   });
 });
 
-describe("a caller that sends no retry count", () => {
+describe('a caller that sends no retry count', () => {
   const uncounted = { digest: 1, connection: OPEN, repeats: undefined };
 
   it('is recognized on its connection', () => {
@@ -69,22 +69,22 @@ describe("a caller that sends no retry count", () => {
     expect(callers.numberOf(uncounted, 1)).toBe(number);
   });
 
-  it("is recognized immediately on a new connection if the old one is closed", () => {
+  it('is recognized immediately on a new connection if the old one is closed', () => {
     const { callers, number } = refused({ ...uncounted, connection: CLOSED });
     expect(callers.numberOf({ ...uncounted, connection: OTHER }, 1)).toBe(number);
   });
 
-  it("is recognized on a new connection after a delay if the old one is still open", () => {
+  it('is recognized on a new connection after a delay if the old one is still open', () => {
     const { callers, number } = refused(uncounted);
     expect(callers.numberOf({ ...uncounted, connection: OTHER }, 1_000)).toBe(number);
   });
 
-  it("is distinct from identical callers that were denied at the same time", () => {
+  it('is distinct from identical callers that were denied at the same time', () => {
     const { callers, number } = refused(uncounted);
     expect(callers.numberOf({ ...uncounted, connection: OTHER }, 999)).not.toBe(number);
   });
 
-  it("is recognized by a preview without being removed", () => {
+  it('is recognized by a preview without being removed', () => {
     const { callers, number } = refused(uncounted);
     expect(callers.preview(uncounted, 1)).toBe(number);
     expect(callers.preview({ ...uncounted, digest: 2 }, 1)).toBeUndefined();
@@ -93,7 +93,7 @@ describe("a caller that sends no retry count", () => {
   });
 });
 
-describe("the table of denied callers", () => {
+describe('the table of denied callers', () => {
   it('is bounded', () => {
     const callers = new DeniedCallers();
     for (let digest = 0; digest < 10_000; digest += 1) {
@@ -102,7 +102,7 @@ describe("the table of denied callers", () => {
     }
   });
 
-  it("matches a reference list for any order of denials and retries", () => {
+  it('matches a reference list for any order of denials and retries', () => {
     const step = fc.record({
       digest: fc.nat(2),
       repeats: fc.constantFrom(0, 1),

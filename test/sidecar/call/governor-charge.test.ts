@@ -59,7 +59,7 @@ async function search(governor: Governor, pod = WORKLOAD.pod): Promise<string> {
   return 'allowed';
 }
 
-describe("tool calls charged after the fact", () => {
+describe('tool calls charged after the fact', () => {
   it.each([
     {},
     { restrictedTools: ['web_search'] },

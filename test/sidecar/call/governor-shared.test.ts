@@ -66,7 +66,7 @@ function ask(...rules: readonly LimitRule[]) {
 }
 
 describe('a call that an owner has granted', () => {
-  it("is settled once at the owner and locally, leaving nothing to cancel", () => {
+  it('is settled once at the owner and locally, leaving nothing to cancel', () => {
     const { governor, hold, settled, decided, grant } = ask(shared);
     grant();
     hold.giveUp();
@@ -79,7 +79,7 @@ describe('a call that an owner has granted', () => {
     expect(settled).toEqual([used]);
   });
 
-  it("is refunded when a local limit denies it", () => {
+  it('is refunded when a local limit denies it', () => {
     const { governor, settled, decided, grant } = ask(own, shared);
     // Another call used the remaining capacity in the meantime.
     governor.apply({ revision: 2, rules: [{ ...own, shape: { ...shape, capacity: 0 } }, shared], tools: [] });
@@ -87,7 +87,7 @@ describe('a call that an owner has granted', () => {
     expect([decided[0]?.[0].kind, settled]).toEqual(['deny', [UNSENT]]);
   });
 
-  it("is refunded while held locally, and reserved again afterwards", () => {
+  it('is refunded while held locally, and reserved again afterwards', () => {
     const slot = createRule({
       limit: 'slot',
       unit: 'Concurrency',
@@ -125,14 +125,14 @@ describe('a call that an owner has granted', () => {
     expect(decided.map(([{ kind }]) => kind)).toEqual(['allow']);
   });
 
-  it("reports how long it waited for the reply and how long the owner held it", () => {
+  it('reports how long it waited for the reply and how long the owner held it', () => {
     const { decided, grant } = ask(shared);
     clock.advance(50);
     grant(30);
     expect(decided[0]?.[1]).toEqual({ heldMs: 30, askedMs: 20 });
   });
 
-  it("is enforced locally for limits without an owner", () => {
+  it('is enforced locally for limits without an owner', () => {
     const { governor, decided, grant } = ask(shared);
     grant(0, [shared]);
     expect(decided[0]?.[0].kind).toBe('allow');
@@ -140,7 +140,7 @@ describe('a call that an owner has granted', () => {
   });
 });
 
-describe("a caller that disconnects during a reserve request", () => {
+describe('a caller that disconnects during a reserve request', () => {
   it('cancels the request, and learns how long it waited', () => {
     const { hold, settled } = ask(shared);
     clock.advance(40);

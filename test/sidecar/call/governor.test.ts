@@ -26,7 +26,7 @@ const clock = createFakeClock();
 const governor = new Governor({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, clock);
 afterEach(() => governor.close());
 
-describe("a dry-run check", () => {
+describe('a dry-run check', () => {
   it('sees that the period of a budget has ended, though no call has come since', () => {
     governor.apply({ revision: 1, rules: [SPENT_BY_ONE], tools: [] });
     expect(governor.check(REQUEST).kind).toBe('allow');

@@ -9,7 +9,7 @@ import { parsePrometheusText } from '../../lib/runtime/prometheus-text.ts';
 const DEFINITIONS: readonly MetricDefinition[] = Object.values(METRICS);
 
 describe('the table of metrics', () => {
-  it.each(DEFINITIONS)("names $name according to Prometheus conventions", ({ name, type, unit, doc }) => {
+  it.each(DEFINITIONS)('names $name according to Prometheus conventions', ({ name, type, unit, doc }) => {
     expect(name).toMatch(/^flyball_[a-z]+(_[a-z]+)*$/);
     expect(name.endsWith('_total')).toBe(type === 'counter');
     expect(unit === '' || name.replace(/_total$/, '').endsWith(`_${unit}`)).toBe(true);
@@ -24,7 +24,7 @@ describe('the table of metrics', () => {
     }
   });
 
-  it("has a small number of ascending histogram buckets", () => {
+  it('has a small number of ascending histogram buckets', () => {
     for (const definition of DEFINITIONS) {
       if (definition.type !== 'histogram') continue;
       expect(definition.buckets.toSorted((a, b) => a - b)).toEqual(definition.buckets);

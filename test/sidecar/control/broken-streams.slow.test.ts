@@ -12,7 +12,7 @@ const TWO_AT_ONCE = '{name: slots, unit: Concurrency, max: 2, onLimit: {action: 
 const SLOW = { 'x-provider-think-ms': '5000' };
 
 describe('a stream that breaks in the middle of calls', () => {
-  it("neither loses nor over-grants units", async () => {
+  it('neither loses nor over-grants units', async () => {
     const control = await startScripted(policyOf([HUNDRED]));
     const sidecar = await startControlled([control.address]);
     const statuses: number[] = [];
@@ -35,7 +35,7 @@ describe('a stream that breaks in the middle of calls', () => {
 });
 
 describe('slots of running calls', () => {
-  it("stay occupied under the next owner until the calls end", async () => {
+  it('stay occupied under the next owner until the calls end', async () => {
     const control = await startScripted(policyOf([TWO_AT_ONCE]));
     const sidecar = await startControlled([control.address]);
     const running = [call(sidecar, SLOW), call(sidecar, SLOW)];
@@ -77,7 +77,7 @@ describe('limits of several owners', () => {
       `{name: l, match: {upstreams: [${upstream}]}, unit: Requests, rates: [{limit: ${limit}, window: 744h}], onLimit: {action: Deny}}`,
     ]).replace('name: test', `name: ${name}`);
 
-  it("are either all charged for a call or not at all", async () => {
+  it('are either all charged for a call or not at all', async () => {
     const policies = [ofPolicy('wide', 10, '"*"'), ofPolicy('narrow', 1, 'openai')].join('---\n');
     const control = await startScripted(policies);
     const sidecar = await startControlled([control.address], { upstreams: { mail: '/tools' } });

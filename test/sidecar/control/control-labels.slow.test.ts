@@ -85,7 +85,7 @@ describe('the labels that a control plane sends', () => {
     expect(await reasonOf(sidecar)).toBe('STOPPED');
   });
 
-  it("are never rolled back, even if a lagging replica has newer namespace labels", async () => {
+  it('are never rolled back, even if a lagging replica has newer namespace labels', async () => {
     const control = await startScripted(POLICIES);
     const sidecar = await startControlled([control.address]);
     const newest = await send(control, 2n ** 60n + 1n, { stopped: '' }, 1n);
@@ -93,7 +93,7 @@ describe('the labels that a control plane sends', () => {
     expect(await reasonOf(sidecar)).toBe('STOPPED');
   });
 
-  it("put sidecars under one shared limit, whose usage survives removal of the label", async () => {
+  it('put sidecars under one shared limit, whose usage survives removal of the label', async () => {
     const control = await startScripted(POLICIES);
     const one = await startControlled([control.address], { workload: { pod: 'one' } });
     const two = await startControlled([control.address], { workload: { pod: 'two' } });
@@ -148,7 +148,7 @@ describe('a sidecar that restarts', () => {
     expect(await reasonOf(await startControlled([address], { settings }))).toBe('STOPPED');
   });
 
-  it("ignores labels older than its saved ones", async () => {
+  it('ignores labels older than its saved ones', async () => {
     const { control, settings } = await stopAndEnd();
     const sidecar = await startControlled([control.address], { settings });
     await until(() => control.hellos.length === 2, Boolean);

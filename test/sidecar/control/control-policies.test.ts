@@ -25,7 +25,7 @@ function follow() {
 }
 
 describe('policies of a control plane', () => {
-  it("are never rolled back, in whatever order replicas send them", async () => {
+  it('are never rolled back, in whatever order replicas send them', async () => {
     const { policies, taken } = follow();
     const answers = [];
     for (const revision of [4, 4, 3, 7, 4])
@@ -34,7 +34,7 @@ describe('policies of a control plane', () => {
     expect(answers.map(({ revision }) => revision)).toEqual([4, 4, 4, 7, 7]);
   });
 
-  it("are parsed without blocking other work, skipping superseded revisions", async () => {
+  it('are parsed without blocking other work, skipping superseded revisions', async () => {
     const { policies, taken } = follow();
     const documents = Array.from({ length: 500 }, (_, i) => GOOD.replace('"p"', `"p${i}"`));
     setImmediate(() => taken.push('a call'));
@@ -46,7 +46,7 @@ describe('policies of a control plane', () => {
   it.each([
     ['no JSON', '{', 'revision 2, document 2: '],
     ['no policy', '{"kind": "Pod"}', 'revision 2, document 2: '],
-  ])("are applied without a document that is %s, and the reason is reported to the control plane", async (_, broken, why) => {
+  ])('are applied without a document that is %s, and the reason is reported to the control plane', async (_, broken, why) => {
     const { policies, taken } = follow();
     await policies.take({ revision: 1, documents: [GOOD] });
     const { revision, problem } = await policies.take({ revision: 2, documents: [GOOD, broken] });
@@ -56,7 +56,7 @@ describe('policies of a control plane', () => {
 });
 
 describe('a sidecar with a control plane', () => {
-  it("denies every call, with an explanation, until policies arrive", async () => {
+  it('denies every call, with an explanation, until policies arrive', async () => {
     const control = await startScripted('');
     const sidecar = await startControlled([control.address]);
     const { status, headers } = await call(sidecar);
@@ -73,7 +73,7 @@ describe('a sidecar with a control plane', () => {
     expect((await readiness(sidecar)).status).toBe(200);
   });
 
-  it("acknowledges active policies and reports unusable ones", async () => {
+  it('acknowledges active policies and reports unusable ones', async () => {
     const control = await startScripted(OPEN);
     const sidecar = await startControlled([control.address]);
     control.send(['{}']);
@@ -88,7 +88,7 @@ describe('a sidecar with a control plane', () => {
     expect((await call(sidecar)).status).toBe(200);
   });
 
-  it("keeps its policies and reports it when it connects to a different registry", async () => {
+  it('keeps its policies and reports it when it connects to a different registry', async () => {
     const control = await startScripted(OPEN);
     const sidecar = await startControlled([control.address]);
     control.lineage = 'restored';

@@ -27,7 +27,7 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
   it.each([
     'Closed',
     'Share',
-  ])("failureMode %s denies after 2 s with a retry time, and the pod stays ready", async (mode) => {
+  ])('failureMode %s denies after 2 s with a retry time, and the pod stays ready', async (mode) => {
     const control = await startScripted(policyOf([THREE], `  failureMode: ${mode}\n`));
     const sidecar = await startControlled([control.address]);
     expect((await call(sidecar)).status).toBe(200);
@@ -50,7 +50,7 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
     });
   });
 
-  it("failureMode Open lets the sidecar enforce the full limit locally", async () => {
+  it('failureMode Open lets the sidecar enforce the full limit locally', async () => {
     const control = await startScripted(policyOf([THREE], '  failureMode: Open\n'));
     const sidecar = await startControlled([control.address]);
     expect((await call(sidecar)).status).toBe(200);
@@ -67,7 +67,7 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
 });
 
 describe('without an owner', () => {
-  it("a budget fails closed regardless of its policy", async () => {
+  it('a budget fails closed regardless of its policy', async () => {
     const control = await startScripted(policyOf([BUDGET], '  failureMode: Open\n'));
     const sidecar = await startControlled([control.address]);
     expect((await call(sidecar)).status).toBe(200);
@@ -82,7 +82,7 @@ describe('without an owner', () => {
     expect(await callMany(sidecar, 5)).toEqual([200, 200, 200, 200, 200]);
   });
 
-  it("local limits keep working", async () => {
+  it('local limits keep working', async () => {
     const own =
       '{name: own, per: [session], unit: Requests, rates: [{limit: 3, window: 744h}], onLimit: {action: Deny}}';
     const control = await startScripted(policyOf([own]));
@@ -96,7 +96,7 @@ describe('without an owner', () => {
     );
   });
 
-  it("the decision record shows how long the call waited for an owner", async () => {
+  it('the decision record shows how long the call waited for an owner', async () => {
     const control = await startScripted(policyOf([THREE]));
     const sidecar = await startControlled([control.address]);
     await control.close();

@@ -30,7 +30,7 @@ it('calls at a sidecar that applies the policies a moment later are all counted 
 it.each([
   'Open',
   'Share',
-])("a sidecar reports that it cannot apply the policies and uses no local limit (failureMode %s)", async (mode) => {
+])('a sidecar reports that it cannot apply the policies and uses no local limit (failureMode %s)', async (mode) => {
   const control = await startScripted(limitOf('old', `  failureMode: ${mode}\n`));
   const sidecar = await startControlled([control.address]);
   expect((await call(sidecar)).status).toBe(200);

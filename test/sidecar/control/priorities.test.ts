@@ -44,7 +44,7 @@ it("an owner holds a Critical sidecar's calls that would time out at Normal prio
   await Promise.all(before);
 });
 
-it("the priority appears in the log, a metric and the explanation of a denial", async () => {
+it('the priority appears in the log, a metric and the explanation of a denial', async () => {
   const control = await startScripted(
     policiesOf('rates: [{limit: 1, window: 744h, strict: true}], onLimit: {action: Deny}'),
   );

@@ -39,7 +39,7 @@ async function startPair(addresses: readonly string[]): Promise<[Governed, Gover
 }
 
 describe('a limit of 100 that two sidecars share', () => {
-  it("allows exactly 100 of 400 concurrent calls", async () => {
+  it('allows exactly 100 of 400 concurrent calls', async () => {
     const { address } = await world.start(HUNDRED);
     const pair = await startPair([address]);
     const statuses = (await Promise.all(pair.map((sidecar) => callMany(sidecar, 200)))).flat();
@@ -48,7 +48,7 @@ describe('a limit of 100 that two sidecars share', () => {
     expect(arrived(...pair)).toBe(100);
   });
 
-  it("keeps its count through a graceful owner handover", async () => {
+  it('keeps its count through a graceful owner handover', async () => {
     const first = await world.start(HUNDRED);
     const pair = await startPair([first.address]);
     expect(await callMany(pair[0], 40)).toEqual(Array(40).fill(200));
@@ -66,7 +66,7 @@ describe('a limit of 100 that two sidecars share', () => {
 });
 
 describe('a strict budget of 5,000 tokens that two sidecars share', () => {
-  it("is fully used but never exceeded by calls with a cap of 100,000", async () => {
+  it('is fully used but never exceeded by calls with a cap of 100,000', async () => {
     const { address } = await world.start(
       policyOf(['{name: all, unit: TotalTokens, reserve: Strict, budget: {limit: 5000, period: Total}}']),
     );

@@ -37,14 +37,14 @@ function connect(stream = streamOf()): Stream {
 }
 
 describe('a sidecar', () => {
-  it("sends nothing to an older replica and keeps its totals for a newer one", () => {
+  it('sends nothing to an older replica and keeps its totals for a newer one', () => {
     const old = connect(streamOf(0));
     vi.advanceTimersByTime(60_000);
     expect([old.heard, sums.length]).toEqual([[], 1]);
     expect(connect().heard).toEqual(['activity', 'usage 1']);
   });
 
-  it("resends a report after 10 s or on a new stream, and sends the next once it is stored", () => {
+  it('resends a report after 10 s or on a new stream, and sends the next once it is stored', () => {
     const first = connect();
     sums.push(sumOf());
     vi.advanceTimersByTime(9_000);
@@ -57,7 +57,7 @@ describe('a sidecar', () => {
     expect(second.heard).toEqual(['activity', 'usage 1', 'usage 2']);
   });
 
-  it("reports at the interval that its replica requests", () => {
+  it('reports at the interval that its replica requests', () => {
     const stream = connect();
     reporter.stored({ seq: 1n, reportEveryMs: 30_000 });
     vi.advanceTimersByTime(3_000);
@@ -74,7 +74,7 @@ describe('a sidecar', () => {
       sums = Array.from({ length: 8_000 }, (_, at) => sumOf({ session: `s${at}` }));
     });
 
-    it("yields to calls while building its report, and sends it once", async () => {
+    it('yields to calls while building its report, and sends it once', async () => {
       const stream = connect();
       expect(stream.heard).toEqual(['activity']);
       const second = connect();
@@ -86,7 +86,7 @@ describe('a sidecar', () => {
       reporter.close();
     });
 
-    it("flushes a partly built report at shutdown", async () => {
+    it('flushes a partly built report at shutdown', async () => {
       const stream = connect();
       sums.push(sumOf());
       reporter.close();
@@ -95,7 +95,7 @@ describe('a sidecar', () => {
     });
   });
 
-  it("flushes all unacknowledged reports in order at shutdown", () => {
+  it('flushes all unacknowledged reports in order at shutdown', () => {
     const stream = connect();
     sums.push(sumOf());
     reporter.close();

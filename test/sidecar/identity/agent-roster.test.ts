@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { AgentRoster, MAX_UNLISTED_AGENTS } from '../../../sidecar/identity/agent-roster.ts';
 
 describe('a roster with a list', () => {
-  it("accepts only listed names, however long the list is", () => {
+  it('accepts only listed names, however long the list is', () => {
     const names = Array.from({ length: 2 * MAX_UNLISTED_AGENTS }, (_, i) => `a${i}`);
     const roster = new AgentRoster(new Set(names));
     for (const name of names) {
@@ -14,7 +14,7 @@ describe('a roster with a list', () => {
 });
 
 describe('a roster without a list', () => {
-  it("permanently registers a bounded number of names", () => {
+  it('permanently registers a bounded number of names', () => {
     const roster = new AgentRoster(undefined);
     for (let i = 0; i < MAX_UNLISTED_AGENTS; i++) {
       expect(roster.problemOf(`a${i}`)).toBeUndefined();
@@ -24,7 +24,7 @@ describe('a roster without a list', () => {
     expect(roster.problemOf('a0')).toBeUndefined();
   });
 
-  it("does not register a name on lookup", () => {
+  it('does not register a name on lookup', () => {
     const roster = new AgentRoster(undefined);
     for (let i = 0; i < 2 * MAX_UNLISTED_AGENTS; i++) expect(roster.problemOf(`a${i}`)).toBeUndefined();
   });

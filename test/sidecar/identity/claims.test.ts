@@ -85,7 +85,7 @@ describe('a sidecar', () => {
     expect(JSON.stringify(lines)).not.toContain('secret');
   });
 
-  it("denies a call, with the cause, under a limit keyed by an omitted claim", async () => {
+  it('denies a call, with the cause, under a limit keyed by an omitted claim', async () => {
     const { status, body } = await call(await start(limitOf(PER_GROUP)), await signed(OVERAGE));
     expect([status, body]).toEqual([401, expect.stringContaining('left out of the user token')]);
   });
@@ -110,7 +110,7 @@ describe('a sidecar', () => {
   });
 });
 
-describe("a denial under a limit keyed by a list claim", () => {
+describe('a denial under a limit keyed by a list claim', () => {
   async function denialOf(usedUp: string[], limit = limitOf(PER_GROUP)): Promise<string> {
     const sidecar = await start(limit);
     await statusesOf(sidecar, { groups: usedUp });
@@ -132,7 +132,7 @@ describe("a denial under a limit keyed by a list claim", () => {
     );
   });
 
-  it("omits a member from a retryable denial if its name would make a framework give up", async () => {
+  it('omits a member from a retryable denial if its name would make a framework give up', async () => {
     expect(await denialOf(['billing'], RATE)).toMatch(/^Rate limit reached(?!.*billing)/);
     expect(await denialOf(['billing'])).toContain('"billing"');
   });

@@ -65,7 +65,7 @@ describe('a tag', () => {
     expect((await call(world, tagged('c'))).status).toBe(429);
   });
 
-  it("named like an Object.prototype property is missing by default like any other", async () => {
+  it('named like an Object.prototype property is missing by default like any other', async () => {
     const world = await startWorld(policyOf([oneEach('tag:constructor')]));
     await world.client.reserve({ call: CHAT });
     expect((await call(world)).status).toBe(429);
@@ -94,7 +94,7 @@ describe('a tag', () => {
     expect(heads).toEqual(['200', '429', '200', '401']);
   });
 
-  it("applies to tasks and MCP, and is not forwarded", async () => {
+  it('applies to tasks and MCP, and is not forwarded', async () => {
     const world = await startTaskWorld({
       policies: taskPolicy({ limits: [oneEach('tag:project', '', 'ToolCalls')] }),
     });
@@ -168,7 +168,7 @@ describe('a label', () => {
     expect(await viewOf(world)).toMatchObject([{ key: { 'label:team': 'sales' }, remaining: 0 }]);
   });
 
-  it("comes from the namespace, or else the pod, and tracks changes to both", async () => {
+  it('comes from the namespace, or else the pod, and tracks changes to both', async () => {
     const api = new FakeApi();
     const NAMESPACE = '/api/v1/namespaces/default';
     const label = (path: string, labels: object): void =>

@@ -67,7 +67,7 @@ it('a new key is fetched for its first token, and unknown keys cause one request
   expect([await accepts(unlisted), await accepts(unlisted), provider.requests]).toEqual([false, false, 3]);
 });
 
-it("a withdrawn key invalidates its tokens after five minutes, including cached ones", async () => {
+it('a withdrawn key invalidates its tokens after five minutes, including cached ones', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   onTestFinished(() => void vi.useRealTimers());
   const { provider, tokens } = await start(publishing(first.jwk));
@@ -90,7 +90,7 @@ it.each<[string, Answer]>([
   ['a list of 1 to 100 keys', publishing()],
   ['give the URL in its "jwks_uri"', (response) => response.end('{"jwks_uri": "https://id.example/keys"}')],
   ['shared secret', publishing({ kty: 'oct', k: 'c2VjcmV0' })],
-])("keeps the last keys and warns once with \"%s\"", async (problem, answer) => {
+])('keeps the last keys and warns once with "%s"', async (problem, answer) => {
   const { provider, clock, warnings, tokens, accepts } = await start(publishing(first.jwk));
   await accepts(first);
   provider.answer = answer;
@@ -102,7 +102,7 @@ it.each<[string, Answer]>([
   expect(warnings.join()).not.toContain('?secret');
 });
 
-it("rejects tokens until the provider responds, and ignores unsupported keys in its key set", async () => {
+it('rejects tokens until the provider responds, and ignores unsupported keys in its key set', async () => {
   const { provider, clock, tokens, accepts } = await start((response) => response.destroy());
   expect(await tokens.check(await first.sign())).toMatchObject({
     detail: expect.stringContaining('could not be fetched'),
@@ -150,7 +150,7 @@ it('a sidecar takes the URL from its flag, or from the control plane, where it w
   }
 });
 
-it("cached keys survive changes to control plane settings other than the audience", async () => {
+it('cached keys survive changes to control plane settings other than the audience', async () => {
   const provider = await startProvider(publishing(first.jwk));
   const clock = createFakeClock();
   const context = {

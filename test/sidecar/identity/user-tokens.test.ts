@@ -174,7 +174,7 @@ describe('a user token', () => {
     ['claim', { userClaim: 'emails' }, { emails: ['a', 'b'] }, { kind: 'refused' }],
     ['claim', { userClaim: 'email' }, { email: 'a@b.c' }, { kind: 'verified', user: 'a@b.c' }],
     ['claim', { userClaim: 'email' }, {}, { kind: 'refused', detail: 'The user token has no claim email.' }],
-  ])("is checked against the required %s", async (_, settings, claims, expected) => {
+  ])('is checked against the required %s', async (_, settings, claims, expected) => {
     const { check } = await open(settingsFor(SET, settings));
     expect(await check(await issuer.sign(claims))).toMatchObject(expected);
   });
@@ -182,7 +182,7 @@ describe('a user token', () => {
   it.each([
     ['a public key', issuer.publicKey.export({ type: 'spki', format: 'pem' }).toString(), issuer],
     ['an RSA key', other.publicKey.export({ type: 'spki', format: 'pem' }).toString(), other],
-  ])("is verified with %s in PEM, regardless of its key id", async (_, pem, signer) => {
+  ])('is verified with %s in PEM, regardless of its key id', async (_, pem, signer) => {
     const { check } = await open(settingsFor(pem));
     expect(await check(await signer.sign())).toMatchObject({ kind: 'verified', user: 'alice' });
     const wrong = signer === issuer ? other : issuer;
@@ -198,7 +198,7 @@ describe('a user token', () => {
     expect(await check(await edwards.sign())).toMatchObject({ kind: 'verified', user: 'alice' });
   });
 
-  it("must specify a key id if several keys could have signed it", async () => {
+  it('must specify a key id if several keys could have signed it', async () => {
     const twins = [createIssuer('a'), createIssuer('b')];
     const { check } = await open(settingsFor({ keys: twins.map(({ jwk }) => jwk) }));
     const nameless = { kid: undefined };
@@ -207,7 +207,7 @@ describe('a user token', () => {
     });
   });
 
-  it("is verified against every key with its key id", async () => {
+  it('is verified against every key with its key id', async () => {
     const twin = createIssuer('one');
     const { check } = await open(settingsFor({ keys: [issuer.jwk, twin.jwk] }));
     const tokens = [issuer.sign(), twin.sign(), twin.sign({ exp: inSeconds(-60) }), stranger.sign()];
@@ -253,7 +253,7 @@ describe('a user token', () => {
     expect(tokens.slice(0, 2).map((token) => check(token) instanceof Promise)).toEqual([true, false]);
   });
 
-  it("is served from the cache until it expires", async () => {
+  it('is served from the cache until it expires', async () => {
     const { check, clock } = await open();
     const token = await issuer.sign({ exp: inSeconds(60) });
     expect(check(token)).toBeInstanceOf(Promise);
@@ -267,7 +267,7 @@ describe('a user token', () => {
     expect(await check(token)).toMatchObject({ kind: 'refused', detail: 'The user token has expired.' });
   });
 
-  it("is kept in a cache of a thousand tokens", async () => {
+  it('is kept in a cache of a thousand tokens', async () => {
     const { check } = await open();
     const tokens = await Promise.all(Array.from({ length: 1_001 }, (_, n) => issuer.sign({ sub: `u${n}` })));
     for (const token of tokens) await check(token);
@@ -344,20 +344,20 @@ describe('a file of user keys', () => {
       '-----BEGIN PUBLIC KEY-----\nabc\n-----END PUBLIC KEY-----\n',
       'is no public key in PEM',
     ],
-  ])("that %s fails startup with the cause", async (_, keys, reason) => {
+  ])('that %s fails startup with the cause', async (_, keys, reason) => {
     await expect(open(settingsFor(keys))).rejects.toMatchObject({
       code: 'INVALID',
       message: expect.stringContaining(reason),
     });
   });
 
-  it("that is missing fails startup", async () => {
+  it('that is missing fails startup', async () => {
     await expect(open({ ...defaultSettings(), userKeys: folder.pathOf('none') })).rejects.toMatchObject({
       message: expect.stringContaining('cannot be read'),
     });
   });
 
-  it("is required if token requirements are set", async () => {
+  it('is required if token requirements are set', async () => {
     await expect(open({ ...defaultSettings(), userIssuer: 'us' })).rejects.toMatchObject({
       message: '--user-issuer and --user-audience have no effect without --user-keys',
     });

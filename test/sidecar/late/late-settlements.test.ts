@@ -146,7 +146,7 @@ it('without a store, settles a live call, and reports other jobs at shutdown', a
   ]);
 });
 
-it("without a store, rejects new jobs once the in-memory limit is reached", async () => {
+it('without a store, rejects new jobs once the in-memory limit is reached', async () => {
   const { reports, start } = createWorld();
   const late = start(refusing());
   for (let number = 1; number < MAX_OPEN_JOBS; number++) late.open(keyOf(number), sampleJob(`d${number}`), 0);

@@ -50,7 +50,7 @@ describe.each([
     expect((await store.capacity()).expired).toEqual([{ key: KEY, job }]);
   });
 
-  it("rejects new jobs at capacity and evicts none", async () => {
+  it('rejects new jobs at capacity and evicts none', async () => {
     const { store } = open(clock);
     for (let number = 1; number < MAX_OPEN_JOBS; number++)
       await store.put(keyOf(number + 1), jobNow(`d${number}`));
@@ -69,7 +69,7 @@ describe.each([
 });
 
 describe('the control plane', () => {
-  it("isolates namespaces", async () => {
+  it('isolates namespaces', async () => {
     const { store, storeOf } = controlWorld(clock);
     const other = storeOf('other');
     await store.put(KEY, jobNow('d'));

@@ -104,7 +104,7 @@ it('without a state folder, reports what the budget was charged as an estimate a
   expect(sidecar.sidecar.usage()).toMatchObject([{ spendMicros: all, estimatedCalls: 1 }]);
 });
 
-it("at job capacity, denies new jobs only under a budget, until a result is fetched", async () => {
+it('at job capacity, denies new jobs only under a budget, until a result is fetched', async () => {
   const { folder, start } = await createMachine();
   const sidecar = await start('a');
   const id = await startJob(sidecar);

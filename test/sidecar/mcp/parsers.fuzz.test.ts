@@ -25,7 +25,7 @@ function pass(stream: MessageStream, text: string, bytes: number): string {
 }
 
 describe('readJson', () => {
-  it("accepts exactly what JSON.parse accepts", () => {
+  it('accepts exactly what JSON.parse accepts', () => {
     fc.assert(
       fc.property(damaged(fc.json({ maxDepth: 5 })), (text) => {
         expect(readJson(Buffer.from(text))?.value).toEqual(parseJson(Buffer.from(text)));
@@ -39,7 +39,7 @@ describe('readJson', () => {
     expect(readJson(withKeys(MAX_KEYS + 1))).toBeUndefined();
   });
 
-  it("detects a duplicate key at any depth and in any spelling", () => {
+  it('detects a duplicate key at any depth and in any spelling', () => {
     fc.assert(
       fc.property(
         fc.constantFrom('ks', 'KS', '\\u006bs', '\u212a\u017f'),
@@ -135,7 +135,7 @@ describe('editLists', () => {
 });
 
 describe('MessageStream', () => {
-  it("passes unedited bytes through for any chunking and buffer limit", () => {
+  it('passes unedited bytes through for any chunking and buffer limit', () => {
     const texts = fc.string({
       unit: fc.constantFrom('data:', 'id: 1', ':', '\r', '\n', '{}', 'é', '\ufeff'),
       size: 'medium',
@@ -153,7 +153,7 @@ describe('MessageStream', () => {
     );
   });
 
-  it("removes only hidden tools from events of any form, and never buffers a complete event", () => {
+  it('removes only hidden tools from events of any form, and never buffers a complete event', () => {
     fc.assert(
       fc.property(
         toolLists,

@@ -2,7 +2,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { call } from '../control/controlled.ts';
 import { policyOf, startGoverned } from '../governed.ts';
 
-it("arbitrary tags add no metric series and their values are not exposed", async () => {
+it('arbitrary tags add no metric series and their values are not exposed', async () => {
   const limit = '{name: jobs, per: ["tag:job"], unit: Requests, budget: {limit: 1, period: Total}}';
   const governed = await startGoverned({ policies: policyOf([limit]) });
   onTestFinished(() => governed.close());

@@ -10,7 +10,7 @@ const PAGE = '<html><body class="sign-in">Welcome to the hotel</body></html>';
 describe.each([
   ['chat completions', chat],
   ['messages', messages],
-])("a response to %s", (_name, { createUsageReader }) => {
+])('a response to %s', (_name, { createUsageReader }) => {
   const isBlank = (body: string | Buffer, contentType: string, contentEncoding = ''): boolean | undefined => {
     const asked = { stream: contentType === 'text/event-stream', usageSpliced: false };
     const reader = createUsageReader(asked, { status: 200, contentType, contentEncoding });
@@ -28,7 +28,7 @@ describe.each([
     expect(isBlank(body, contentType)).toBe(true);
   });
 
-  it("is not blank if it has JSON, events or encoded content", () => {
+  it('is not blank if it has JSON, events or encoded content', () => {
     expect(isBlank('{"id":"x"}', 'application/json')).toBe(false);
     expect(isBlank('data: {"id":"x"}\n\n', 'text/event-stream')).toBe(false);
     expect(isBlank(gzipSync('{"id":"x"}'), 'application/json', 'gzip')).toBe(false);

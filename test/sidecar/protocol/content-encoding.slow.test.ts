@@ -32,7 +32,11 @@ describe('an encoded request body', () => {
     expect(await decodeRequestBody(encode(BODY), header, MIB)).toEqual({ kind: 'decoded', body: BODY });
   });
 
-  it.each(['', 'identity', ' Identity'])("with no encoding (%j) is returned as the same buffer", async (header) => {
+  it.each([
+    '',
+    'identity',
+    ' Identity',
+  ])('with no encoding (%j) is returned as the same buffer', async (header) => {
     const decoded = await decodeRequestBody(BODY, header, 1);
     expect(decoded.kind === 'decoded' && decoded.body === BODY).toBe(true);
   });
@@ -50,7 +54,7 @@ describe('an encoded request body', () => {
     });
   });
 
-  it.each(CODINGS)("in %s is invalid if truncated, empty or in another format", async (header, encode) => {
+  it.each(CODINGS)('in %s is invalid if truncated, empty or in another format', async (header, encode) => {
     const encoded = encode(BODY);
     for (const body of [encoded.subarray(0, encoded.length - 3), Buffer.alloc(0), BODY]) {
       expect(await decodeRequestBody(body, header, MIB)).toMatchObject({ kind: 'invalid' });
@@ -63,7 +67,9 @@ describe('an encoded request body', () => {
     expect(await decodeRequestBody(encoded, header, BODY.length)).toMatchObject({ kind: 'decoded' });
   });
 
-  it.each(CODINGS)("in %s that is a decompression bomb is stopped at 100 times its size", async (header, encode) => {
+  it.each(
+    CODINGS,
+  )('in %s that is a decompression bomb is stopped at 100 times its size', async (header, encode) => {
     const bomb = encode(ZEROS);
     expect(bomb.length).toBeLessThan(ZEROS.length / 500);
     const before = process.memoryUsage().arrayBuffers;
@@ -78,7 +84,7 @@ describe('an encoded request body', () => {
     expect(await decodeRequestBody(brotliCompressSync(longer), 'br', MIB)).toEqual({ kind: 'too-large' });
   });
 
-  it("with several gzip members decodes to their concatenation", async () => {
+  it('with several gzip members decodes to their concatenation', async () => {
     const body = Buffer.concat([gzipSync('{"model":'), gzipSync('"m"}', { level: constants.Z_BEST_SPEED })]);
     expect(await decodeRequestBody(body, 'gzip', MIB)).toEqual({
       kind: 'decoded',

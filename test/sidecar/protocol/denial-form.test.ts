@@ -32,7 +32,7 @@ async function denied(limit: string, path: string, client: string, content = 'he
   return { status, headers, error: answer.body.error };
 }
 
-describe("a denial for a client that would hide its message", () => {
+describe('a denial for a client that would hide its message', () => {
   it('shows Codex what its limit is and when it ends, in the fields that it reads', async () => {
     const { status, headers, error } = await denied(HOURLY, '/openai/v1/responses', CODEX);
     expect([status, error.type, error.code]).toEqual([429, 'usage_limit_reached', 'insufficient_quota']);
@@ -43,7 +43,7 @@ describe("a denial for a client that would hide its message", () => {
     expect(Math.abs(inSeconds - Number(headers.get('retry-after')))).toBeLessThan(60);
   });
 
-  it("uses 429 to tell Claude Code that a call is too large", async () => {
+  it('uses 429 to tell Claude Code that a call is too large', async () => {
     const { status, headers, error } = await denied(SMALL, '/anthropic/v1/messages', CLAUDE_CODE);
     expect([status, error.type]).toEqual([429, 'billing_error']);
     expect(headers.get('x-should-retry')).toBe('false');
@@ -56,7 +56,7 @@ describe("a denial for a client that would hide its message", () => {
     expect(headers.get('anthropic-ratelimit-unified-status')).toBe('rejected');
   });
 
-  it("stops Hermes, which is identified only by its instructions", async () => {
+  it('stops Hermes, which is identified only by its instructions', async () => {
     const statusFor = async (content: string) =>
       (await denied(HOURLY, '/openai/v1/chat/completions', 'OpenAI/Python 3.0', content)).status;
     expect([
@@ -76,7 +76,7 @@ describe("a denial for a client that would hide its message", () => {
     expect([status, error.code]).toEqual([403, 403]);
   });
 
-  it("uses the default format for other clients", async () => {
+  it('uses the default format for other clients', async () => {
     const long = await denied(HOURLY, '/openai/v1/responses', 'OpenAI/Python 3.75.0');
     expect([long.status, long.error.type]).toEqual([429, 'insufficient_quota']);
     expect(long.headers.has('x-codex-promo-message')).toBe(false);

@@ -63,7 +63,7 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
     ['FORBIDDEN', 'LIMIT_IS_ZERO', errors.PermissionDeniedError],
     ['INVALID', 'MALFORMED_REQUEST', errors.BadRequestError],
     ['UNAUTHENTICATED', 'IDENTITY_INVALID', errors.AuthenticationError],
-  ])("does not retry %s and raises its own error with the denial message", async (denyClass, reason, errorClass) => {
+  ])('does not retry %s and raises its own error with the denial message', async (denyClass, reason, errorClass) => {
     const answer = toDenialResponse(denialOf(denyClass, reason, 1), CONTEXT);
     const { outcome, calls } = await callDenied(sdk, answer);
     expect(calls).toBe(1);

@@ -110,7 +110,7 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
     expectGolden(import.meta.url, `answers-${name}.txt`, toTranscript(name));
   });
 
-  it("has valid headers and a JSON body of at most 2 KiB for any denial", () => {
+  it('has valid headers and a JSON body of at most 2 KiB for any denial', () => {
     fc.assert(
       fc.property(anyDenial, (denial) => {
         const answer = toDenialResponse(denial, CONTEXT);
@@ -151,7 +151,7 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
     }
   });
 
-  it("reads only the denial fields that the contract lists", () => {
+  it('reads only the denial fields that the contract lists', () => {
     const canary = 'CANARY-prompt-or-key';
     const violation = {
       ...sampleViolation(),
@@ -174,20 +174,20 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
     expect(textOf(bodyOf(toDenialResponse(sampleDenial({ violations }), CONTEXT)))).not.toContain('billing');
   });
 
-  it.each(DENY_CLASSES)("renders %s in the native format", (denyClass) => {
+  it.each(DENY_CLASSES)('renders %s in the native format', (denyClass) => {
     const reason = CARRIED.find(([candidate]) => candidate === denyClass)?.[1] ?? UPSTREAM_TIMEOUT;
     expect(nativeOf(toDenialResponse(denialOf(denyClass, reason, 1), CONTEXT))).toBe(
       NATIVE[denyClass][NAMES.indexOf(name)],
     );
   });
 
-  it("returns 504 for an upstream timeout", () => {
+  it('returns 504 for an upstream timeout', () => {
     const answer = toDenialResponse(denialOf('UPSTREAM_FAILED', UPSTREAM_TIMEOUT, 0), CONTEXT);
     expect(answer.status).toBe(504);
     expect(bodyOf(answer).title).toBe(name === 'http' ? 'Gateway Timeout' : undefined);
   });
 
-  it("has the same message as the other dialects", () => {
+  it('has the same message as the other dialects', () => {
     const denial = denialOf('DEFERRED', 'SPEND_RATE_EXCEEDED', 1);
     const texts = NAMES.map((dialect) =>
       textOf(JSON.parse(DIALECTS[dialect].toDenialResponse(denial, CONTEXT).body)),
@@ -199,7 +199,7 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
 describe('the headers of every denial', () => {
   const anyDialect = fc.constantFrom(...NAMES);
 
-  it("identify the decision and its reason, and forbid caching", () => {
+  it('identify the decision and its reason, and forbid caching', () => {
     for (const name of NAMES) {
       expect(headersOf(DIALECTS[name].toDenialResponse(sampleDenial(), CONTEXT))).toMatchObject({
         'flyball-decision': CONTEXT.decisionId,
@@ -211,7 +211,7 @@ describe('the headers of every denial', () => {
     }
   });
 
-  it("report waits by class as positive integers, with seconds rounded up", () => {
+  it('report waits by class as positive integers, with seconds rounded up', () => {
     fc.assert(
       fc.property(anyDenial, anyDialect, (denial, name) => {
         const headers = headersOf(DIALECTS[name].toDenialResponse(denial, CONTEXT));
@@ -261,7 +261,7 @@ describe('the headers of every denial', () => {
     );
   });
 
-  it("omit bucket levels when they are not the cause", () => {
+  it('omit bucket levels when they are not the cause', () => {
     for (const name of NAMES) {
       const answer = DIALECTS[name].toDenialResponse(
         denialOf('FORBIDDEN', 'MODEL_WITHOUT_PRICE', 1),
@@ -272,7 +272,7 @@ describe('the headers of every denial', () => {
     }
   });
 
-  it("include an authentication challenge only with a 401", () => {
+  it('include an authentication challenge only with a 401', () => {
     for (const [denyClass, reason] of CARRIED) {
       const headers = headersOf(http.toDenialResponse(denialOf(denyClass, reason, 0), CONTEXT));
       expect(headers['www-authenticate']).toBe(denyClass === 'UNAUTHENTICATED' ? 'Flyball' : undefined);
@@ -280,7 +280,7 @@ describe('the headers of every denial', () => {
   });
 });
 
-describe("provider rate limit headers", () => {
+describe('provider rate limit headers', () => {
   const violations = [
     sampleViolation({ unit: 'Requests', quota: 5, remaining: 0 }),
     sampleViolation({ unit: 'USD' }),
@@ -300,7 +300,7 @@ describe("provider rate limit headers", () => {
     ]);
   });
 
-  it("for Anthropic separate input and output tokens, and reset on a whole second", () => {
+  it('for Anthropic separate input and output tokens, and reset on a whole second', () => {
     expect(rateHeaders(anthropic.toDenialResponse(sampleDenial({ violations }), CONTEXT))).toEqual([
       ['anthropic-ratelimit-requests-limit', '5'],
       ['anthropic-ratelimit-requests-remaining', '0'],
@@ -312,14 +312,14 @@ describe("provider rate limit headers", () => {
     ]);
   });
 
-  it("for Anthropic omit the reset if there is no wait", () => {
+  it('for Anthropic omit the reset if there is no wait', () => {
     const denial: Denial = denialOf('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', 1);
     const names = rateHeaders(anthropic.toDenialResponse(denial, CONTEXT)).map(([header]) => header);
     expect(names.some((header) => header.endsWith('-reset'))).toBe(false);
   });
 });
 
-describe("Google error details", () => {
+describe('Google error details', () => {
   const detailsOf = (denial: Denial) => {
     const { details } = JSON.parse(gemini.toDenialResponse(denial, CONTEXT).body).error;
     return Object.fromEntries(
@@ -330,7 +330,7 @@ describe("Google error details", () => {
     );
   };
 
-  it("include the reason, the wait and the limits, for any limit names", () => {
+  it('include the reason, the wait and the limits, for any limit names', () => {
     const violations = [sampleViolation({ limit: 'PerDay' })];
     expect(detailsOf({ ...sampleDenial({ violations }), waitMs: 3141 })).toEqual({
       ErrorInfo: { reason: 'TOKEN_RATE_EXCEEDED', domain: 'flyball.dev' },
@@ -339,11 +339,11 @@ describe("Google error details", () => {
     });
   });
 
-  it("omit the wait for non-retryable denials", () => {
+  it('omit the wait for non-retryable denials', () => {
     expect(detailsOf(denialOf('EXHAUSTED', 'BUDGET_EXHAUSTED', 1))).not.toHaveProperty('RetryInfo');
   });
 
-  it("include the phrase that stops Gemini CLI if a budget never resets", () => {
+  it('include the phrase that stops Gemini CLI if a budget never resets', () => {
     const { body } = gemini.toDenialResponse(denialOf('EXHAUSTED', 'BUDGET_EXHAUSTED', 1), CONTEXT);
     expect(JSON.parse(body).error.message).toMatch(/\b(spending|spend)\s+cap\b/i);
   });

@@ -32,7 +32,7 @@ function endingOf(endpoint: Endpoint, text: string): ReadonlySet<string | undefi
   return new Set(endings);
 }
 
-describe("a response", () => {
+describe('a response', () => {
   it.each<Case>([
     ['a chat behind [DONE]', chat, `${dataOf(TEXT)}data: [DONE]\n\n`],
     ['a message behind message_stop', messages, dataOf(START, DELTA, { type: 'message_stop' })],
@@ -40,7 +40,7 @@ describe("a response", () => {
     ['a whole document', chat, '{"choices":[{"message":{"content":"hi"}}]}'],
     ['a response without an error', responses, '{"id":"a","status":"completed","error":null,"output":[]}'],
     ['vectors', embeddings, '{"data":[{"embedding":[0.5]}]}'],
-  ])("is complete: %s", (_what, endpoint, text) => {
+  ])('is complete: %s', (_what, endpoint, text) => {
     expect(endingOf(endpoint, text)).toEqual(new Set(['whole']));
   });
 
@@ -67,7 +67,7 @@ describe("a response", () => {
     ['text that tells of the end', chat, dataOf({ choices: [{ delta: { content: '[DONE]' } }] })],
     ['a message before message_stop', messages, dataOf(START, DELTA)],
     ['a response at work', responses, dataOf({ response: { id: 'a', status: 'in_progress' } })],
-  ])("is unfinished: %s", (_what, endpoint, text) => {
+  ])('is unfinished: %s', (_what, endpoint, text) => {
     expect(endingOf(endpoint, text)).toEqual(new Set(['open']));
   });
 });

@@ -16,7 +16,7 @@ function second(texts: readonly string[], calls: readonly string[] = ['run', 'ru
 const both = (text: string): string[] => ['$1', '$2'].map((side) => text.replace(/‹(.*?)\|(.*?)›/g, side));
 const PAGE = 'A line of a page.\n'.repeat(100);
 
-describe("the result of a repeated call", () => {
+describe('the result of a repeated call', () => {
   it.each([
     '{"ticket":‹100000001|100000038›,"status":"open"}',
     '10.0.‹1.4|2.7›',
@@ -62,11 +62,11 @@ describe("the result of a repeated call", () => {
     'curl: (7) Failed to connect to 10.0.3.‹4|17›:‹54321|40112›',
     '/bin/bash: line ‹625|640›: javac: command not found',
     'Traceback (most recent call last):\n  File "/w/‹a|b›.py"\nKeyError: <Row at 0x‹7f3a|55e0›>',
-  ])("%s is a repeat", (text) => {
+  ])('%s is a repeat', (text) => {
     expect(second(both(text))).toBe('known');
   });
 
-  it("only the ends of a long successful result are searched for timestamps", () => {
+  it('only the ends of a long successful result are searched for timestamps', () => {
     const [atEnd, within] = [`${PAGE}took ‹1.5|12› s`, `${PAGE}took ‹1.5|12› s\n${PAGE}`];
     expect([second(both(atEnd)), second(both(within))]).toEqual(['known', 'new']);
   });
@@ -77,7 +77,7 @@ describe("the result of a repeated call", () => {
     'Exit code 1\n‹12|11› failed',
     'Error: worker ‹41|97›\nthe lock is already taken',
     'Error: stopped after ‹12000|13000› of 90000 rows',
-  ])("%s is merely similar", (text) => {
+  ])('%s is merely similar', (text) => {
     expect(second(both(text))).toBe('alike');
   });
 });

@@ -56,7 +56,7 @@ async function post(path: string, body: string, session = 'a') {
   return response.ok ? response.status : [response.status, text];
 }
 
-describe("a provider added with one folder and one table entry", () => {
+describe('a provider added with one folder and one table entry', () => {
   it('has its tokens counted, by the model that its path names', async () => {
     expect([await post('/v1beta/models/macaw-2:squawk', 'hello'), asked]).toEqual([
       200,
@@ -67,7 +67,7 @@ describe("a provider added with one folder and one table entry", () => {
     ]);
   });
 
-  it("returns denials in its own error format", async () => {
+  it('returns denials in its own error format', async () => {
     expect(await post('/v1beta/models/macaw-2:squawk', 'x'.repeat(400))).toEqual([
       418,
       'Squawk! TOKEN_RATE_EXCEEDED',

@@ -31,7 +31,7 @@ it.each([
       { role: 'tool', content: [{ toolCallId, output: { type: 'text', value: 'ok' } }] },
     ],
   },
-])("a longer history in $field keeps the annotated history as its prefix, even with reasoning", ({
+])('a longer history in $field keeps the annotated history as its prefix, even with reasoning', ({
   field,
   dialect,
   toTurn,

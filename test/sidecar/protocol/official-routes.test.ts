@@ -35,7 +35,7 @@ const kinds = BUILT_IN_PROVIDERS.map((provider) => ({
 describe.each(kinds)('the official SDK of $name', ({ name, routes }) => {
   const paid = routes.filter(({ kind }) => kind !== 'free' && kind !== 'report');
 
-  it("is not charged for reads and deletes", () => {
+  it('is not charged for reads and deletes', () => {
     expect(routes.length).toBeGreaterThanOrEqual(LEAST_ROUTES[name] ?? 1);
     expect(paid.filter(({ route }) => READ.test(route))).toEqual([]);
   });
@@ -52,7 +52,7 @@ it('a denial has room for the whole reason', () => {
   );
 });
 
-it("only write routes that are known to be free are treated as free", () => {
+it('only write routes that are known to be free are treated as free', () => {
   const lines = kinds.flatMap(({ name, routes }) =>
     routes
       .filter(({ route, kind }) => kind === 'free' && !READ.test(route))

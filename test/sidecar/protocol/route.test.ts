@@ -184,7 +184,7 @@ describe.each<Provider>(DISTINCT)('a route of $name', (provider) => {
   });
 });
 
-describe("a model in the path", () => {
+describe('a model in the path', () => {
   const gemini = PROVIDERS.find(({ name }) => name === 'gemini') as Provider; // It is one of them.
 
   it.each([
@@ -193,7 +193,7 @@ describe("a model in the path", () => {
     ['/v1alpha/tunedModels/mine-1:generateContent', 'tunedModels/mine-1', false],
     ['/v1beta/models/gemini-embedding-2:embedContent', 'gemini-embedding-2', false],
     ['/v1beta/models/gemini-embedding-2:batchEmbedContents', 'gemini-embedding-2', false],
-  ])("is extracted from POST %s", (path, model, stream) => {
+  ])('is extracted from POST %s', (path, model, stream) => {
     const route = routeOf(gemini, 'POST', path);
     const parsed = route.kind === 'metered' ? route.endpoint.parseRequest(Buffer.from('{}')) : route;
     expect(parsed).toMatchObject({ facts: { calls: [{ kind: 'LLM', model }], stream } });
@@ -219,7 +219,7 @@ describe('a route of any other service', () => {
     '/v1/responses/compact',
     '/v1/embeddings',
     '/v1/audio/speech',
-  ])("is treated as paid if its suffix matches a model API: %s", (path) => {
+  ])('is treated as paid if its suffix matches a model API: %s', (path) => {
     expect(routeOf(OTHER_SERVICE, 'POST', path)).toMatchObject(PAID);
     expect(routeOf(OTHER_SERVICE, 'GET', path)).toMatchObject({ kind: 'unparsed', paid: false });
   });

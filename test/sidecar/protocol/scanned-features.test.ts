@@ -27,7 +27,7 @@ function scan(sample: Sample): InputFeatures {
 }
 
 describe.each(CLASSES)('the features of %s requests', (corpusClass) => {
-  it("account for every byte of text and nearly every digit", () => {
+  it('account for every byte of text and nearly every digit', () => {
     const sum = { text: 0, recordedText: 0, digits: 0, recordedDigits: 0 };
     for (const sample of samplesOf(corpusClass, STRIDE)) {
       const { proseBytes, codeBytes, nonAsciiBytes, digitBytes = 0 } = scan(sample);

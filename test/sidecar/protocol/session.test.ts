@@ -23,11 +23,11 @@ describe.each(Object.entries(NAMES))('the session of a call to %s', (provider, o
 
   it.each(
     names.map((name, rank) => [name, names.slice(rank)] as const),
-  )("comes from %s in preference to later sources", (name, later) => {
+  )('comes from %s in preference to later sources', (name, later) => {
     for (const other of later) expect(sessionFrom([name, other])).toBe(name);
   });
 
-  it("is unknown if no source sets it, and an empty header is ignored", () => {
+  it('is unknown if no source sets it, and an empty header is ignored', () => {
     expect(sessionFrom([])).toBeUndefined();
     expect(
       sessionOf(

@@ -17,7 +17,7 @@ it.each<[string, string | undefined]>([
   ['', undefined],
   ['not\na name', undefined],
   ['x'.repeat(65), undefined],
-])("normalizes the tier %j to %j in requests and responses", (service_tier, tier) => {
+])('normalizes the tier %j to %j in requests and responses', (service_tier, tier) => {
   const bytes = Buffer.from(JSON.stringify({ service_tier, usage: { input_tokens: 1 } }));
   const { usage } = readThrough(responses.createUsageReader(factsWith(), PLAIN), [bytes]);
   expect(factsOf(responses.parseRequest(bytes)).tier).toBe(tier);

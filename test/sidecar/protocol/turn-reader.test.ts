@@ -14,7 +14,7 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history 
   const read = (steps: readonly Step[], task?: string) =>
     readTurn(toBody(historyOf(api, steps, task)), DIALECTS[api]);
 
-  it("yields its last result, regardless of the call id", () => {
+  it('yields its last result, regardless of the call id', () => {
     expect(read([POLL])).toMatchObject({ length: 3, tool: 'process_log', news: [{ failure: 0 }] });
     expect(read([{ args: {}, result: 'other' }, POLL])?.news).toEqual(read([POLL])?.news);
     expect(read([])?.news).toEqual([]);
@@ -41,7 +41,7 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history 
     expect(reply('I look.\n```\nls\n```')).toBe(reply('Once more.\n```\nls\n```'));
   });
 
-  it("accepts an appended note and preserves earlier content", () => {
+  it('accepts an appended note and preserves earlier content', () => {
     const [items = []] = Object.values(historyOf(api, [POLL]));
     const text = '[Flyball] a "note"';
     const last = {
@@ -54,7 +54,7 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history 
     expect(Object.values(noted)).toEqual([[...items.slice(0, 2), ...last[api]]]);
   });
 
-  it("yields nothing if its last item cannot be parsed", () => {
+  it('yields nothing if its last item cannot be parsed', () => {
     const body = Buffer.from(JSON.stringify(historyOf(api, [POLL])).replace(POLL.result, '\\x'));
     expect(readTurn(body, DIALECTS[api])?.news).toEqual([]);
   });
@@ -101,7 +101,7 @@ it("a prompt cache marker does not change a conversation's identity", () => {
   expect(opening([{ type: 'text', text: 'Go.', cache_control: { type: 'ephemeral' } }])).toBe(opening('Go.'));
 });
 
-it("a plain string input counts as the first message", () => {
+it('a plain string input counts as the first message', () => {
   const opening = (input: unknown) => readTurn(toBody({ input }), responses)?.opening;
   expect(opening('Go.')).toBe(opening([{ role: 'user', content: 'Go.' }]));
   expect(opening('Go.')).not.toBe(opening('Stay.'));
@@ -133,7 +133,7 @@ it("a reply to a withheld call's notice is compared without the ids in the notic
   expect(newsOf('rm', '1')).not.toEqual(newsOf('mail', '1'));
 });
 
-it("messages with the same long template are distinguished by their variable parts", () => {
+it('messages with the same long template are distinguished by their variable parts', () => {
   const shape = (question: string) => {
     const content = `${'Rules. '.repeat(200)}${question}${' Be brief.'.repeat(200)}`;
     const messages = [
@@ -178,7 +178,7 @@ it('a result that is neither text nor a list is not replaced by a note', () => {
   expect(readTurn(body, chat)?.notes.write({ kept: [], transient: 'x' })).toBe(body);
 });
 
-it("ignores a result whose call is stored at the provider", () => {
+it('ignores a result whose call is stored at the provider', () => {
   const input = [{ type: 'function_call_output', call_id: 'c', output: 'ok' }];
   expect(readTurn(toBody({ previous_response_id: 'r', input }), responses)?.news).toEqual([]);
 });

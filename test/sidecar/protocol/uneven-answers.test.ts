@@ -21,7 +21,7 @@ function readPlain(endpoint: Endpoint, answer: object): Reading {
   return readThrough(endpoint.createUsageReader(factsWith(), PLAIN), [Buffer.from(JSON.stringify(answer))]);
 }
 
-describe("a zero or missing count in a later report does not reduce usage", () => {
+describe('a zero or missing count in a later report does not reduce usage', () => {
   const COUNTED = { inputTokens: 40, cacheReadTokens: 10, outputTokens: 7 };
 
   it.each<[string, Endpoint, (input?: number, cached?: number, output?: number) => object]>([
@@ -58,7 +58,7 @@ describe("a zero or missing count in a later report does not reduce usage", () =
 });
 
 describe('usage is read', () => {
-  it("for web searches that a message reports separately", () => {
+  it('for web searches that a message reports separately', () => {
     const { usage } = readEvents(messages, [
       { usage: { input_tokens: 50, output_tokens: 7 } },
       { usage: { server_tool_use: { web_search_requests: 2 } } },
@@ -69,7 +69,7 @@ describe('usage is read', () => {
   it.each([
     'cached_tokens',
     'prompt_cache_hit_tokens',
-  ])("for cached tokens reported as %s separately from the prompt", (name) => {
+  ])('for cached tokens reported as %s separately from the prompt', (name) => {
     const { usage } = readPlain(chat, { usage: { prompt_tokens: 50, completion_tokens: 7, [name]: 10 } });
     expect(usage).toMatchObject({ inputTokens: 40, cacheReadTokens: 10 });
   });
@@ -111,13 +111,13 @@ describe('usage is read', () => {
       x_groq: { usage },
       usage: null,
     }),
-  ])("next to text, even if a null field with the same name follows (%#)", (toChunk) => {
+  ])('next to text, even if a null field with the same name follows (%#)', (toChunk) => {
     const first = { choices: [{ delta: { content: 'a' } }], usage: null };
     const { usage } = readEvents(chat, [first, toChunk({ prompt_tokens: 50, completion_tokens: 7 })]);
     expect(usage).toMatchObject({ inputTokens: 50, outputTokens: 7 });
   });
 
-  it("from a response whose tools and metadata reuse the usage field names", () => {
+  it('from a response whose tools and metadata reuse the usage field names', () => {
     const response = {
       tools: [{ parameters: { properties: { delta: { description: 'how far' } } } }],
       metadata: { response: 'short' },
@@ -129,7 +129,7 @@ describe('usage is read', () => {
     });
   });
 
-  it("with a model and tier that appear only in text chunks", () => {
+  it('with a model and tier that appear only in text chunks', () => {
     const { usage } = readEvents(chat, [
       { model: '', choices: [] },
       { model: 'gpt-5-mini', service_tier: 'flex', choices: [{ delta: { content: 'Yes' } }] },
@@ -178,7 +178,7 @@ describe.each([
   ['openai-plain.json', chat, PLAIN],
   ['anthropic-text.sse', messages, STREAM],
   ['anthropic-plain.json', messages, PLAIN],
-])("the response %s", (fixture, endpoint, head) => {
+])('the response %s', (fixture, endpoint, head) => {
   const body = Buffer.concat([Buffer.from('\n'), readFixture(fixture)]);
   const labelled = readThrough(endpoint.createUsageReader(factsWith({ stream: head === STREAM }), head), [
     body,
@@ -188,7 +188,7 @@ describe.each([
     [true, 'application/json'],
     [true, 'text/plain'],
     [false, 'text/event-stream'],
-  ])("is parsed by its actual format, with stream set to %s and content type %s", (stream, contentType) => {
+  ])('is parsed by its actual format, with stream set to %s and content type %s', (stream, contentType) => {
     expect(labelled.usage).toBeDefined();
     for (const chunks of coarseAndFine(body)) {
       const reader = endpoint.createUsageReader(factsWith({ stream }), { ...head, contentType });

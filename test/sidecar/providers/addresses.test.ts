@@ -154,7 +154,7 @@ describe.each([onLaptop, inPod])('%o', (govern) => {
   });
 });
 
-it("an ambiguous address triggers a warning but does not fail the run", () => {
+it('an ambiguous address triggers a warning but does not fail the run', () => {
   const env = { VLLM_BASE_URL: 'not a URL' };
   expect(allUpstreams(env, 0).kind).toBe('found');
   expect(describeUnclearProviders(env)).toMatch(
@@ -203,7 +203,7 @@ it.each([
   expect(hosts).toEqual([host]);
 });
 
-it("routes by region only for the default Vertex AI address, not for a gateway", () => {
+it('routes by region only for the default Vertex AI address, not for a gateway', () => {
   const gateway = new Map([['vertex', new URL('https://gw.test')]]);
   const { upstreams: all } = openUpstreams(defaultSettings(), PROVIDERS, gateway, SILENT);
   expect(all.get('vertex-anthropic')?.dispatcher).toBeInstanceOf(RegionalDispatcher);

@@ -99,7 +99,7 @@ const RESPONSE_FORMS = [
   { stream: true, form: (response: object) => events({ type: 'response.completed', response }) },
 ];
 
-describe("the model in an Azure header", () => {
+describe('the model in an Azure header', () => {
   const PATH = '/azure/openai/v1/responses';
   const SERVED = { 'X-Ms-Served-Model': 'small-2026-01-01' };
 
@@ -109,12 +109,16 @@ describe("the model in an Azure header", () => {
     expect(await microsOf(PATH, { model, stream }, form(responseOf(model)))).toBe(STANDARD);
   });
 
-  it("also sets the price on the OpenAI upstream", async () => {
+  it('also sets the price on the OpenAI upstream', async () => {
     const given = plain(responseOf('large'));
     expect(await microsOf('/openai/v1/responses', { model: 'large' }, given, SERVED)).toBe(STANDARD);
   });
 
-  it.each(['', 'small, large', 'x'.repeat(300)])('is ignored if it is not a valid name: %.12s', async (name) => {
+  it.each([
+    '',
+    'small, large',
+    'x'.repeat(300),
+  ])('is ignored if it is not a valid name: %.12s', async (name) => {
     const headers = { 'x-ms-served-model': name };
     expect(await microsOf(PATH, { model: 'b' }, plain(responseOf('large')), headers)).toBe(10 * STANDARD);
   });
@@ -256,19 +260,19 @@ describe("OpenRouter's reported cost", () => {
     expect(await microsOf(`/openrouter/v1/${path}`, { model: 'small', stream }, given)).toBe(micros);
   });
 
-  it("is not taken from the start of a truncated stream", async () => {
+  it('is not taken from the start of a truncated stream', async () => {
     const cut = events(start, { type: 'content_block_delta', delta: { type: 'text_delta', text: 'Hello' } });
     expect(await microsOf('/openrouter/v1/messages', { model: 'small', stream: true }, cut)).toBeGreaterThan(
       1_000,
     );
   });
 
-  it("is ignored for other sellers", async () => {
+  it('is ignored for other sellers', async () => {
     expect(await microsOf('/anthropic/v1/messages', { model: 'small' }, plain({ usage }))).toBe(STANDARD);
   });
 });
 
-it.each(RESPONSE_FORMS)("12-hour cache writes cost the same as one-hour writes (stream: $stream)", async ({
+it.each(RESPONSE_FORMS)('12-hour cache writes cost the same as one-hour writes (stream: $stream)', async ({
   stream,
   form,
 }) => {

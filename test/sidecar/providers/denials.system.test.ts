@@ -139,7 +139,7 @@ function expectObeyed(
   }
 }
 
-it("each SDK surfaces every denial class, retries only retryable ones, and honours the wait", async () => {
+it('each SDK surfaces every denial class, retries only retryable ones, and honours the wait', async () => {
   const worldOf = await arrange();
   const callsOf = (names: readonly string[]): Promise<Call[]> =>
     Promise.all(names.flatMap((name) => DENY_CLASSES.map((each) => toCall(name, each, worldOf(each)))));

@@ -38,7 +38,7 @@ describe('a strict limit', () => {
     ['chat/completions', { max_tokens: 0, echo: true }, 'max_tokens'],
     ['completions', { max_tokens: 0, prompt: 'a', echo: true }, 'max_tokens'],
     ['responses', { max_output_tokens: 0 }, 'max_output_tokens'],
-  ])("treats a cap of 0 as no cap at %s", async (path, body, field) => {
+  ])('treats a cap of 0 as no cap at %s', async (path, body, field) => {
     const server = await startOwnServer(ollama, 'openai=ollama+URL/v1', strict(900));
     await server.ask(body, `/openai/v1/${path}`);
     expect(server.seen[0]?.body[field]).toBe(900);
@@ -55,13 +55,13 @@ describe('a strict limit', () => {
     expect(server.usage()).toMatchObject([{ outputTokens: 5 }]);
   });
 
-  it("is enforced at llama-server for an echo request with an unlimited cap", async () => {
+  it('is enforced at llama-server for an echo request with an unlimited cap', async () => {
     const server = await startOwnServer(llamaServer, UNNAMED, strict(900));
     await server.ask({ prompt: 'a', echo: true, max_tokens: 0, n_predict: -1 }, '/openai/v1/completions');
     expect(server.seen[0]?.body.n_predict).toBe(900);
   });
 
-  it("works at a provider that rejects two cap fields, and probes once per model", async () => {
+  it('works at a provider that rejects two cap fields, and probes once per model', async () => {
     const oneCap: StandIn = (body, path) => ('max_tokens' in body ? 400 : llamaServer(body, path));
     const server = await startOwnServer(oneCap, UNNAMED, strict(900));
     for (const model of ['a', 'a', 'gpt-5', 'b'])
@@ -114,7 +114,7 @@ describe('several choices', () => {
     expect(server.usage()).toMatchObject([{ inputTokens: 3 * PROMPT_TOKENS, outputTokens: 24 }]);
   });
 
-  it("are estimated in a non-streamed llama-server response, which reports only one", async () => {
+  it('are estimated in a non-streamed llama-server response, which reports only one', async () => {
     const server = await startOwnServer(llamaServer, UNNAMED, TOKENS);
     await server.ask({ n: 3, max_tokens: 8 });
     expect(server.usage()).toMatchObject([
@@ -133,14 +133,14 @@ describe('several choices', () => {
   });
 });
 
-describe("a stream without a token limit", () => {
+describe('a stream without a token limit', () => {
   it('is counted exactly at a named server', async () => {
     const server = await startOwnServer(ollama, 'openai=ollama+URL/v1', REQUESTS);
     await server.ask({ stream: true });
     expect(renderUsageTable(server.usage())).toMatch(/ 22 +73 +[\d.]+\n$/);
   });
 
-  it("is estimated up to its cap at other servers, and marked as an estimate", async () => {
+  it('is estimated up to its cap at other servers, and marked as an estimate', async () => {
     const server = await startOwnServer(ollama, UNNAMED, REQUESTS);
     await server.ask({ stream: true, max_tokens: 60 });
     expect(renderUsageTable(server.usage())).toMatch(/ ~\d+ +~60 .*\n~ includes an estimate for 1 call /);
@@ -172,7 +172,7 @@ describe('a URL without /v1', () => {
 });
 
 describe('llama.cpp', () => {
-  it("leaves no paid route uncharged under a USD limit", async () => {
+  it('leaves no paid route uncharged under a USD limit', async () => {
     const server = await startOwnServer(llamaServer, 'llamacpp=llamacpp+URL', USD);
     const passing = ['/v1/chat/completions', '/chat/completions', '/v1/completions', '/tokenize'];
     const denied = ['/completion', '/completions', '/infill', '/embedding', '/embeddings', '/v1/rerank'];
@@ -184,14 +184,14 @@ describe('llama.cpp', () => {
     ]);
   });
 
-  it("does not claim a tool server with the same name", async () => {
+  it('does not claim a tool server with the same name', async () => {
     const noTool = '{name: x, match: {tools: [tokenize]}, unit: ToolCalls, rates: [{limit: 0, window: 1h}]}';
     const server = await startOwnServer(llamaServer, 'llamacpp=URL', noTool);
     expect((await server.ask({}, '/upstream/llamacpp/tokenize')).status).toBe(403);
   });
 });
 
-it("the denial of an unpriced local model suggests the flag that declares its server", async () => {
+it('the denial of an unpriced local model suggests the flag that declares its server', async () => {
   const server = await startOwnServer(ollama, UNNAMED, USD);
   expect((await server.ask({})).text).toContain(
     `--upstream openai=ollama+${server.origin}/v1 (or llamacpp+, vllm+)`,

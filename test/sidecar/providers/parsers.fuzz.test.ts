@@ -71,12 +71,12 @@ it("reads Ollama's usage from the last line, for any chunking", () => {
   );
 });
 
-it.each(['"12"', '-1', '1.5', 'null'])("an Ollama response whose count is %s reports no usage", (count) => {
+it.each(['"12"', '-1', '1.5', 'null'])('an Ollama response whose count is %s reports no usage', (count) => {
   const text = `{"response":"a","done":true,"prompt_eval_count":3,"eval_count":${count}}`;
   expect(read(generate, [Buffer.from(text)]).usage()).toBeUndefined();
 });
 
-it("finds every tool call in an Ollama response and forwards every byte", () => {
+it('finds every tool call in an Ollama response and forwards every byte', () => {
   fc.assert(
     fc.property(withCuts(answers), ({ chunks, text, messages }) => {
       const incoming = new IncomingAnswer(tools, 2 ** 20);
@@ -124,7 +124,7 @@ it("a reported cost is exact, and includes what the user's own key is billed", (
   );
 });
 
-it("a corrupt response reports integer counts or none", () => {
+it('a corrupt response reports integer counts or none', () => {
   const texts = damaged(fc.oneof(answers, predictions, costs).map(({ text }) => text));
   fc.assert(
     fc.property(withCuts(texts.map((text) => ({ text }))), ({ chunks }) => {
@@ -177,7 +177,7 @@ it('a request to Ollama gets its output cap, and keeps its other fields', () => 
   );
 });
 
-it("never throws on a corrupt Ollama request", () => {
+it('never throws on a corrupt Ollama request', () => {
   fc.assert(
     fc.property(damaged(requests.map((request) => JSON.stringify(request))), (text) => {
       expect(chat.parseRequest(Buffer.from(text)).kind).toMatch(/^(?:parsed|invalid)$/);

@@ -22,7 +22,7 @@ function refund({ url }: Pick<Governed, 'url'>, args: object, upstream = 'shop')
   return fetch(`${url}/upstream/${upstream}/refund`, init);
 }
 
-it("shares one argument sum across HTTP, MCP and gRPC", async () => {
+it('shares one argument sum across HTTP, MCP and gRPC', async () => {
   const world = await startWorld(policyOf([sum('amount')]), { upstreams });
   const overMcp = async (amount: number): Promise<Response> => {
     const params = { name: 'refund', arguments: { amount } };
@@ -50,7 +50,7 @@ it("shares one argument sum across HTTP, MCP and gRPC", async () => {
   ]);
 });
 
-it("counts a model-requested call once when the agent sends it, and withholds one over the limit", async () => {
+it('counts a model-requested call once when the agent sends it, and withholds one over the limit', async () => {
   const governed = await startScripted(policyOf([sum('amount', TOTAL, 'session')]));
   const run = { url: `${governed.url}/run/one` };
   const content = [60, 50].map((amount) => ({
@@ -81,7 +81,7 @@ it('denies a call without arguments, although a model has asked for one of that 
   expect(await readUsed(governed)).toEqual({ amount: 1 });
 });
 
-it("logs neither the argument nor the remainder, which would reveal it", async () => {
+it('logs neither the argument nor the remainder, which would reveal it', async () => {
   const world = await startWorld(policyOf([sum('amount')]), { upstreams });
   for (const amount of [61.25, 47.75, 813.5]) {
     const answer = await refund(world, { amount });
@@ -92,7 +92,10 @@ it("logs neither the argument nor the remainder, which would reveal it", async (
   }
 });
 
-it.each([TOTAL, 'rates: [{limit: 100, window: 744h}]'])("enforces the sum across all pods: %s", async (bound) => {
+it.each([
+  TOTAL,
+  'rates: [{limit: 100, window: 744h}]',
+])('enforces the sum across all pods: %s', async (bound) => {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const { address } = await world.start(

@@ -57,7 +57,7 @@ describe.each(Object.entries(CLIENTS))('%s', (_, as) => {
     expect(reasons).toEqual([null, null, null, 'BUDGET_EXHAUSTED', null]);
   });
 
-  it("is stopped together with its subagents", async () => {
+  it('is stopped together with its subagents', async () => {
     const governed = await start({ policies: bounded('stops: [{session: s}]') });
     expect(await reasonsOf(governed, [...line, as('t', 't')])).toEqual([...line.map(() => 'STOPPED'), null]);
   });
@@ -69,7 +69,7 @@ describe.each(Object.entries(CLIENTS))('%s', (_, as) => {
   });
 });
 
-it("tracks a bounded number of subagents per agent", () => {
+it('tracks a bounded number of subagents per agent', () => {
   const families = new SubagentTree();
   const depthOf = (agent: string, id: string, parent: string) => {
     const headers = new Map(Object.entries({ 'thread-id': id, 'x-codex-parent-thread-id': parent }));
@@ -112,7 +112,7 @@ describe('spec.sessions', () => {
   const headers = { 'x-claude-code-agent-id': 'a' };
   const WHY = 'The policy default/test allows subagents to a depth of 0, and this one is at depth 1.';
 
-  it.each(Object.values(PLAIN))("denies in the error format of $name, with an explanation", async (form) => {
+  it.each(Object.values(PLAIN))('denies in the error format of $name, with an explanation', async (form) => {
     const governed = await start({ policies: bounded('sessions: {maxSubagentDepth: 0}') });
     const answer = await post(governed, form, {}, { headers });
     expect([answer.status, await answer.json()]).toMatchObject([
@@ -123,7 +123,7 @@ describe('spec.sessions', () => {
     expect(governed.provider.meter.total().calls).toBe(0);
   });
 
-  it("allows the call in Shadow mode and records what it would have done", async () => {
+  it('allows the call in Shadow mode and records what it would have done', async () => {
     const governed = await start({ policies: bounded('mode: Shadow\n  sessions: {maxSubagentDepth: 0}') });
     const answer = await call(governed, headers);
     expect(answer.status).toBe(200);
@@ -145,7 +145,7 @@ describe('the cap of a session', () => {
     ['Requests', 20, 20, 'admitted'],
     ['OutputTokens', 500, 500, 'outputTokens'],
     ['USD', '"0.002"', 2_000, 'spendMicros'],
-  ] as const)("in %s stops eight subagents within one call of the cap", async (unit, limit, steps, field) => {
+  ] as const)('in %s stops eight subagents within one call of the cap', async (unit, limit, steps, field) => {
     const governed = await start({ policies: cap(unit, limit, ', onLimit: {maxWait: 60s}') });
     const loop = async (id: number): Promise<void> => {
       const headers = { 'x-claude-code-session-id': 's', 'x-claude-code-agent-id': `a${id}` };

@@ -46,7 +46,7 @@ const firstPrice = (sidecar: Governed): Promise<number | undefined> =>
   );
 
 describe('the prices of the control plane', () => {
-  it("apply from the first call and follow changes on the replicas", async () => {
+  it('apply from the first call and follow changes on the replicas', async () => {
     const { world, replica } = await startReplica({ prices: pricesOf(1) });
     const { replica: next } = await startReplica({ prices: pricesOf(1) }, world);
     const sidecar = await startControlled([replica.address, next.address]);
@@ -152,7 +152,7 @@ it('the user keys of the control plane verify users, with its header, claim and 
   expect((await ask('them')).status).toBe(401);
 });
 
-it("settings do not flap while replicas differ, and invalid ones are logged once", () => {
+it('settings do not flap while replicas differ, and invalid ones are logged once', () => {
   const seen: string[] = [];
   const sent = new SentSettings(undefined, { ...SILENT, error: (message) => void seen.push(message) });
   sent.onChange((text) => {
@@ -176,6 +176,6 @@ it.each([
   [{ userKeysUrl: 'https://id.example/keys' }, 'give sidecar.userAudience'],
   [{ withoutPolicy: 'block' }, 'sidecar.withoutPolicy: the value "block"'],
   [{ prices: 1 }, 'not a JSON object of strings'],
-])("rejects %j and names the invalid value", (given, problem) => {
+])('rejects %j and names the invalid value', (given, problem) => {
   expect(() => parseClusterSettings(JSON.stringify(given))).toThrow(problem);
 });

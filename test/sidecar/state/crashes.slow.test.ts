@@ -32,7 +32,9 @@ describe('a budget of a sidecar that is killed', { timeout: LIMIT_MS }, () => {
     [1, 2, 9].map((at) => [`${point} (number ${at})`, { point, at }] as const),
   );
 
-  it.each(writes)("%s is never overspent, and loses at most one save step plus open reservations", async (_, crash) => {
+  it.each(
+    writes,
+  )('%s is never overspent, and loses at most one save step plus open reservations', async (_, crash) => {
     const isStarted = await start(crash).then(
       async (sidecar) => {
         expect(await drain(sidecar)).toBe('gone');
@@ -52,7 +54,7 @@ describe('a budget of a sidecar that is killed', { timeout: LIMIT_MS }, () => {
 
   it.each(
     CALL_POINTS,
-  )("%s is never overspent, and loses at most one save step plus open reservations", async (point) => {
+  )('%s is never overspent, and loses at most one save step plus open reservations', async (point) => {
     const first = await start();
     const dieAt = (count: number): void => {
       if (count === 50) first.kill();
@@ -69,7 +71,7 @@ describe('a budget of a sidecar that is killed', { timeout: LIMIT_MS }, () => {
     expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - chunkOf(LIMIT) - PARALLEL);
   });
 
-  it("repeatedly is never overspent, and loses at most one save step plus open reservations each time", async () => {
+  it('repeatedly is never overspent, and loses at most one save step plus open reservations each time', async () => {
     const crashes = 6;
     for (let i = 1; i <= crashes; i++) {
       const sidecar = await start();
@@ -87,7 +89,9 @@ describe('a budget of a sidecar that is killed', { timeout: LIMIT_MS }, () => {
     expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - crashes * (chunkOf(LIMIT) + PARALLEL));
   });
 
-  it.each(WRITE_POINTS)("%s during shutdown is never overspent, and loses at most one save step", async (point) => {
+  it.each(
+    WRITE_POINTS,
+  )('%s during shutdown is never overspent, and loses at most one save step', async (point) => {
     const first = await start({ point, at: 'stop' });
     for (let i = 0; i < 40; i++) await (await fetch(`${first.url}/upstream/tool/run`)).text();
     first.terminate();

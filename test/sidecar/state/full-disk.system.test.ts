@@ -51,7 +51,7 @@ async function call(tool: string): Promise<{ readonly status: number; readonly t
 }
 
 describe('a disk that is full', () => {
-  it("denies only calls that would exceed the persisted budget usage, until space is free", async () => {
+  it('denies only calls that would exceed the persisted budget usage, until space is free', async () => {
     expect((await call('paid')).status).toBe(200);
     await fillDisk();
     // Usage that was persisted in advance can still be spent.

@@ -27,8 +27,8 @@ function taught(...agents: readonly string[]): Estimator {
   return estimator;
 }
 
-describe("the learned response length data", () => {
-  it("persists for the next process, merged with data from other processes", () => {
+describe('the learned response length data', () => {
+  it('persists for the next process, merged with data from other processes', () => {
     writeLearned(folder.path, taught('a', 'b').learnedAnswers());
     writeLearned(folder.path, taught('c').learnedAnswers());
     const next = new Estimator();
@@ -45,14 +45,14 @@ describe("the learned response length data", () => {
     ['of another format', '{"format":2,"answers":[]}'],
     ['no list', '{"format":1,"answers":{}}'],
     ['full of other things', '{"format":1,"answers":[7,{"agent":"a","model":"m"},null]}'],
-  ])("is discarded and rewritten if the file is %s", (_, text) => {
+  ])('is discarded and rewritten if the file is %s', (_, text) => {
     if (text !== undefined) folder.write('learned.json', text);
     expect(readLearned(folder.path)).toEqual([]);
     writeLearned(folder.path, taught('a').learnedAnswers());
     expect(readLearned(folder.path)).toHaveLength(1);
   });
 
-  it("is kept for the 256 most recent agent-model pairs", () => {
+  it('is kept for the 256 most recent agent-model pairs', () => {
     const agents = Array.from({ length: 300 }, (_, i) => `a${i}`);
     const estimator = new Estimator();
     for (const agent of agents) estimator.learn(callOf(agent), USAGE);

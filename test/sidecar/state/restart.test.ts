@@ -3,7 +3,7 @@ import { createFolder } from '../../folder.ts';
 import { type SidecarProcess, startSidecarProcess } from '../sidecar-process.ts';
 import { drain, LIMIT, POLICIES, Upstream } from './spent-budget.ts';
 
-it("a graceful shutdown preserves the exact remaining budget", async () => {
+it('a graceful shutdown preserves the exact remaining budget', async () => {
   const folder = createFolder();
   const upstream = new Upstream();
   await upstream.listen();

@@ -220,7 +220,7 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe('a budget that several processes spend', () => {
-  it("is never overspent, and loses only the open reservations of killed processes", () => {
+  it('is never overspent, and loses only the open reservations of killed processes', () => {
     let run = 0;
     fc.assert(
       fc.property(fc.array(steps, { maxLength: 60 }), (list) => {
@@ -253,7 +253,7 @@ describe('a budget that several processes spend', () => {
     expect(await decided).toBe('allow');
   });
 
-  it("is reloaded for a held call if it was evicted from memory during the hold", () => {
+  it('is reloaded for a held call if it was evicted from memory during the hold', () => {
     vi.useFakeTimers();
     const day = ruleOf('day', budgetOf(100));
     const all = createRule({ ...ruleOf('all', budgetOf(100)), per: [], maxWaitMs: 60_000 });
@@ -283,7 +283,7 @@ describe('a budget that several processes spend', () => {
     expect(reasonOf()).toBe('DEFERRED');
   });
 
-  it("allows one final call in total, not one per process", () => {
+  it('allows one final call in total, not one per process', () => {
     const rules = [ruleOf('day', budgetOf(100))];
     const [first, second] = [new Process(rules), new Process(rules)];
     // A call reserves 80, and typically uses 10.
@@ -302,7 +302,7 @@ describe('a budget that several processes spend', () => {
   it.each([
     ['its own process', 0],
     ['another one', 1],
-  ])("gets no refund from a call that was open during a reset, whichever process spends first: %s", (_, next) => {
+  ])('gets no refund from a call that was open during a reset, whichever process spends first: %s', (_, next) => {
     const rules = [ruleOf('day', budgetOf(100))];
     const processes = [new Process(rules), new Process(rules)];
     const open = processes[0]?.call(90) ?? -1;
@@ -328,7 +328,7 @@ describe('a budget that several processes spend', () => {
     expect(savedUse()).toEqual([1]);
   });
 
-  it("applies a top-up from another process once", () => {
+  it('applies a top-up from another process once', () => {
     const rule = ruleOf('day', budgetOf(100));
     const [first, second] = [new Process([rule]), new Process([rule])];
     second.governor.settle(second.call(100) ?? -1, undefined);
@@ -345,7 +345,7 @@ describe('a budget that several processes spend', () => {
     ]);
   });
 
-  it("deletes a key once it has been idle in every process", () => {
+  it('deletes a key once it has been idle in every process', () => {
     vi.useFakeTimers();
     const shape = { ...budgetOf(100), calendar: { period: 'Total', timeZone: 'UTC' } } as const;
     const rules = [{ ...ruleOf('total', shape), idleMs: HOUR_MS }];
@@ -380,7 +380,7 @@ describe('a budget that several processes spend', () => {
     expect(failures.splice(0).length).toBeGreaterThan(0);
   });
 
-  it("applies a refund that could not be saved at the time", () => {
+  it('applies a refund that could not be saved at the time', () => {
     vi.useFakeTimers();
     const process = new Process([ruleOf('day', budgetOf(100))]);
     const running = process.call(90) ?? -1;
@@ -416,7 +416,7 @@ describe('a budget that several processes spend', () => {
   });
 });
 
-describe("a budget shared by several runs under clock jumps", () => {
+describe('a budget shared by several runs under clock jumps', () => {
   const rules = [ruleOf('budget', budgetOf(LIMIT))];
   const YEAR_MS = 365 * 24 * HOUR_MS;
   /** How many halves of the budget the process can spend. */
@@ -447,7 +447,7 @@ describe("a budget shared by several runs under clock jumps", () => {
     expect(spend(new Process(rules))).toBe(0);
   });
 
-  it("is counted once by runs that continue through the jump", () => {
+  it('is counted once by runs that continue through the jump', () => {
     const startMs = clock.wallMs();
     clock.setWall(startMs + YEAR_MS);
     const [first, second] = [new Process(rules), new Process(rules)];

@@ -51,7 +51,7 @@ const STORES: readonly (readonly [string, () => UseStore])[] = [
   ['SQLite', openStore],
 ];
 
-describe.each(STORES)("a usage store (%s)", (_, create) => {
+describe.each(STORES)('a usage store (%s)', (_, create) => {
   it('is empty at first, and returns what was saved', () => {
     const store = create();
     expect(store.load()).toEqual([]);
@@ -59,7 +59,7 @@ describe.each(STORES)("a usage store (%s)", (_, create) => {
     expect(store.load()).toEqual([RECORD]);
   });
 
-  it("keeps one record per bucket, identified by rule, kind and key", () => {
+  it('keeps one record per bucket, identified by rule, kind and key', () => {
     const store = create();
     const records: UseRecord[] = [
       RECORD,
@@ -74,14 +74,14 @@ describe.each(STORES)("a usage store (%s)", (_, create) => {
     expect(store.load()).toContainEqual({ ...RECORD, used: 7, payer: 'other' });
   });
 
-  it("applies deletions before saves, so a recreated bucket is kept", () => {
+  it('applies deletions before saves, so a recreated bucket is kept', () => {
     const store = create();
     store.save({ forgotten: [], records: [RECORD, { ...RECORD, key: ['grace'] }] });
     store.save({ forgotten: [RECORD, { ...RECORD, key: ['grace'] }], records: [{ ...RECORD, used: 1 }] });
     expect(store.load()).toEqual([{ ...RECORD, used: 1 }]);
   });
 
-  it("round-trips every number and string", () => {
+  it('round-trips every number and string', () => {
     const store = create();
     const records: UseRecord[] = [
       { ...RECORD, key: ['total'], used: 1e15, mostAllowed: 1e15, periodEndMs: Number.POSITIVE_INFINITY },
@@ -93,19 +93,19 @@ describe.each(STORES)("a usage store (%s)", (_, create) => {
   });
 });
 
-describe("the SQLite usage store", () => {
-  it("keeps its data when reopened", () => {
+describe('the SQLite usage store', () => {
+  it('keeps its data when reopened', () => {
     openStore().save({ forgotten: [], records: [RECORD] });
     expect(reopened().load()).toEqual([RECORD]);
   });
 
-  it("is readable only by its owner", () => {
+  it('is readable only by its owner', () => {
     openStore();
     expect(statSync(folder.pathOf('state')).mode & 0o777).toBe(0o700);
     expect(statSync(folder.pathOf('state/use.db')).mode & 0o777).toBe(0o600);
   });
 
-  it("keeps all of its files private, even in a shared directory", () => {
+  it('keeps all of its files private, even in a shared directory', () => {
     mkdirSync(folder.pathOf('state'), { mode: 0o755 });
     openStore().save({ forgotten: [], records: [RECORD] });
     const modes = readdirSync(folder.pathOf('state')).map((name) => [
@@ -131,7 +131,7 @@ describe("the SQLite usage store", () => {
     expect(reopened().load()).toEqual([{ ...RECORD, used: 7 }]);
   });
 
-  it("saves each step atomically", () => {
+  it('saves each step atomically', () => {
     const store = openStore();
     store.save({ forgotten: [], records: [RECORD] });
     const broken = { ...RECORD, kind: 'no such kind' as UseRecord['kind'] };
@@ -208,7 +208,7 @@ describe('a state file', () => {
     expect(() => openStore()).toThrow(/use\.db cannot be used: .+; give as --state DIR a directory that/);
   });
 
-  it("at an invalid path is rejected with the reason", () => {
+  it('at an invalid path is rejected with the reason', () => {
     folder.write('file', '');
     for (const place of ['file', 'file/state'])
       expect(() => openSqliteUseStore(folder.pathOf(place))).toThrow(

@@ -148,7 +148,7 @@ describe('the official SDKs', () => {
 });
 
 describe('a call under a budget with cheaper models', () => {
-  it("gets the model of the highest threshold reached", async () => {
+  it('gets the model of the highest threshold reached', async () => {
     const governed = await start([budgetOf(LADDER)]);
     const models = [];
     for (const cents of [29, 1, 29, 1]) {
@@ -163,7 +163,7 @@ describe('a call under a budget with cheaper models', () => {
     ]);
   });
 
-  it("reports the switch in a header, a metric and its explanation", async () => {
+  it('reports the switch in a header, a metric and its explanation', async () => {
     const governed = await start([budgetOf(LADDER)]);
     expect((await ask(governed, OPUS)).headers.get('flyball-model')).toBeNull();
     await spend(governed, 35);
@@ -178,7 +178,7 @@ describe('a call under a budget with cheaper models', () => {
     expect(await firstCount(governed, 'flyball_model_changes_total', labels)).toBe(1);
   });
 
-  it("keeps its model in Shadow mode, and the would-be switch is counted", async () => {
+  it('keeps its model in Shadow mode, and the would-be switch is counted', async () => {
     const governed = await start([budgetOf(LADDER, 'mode: Shadow')]);
     await spend(governed, 35);
     const answer = await ask(governed, OPUS);
@@ -192,7 +192,7 @@ describe('a call under a budget with cheaper models', () => {
     expect(await firstCount(governed, 'flyball_model_changes_total', { mode: 'Shadow' })).toBe(1);
   });
 
-  it("does not count open reservations as spent", async () => {
+  it('does not count open reservations as spent', async () => {
     const governed = await start([budgetOf(LADDER, 'reserve: Strict')], { settings: { grace: 0 } });
     const open = ask(governed, OPUS, { max_tokens: 30_000 }, { 'x-provider-think-ms': '600000' });
     open.catch(() => undefined);
@@ -200,7 +200,7 @@ describe('a call under a budget with cheaper models', () => {
     expect(await modelOf(ask(governed, OPUS))).toBe(OPUS);
   });
 
-  it("gets the most expensive model that fits instead of a denial", async () => {
+  it('gets the most expensive model that fits instead of a denial', async () => {
     const governed = await start([budgetOf(LADDER, 'reserve: Strict')], { settings: { strictCaps: 'keep' } });
     expect(await modelOf(ask(governed, OPUS, { max_tokens: 50_000 }))).toBe(SONNET);
     await spend(governed, 28);
@@ -208,7 +208,7 @@ describe('a call under a budget with cheaper models', () => {
     expect(sumUsage(governed.sidecar.usage()).refused).toBe(0);
   });
 
-  it("gets a model that fits before approval is requested", async () => {
+  it('gets a model that fits before approval is requested', async () => {
     const budget = budgetOf(LADDER, 'reserve: Strict, onLimit: {action: Ask}');
     const governed = await start([budget], { settings: { strictCaps: 'keep' } });
     await spend(governed, 28);
@@ -242,7 +242,7 @@ describe('a call under a budget with cheaper models', () => {
     expect(await answer.json()).toMatchObject({ model: HAIKU, usage: { output_tokens: 64_000 } });
   });
 
-  it("is switched even if its body is compressed", async () => {
+  it('is switched even if its body is compressed', async () => {
     const governed = await start([budgetOf(LADDER)]);
     await spend(governed, 30);
     const body = gzipSync(JSON.stringify({ model: OPUS, max_tokens: 100, messages }));
@@ -276,7 +276,7 @@ describe('a call keeps its model', () => {
       [budgetOf(LADDER)],
       { max_tokens: 90_000, thinking: { budget_tokens: 64_000 } },
     ],
-  ])("if the cheaper model %s", async (_, limits, body) => {
+  ])('if the cheaper model %s', async (_, limits, body) => {
     const governed = await start(limits);
     await spend(governed, 30);
     expect(await modelOf(ask(governed, OPUS, body))).toBe(OPUS);
@@ -288,13 +288,13 @@ describe('a call keeps its model', () => {
     expect([await modelOf(ask(governed, OPUS)), await modelOf(ask(governed, OPUS))]).toEqual([SONNET, OPUS]);
   });
 
-  it("and is denied if that model is forbidden", async () => {
+  it('and is denied if that model is forbidden', async () => {
     const governed = await start([budgetOf(LADDER), limitOf(OPUS, 0)]);
     await spend(governed, 30);
     expect(await modelOf(ask(governed, OPUS))).toBe(403);
   });
 
-  it("if its prompt is too long for the cheaper model", async () => {
+  it('if its prompt is too long for the cheaper model', async () => {
     const governed = await start([budgetOf([entry(1, '*', HAIKU)]).replace('1.00', '10.00')]);
     await spend(governed, 10);
     const promptOf = (words: number) => ({ messages: [{ role: 'user', content: 'word '.repeat(words) }] });
@@ -302,13 +302,13 @@ describe('a call keeps its model', () => {
     expect(await modelOf(ask(governed, OPUS, promptOf(220_000)))).toBe(OPUS);
   });
 
-  it("if it requests a tier that the cheaper model lacks", async () => {
+  it('if it requests a tier that the cheaper model lacks', async () => {
     const governed = await start([budgetOf(LADDER)]);
     await spend(governed, 30);
     expect(await modelOf(ask(governed, 'claude-opus-4-8', { speed: 'fast' }))).toBe('claude-opus-4-8');
   });
 
-  it("if it lists fallbacks, which the cheaper model may reject", async () => {
+  it('if it lists fallbacks, which the cheaper model may reject', async () => {
     const governed = await start([budgetOf([entry(1, '*', HAIKU)])]);
     await spend(governed, 1);
     const modelFor = async (fallbacks: unknown): Promise<string | null> =>
@@ -319,7 +319,7 @@ describe('a call keeps its model', () => {
     ]);
   });
 
-  it("if it references content that Google cached for that model", async () => {
+  it('if it references content that Google cached for that model', async () => {
     const governed = await start([budgetOf([entry(1, 'gemini-*', 'gemini-4-hydrogen')])]);
     await spend(governed, 1);
     const modelFor = async (more: object): Promise<string | null> => {
@@ -333,7 +333,7 @@ describe('a call keeps its model', () => {
     ]);
   });
 
-  it("if it is an embeddings call", async () => {
+  it('if it is an embeddings call', async () => {
     const governed = await start([budgetOf([entry(1, 'text-*', 'text-embedding-3-small')])]);
     await spend(governed, 1);
     const body = { model: 'text-embedding-3-large', input: 'hello' };
@@ -353,7 +353,7 @@ it.each([
     { ...PLAIN.gemini, body: { ...PLAIN.gemini.body, generationConfig: { maxOutputTokens: 60_000 } } },
     'gemini-2.5-flash-lite',
   ],
-])("the follow-up to a withheld tool call also uses the cheaper model: $name", async (form, cheaper) => {
+])('the follow-up to a withheld tool call also uses the cheaper model: $name', async (form, cheaper) => {
   // No call fits the budget with its original model.
   const budget = budgetOf([entry(99, '*', cheaper)], 'reserve: Strict').replace(
     '1.00',

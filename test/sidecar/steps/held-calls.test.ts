@@ -51,7 +51,7 @@ describe('a rule that arrives while a model call is held', () => {
     expect(await answering).not.toContain('"tool_use"');
   });
 
-  it("hides a tool in its compressed request, and a lifted rule leaves the request unchanged", async () => {
+  it('hides a tool in its compressed request, and a lifted rule leaves the request unchanged', async () => {
     const HIDES = '  restrictedTools: [delete_file]\n  hideRestrictedTools: true\n';
     const tools = ['delete_file', 'read_file'].map((name) => ({ name, input_schema: {} }));
     const body = gzipSync(JSON.stringify({ ...PLAIN.anthropic.body, tools }));
@@ -73,7 +73,7 @@ describe('a rule that arrives while a model call is held', () => {
   });
 });
 
-it("a rule that arrives while a call is in flight withholds the tool call in its response", async () => {
+it('a rule that arrives while a call is in flight withholds the tool call in its response', async () => {
   const governed = await startScripted(policyOf([ALONE]));
   const answering = ask(governed, PLAIN.anthropic);
   await until(() => governed.upstream.calls, Boolean);
@@ -92,7 +92,7 @@ describe('the model of a held call', () => {
   const askOpus = (busy: { url: string }) =>
     post(busy, PLAIN.anthropic, { model: OPUS }, { headers: PATIENT });
 
-  it("reflects spending during the hold", async () => {
+  it('reflects spending during the hold', async () => {
     const busy = await startBusy('', [budget(30)]);
     await busy.free();
     const first = askOpus(busy);

@@ -73,7 +73,7 @@ it('a new step holds and denies, and other calls pass immediately', () => {
   expect(results).toEqual(['TOOL_RESTRICTED at 0', 'allowed at 0', 'allowed at 10']);
 });
 
-it("a step that checks tools enables tool call parsing, including in responses", () => {
+it('a step that checks tools enables tool call parsing, including in responses', () => {
   const { active } = startWindow({ limits: [{ name: 'a', unit: 'Concurrency', max: 1 }] }).governor;
   expect([
     active.policies.toolPolicies.hasToolRules,

@@ -120,7 +120,7 @@ describe('a model that a limit of 0 forbids', () => {
   });
 });
 
-describe("the cost of a request with several models", () => {
+describe('the cost of a request with several models', () => {
   it.each([
     ['small', { all: SMALL, small: SMALL, large: 0 }],
     ['large-2026-01-01', { all: LARGE, small: 0, large: LARGE }],
@@ -149,7 +149,7 @@ describe("the cost of a request with several models", () => {
     expect(await readUsed(governed)).toEqual({ all: SMALL, small: SMALL, large: SMALL });
   });
 
-  it("is charged to the limits of the model that a router chose", async () => {
+  it('is charged to the limits of the model that a router chose', async () => {
     const governed = await start(...BUDGETS);
     await chat(governed, { preset: 'mine' }, 'large');
     expect((await readUsed(governed)).large).toBe(LARGE);
@@ -182,7 +182,7 @@ describe('a limit in dollars', () => {
     expect(withFallback).toBeLessThan(5_000);
   });
 
-  it("denies a helper model with an unbounded cost if it is strict", async () => {
+  it('denies a helper model with an unbounded cost if it is strict', async () => {
     const governed = await start(budget('all', '9.00', 'reserve: Strict'));
     const tools = [{ type: 'openrouter:subagent', parameters: { model: 'large' } }];
     expect((await chat(governed, { tools })).reason).toBe('COST_NOT_BOUNDED');

@@ -17,7 +17,7 @@ const onePer = (window: string, terms = 'after: 0s') => ({
 });
 
 describe('the handshake', () => {
-  test("a long-running tool call returns 202, and the task has its result", async () => {
+  test('a long-running tool call returns 202, and the task has its result', async () => {
     const { tool, submit, get, ended, idle } = await startWorld({
       policies: taskPolicy({ terms: 'after: 20ms' }),
     });
@@ -61,14 +61,14 @@ describe('the handshake', () => {
     expect((await get('/v1/tasks')).tasks).toEqual([]);
   });
 
-  test("a subscriber receives the task immediately and again on completion", async () => {
+  test('a subscriber receives the task immediately and again on completion', async () => {
     const { tool, submit, url } = await startWorld();
     const events = await fetch(url + (await submit()).task.links.events);
     (await tool.call()).response.writeHead(500).end('no');
     expect(await events.text()).toMatch(/^data: .*"running".*\n\ndata: .*"tool_failed".*"body":"no".*\n\n$/);
   });
 
-  test("cancelling aborts the call and is idempotent", async () => {
+  test('cancelling aborts the call and is idempotent', async () => {
     const { tool, submit, cancel, idle } = await startWorld();
     const { task } = await submit();
     const { response } = await tool.call();
@@ -100,7 +100,7 @@ describe('the handshake', () => {
     expect((await get('/run/later/v1/tasks')).tasks).toMatchObject([{ taskId: task.taskId }]);
   });
 
-  test("fetching a result explains how to wait for a running task, or that a cancelled one has none", async () => {
+  test('fetching a result explains how to wait for a running task, or that a cancelled one has none', async () => {
     const { submit, get, cancel } = await startWorld();
     const { task } = await submit();
     const running = { status: 404, detail: expect.stringMatching(/still running.*Prefer: wait=N/) };
@@ -124,7 +124,7 @@ describe('the handshake', () => {
     });
   });
 
-  test("a binary result is served unchanged at its link", async () => {
+  test('a binary result is served unchanged at its link', async () => {
     const { tool, submit, ended, url } = await startWorld();
     const { task } = await submit();
     const bytes = Buffer.from([0xff, 0, 1]);
@@ -147,7 +147,7 @@ describe('the handshake', () => {
     expect(await dead.ended((await dead.submit()).task)).toMatchObject({ status: 'failed', executed: false });
   });
 
-  test("an expired task returns 410", async () => {
+  test('an expired task returns 410', async () => {
     const { submit, cancel, get } = await startWorld(onePer('1s', 'after: 0s, resultTTL: 1s'));
     const { task } = await submit();
     await cancel(task);
@@ -169,7 +169,7 @@ describe('the handshake', () => {
     expect(tool.calls).toHaveLength(0);
   });
 
-  test("abandoned calls and subscriptions leak nothing", async () => {
+  test('abandoned calls and subscriptions leak nothing', async () => {
     const tool = await startRecorder((response) => response.write('begun'));
     const { url, submit, cancel, get, idle } = await startTaskSidecar(tool.url);
     const { task } = await submit();
@@ -186,7 +186,7 @@ describe('the handshake', () => {
     expect((await get('/v1/tasks')).tasks).toHaveLength(1);
   });
 
-  test("open tasks use bounded memory and release it", async () => {
+  test('open tasks use bounded memory and release it', async () => {
     const { submit, cancel } = await startWorld(onePer('1m'));
     const large = (key: number) => submit({ 'idempotency-key': `${key}` }, 'x'.repeat(4_000_000));
     const { task } = await large(0);
@@ -198,7 +198,7 @@ describe('the handshake', () => {
 });
 
 describe('an idempotency key', () => {
-  test("maps concurrent requests to one task that runs once", async () => {
+  test('maps concurrent requests to one task that runs once', async () => {
     const { tool, submit, ended } = await startWorld(onePer('1h'));
     const answers = await Promise.all(Array.from({ length: 20 }, () => submit(KEY)));
     (await tool.call()).response.end('done');
@@ -211,7 +211,7 @@ describe('an idempotency key', () => {
     expect(tool.calls).toHaveLength(1);
   });
 
-  test("keeps a call running after a disconnect that would otherwise abort it", async () => {
+  test('keeps a call running after a disconnect that would otherwise abort it', async () => {
     const { tool, send, submit, ended } = await startWorld();
     const leaving = new AbortController();
     for (const [at, key] of [KEY, {}].entries()) {
@@ -225,7 +225,7 @@ describe('an idempotency key', () => {
     expect((await ended((await submit(KEY, '{}')).task)).result?.body).toBe('done');
   });
 
-  test("keeps its task after a denial if a retry has received the task id", async () => {
+  test('keeps its task after a denial if a retry has received the task id', async () => {
     const limits = ['{name: one, unit: Concurrency, max: 1, onLimit: {action: Deny}}'];
     const { submit, get, change, ended } = await startWorld({ policies: taskPolicy({ limits }) });
     await submit();
@@ -240,14 +240,14 @@ describe('an idempotency key', () => {
     expect(await ended(task)).toMatchObject({ status: 'rejected', executed: false });
   });
 
-  test("can be reused after a denial", async () => {
+  test('can be reused after a denial', async () => {
     const { tool, submit } = await startWorld();
     expect((await submit(KEY, '{}', 'delete_all')).status).toBe(403);
     expect(tool.calls).toHaveLength(0);
     expect((await submit(KEY)).status).toBe(202);
   });
 
-  test("can be reused if the server rejected the credentials", async () => {
+  test('can be reused if the server rejected the credentials', async () => {
     const tool = await startRecorder((response) =>
       response.writeHead(response.req.headers.authorization === 'new' ? 200 : 401).end(),
     );
@@ -273,7 +273,7 @@ describe('an idempotency key', () => {
     expect(tool.calls.filter(({ response }) => response.req.url === '/new')).toHaveLength(1);
   });
 
-  test("records that the tool ran if the caller abandons a response too large to store", async () => {
+  test('records that the tool ran if the caller abandons a response too large to store', async () => {
     const { tool, url, submit, ended } = await startWorld();
     const answer = fetch(`${url}/upstream/tools/report`, { method: 'POST', headers: { ...KEY, ...PATIENT } });
     (await tool.call()).response.write(Buffer.alloc(9_000_000));
@@ -313,7 +313,7 @@ describe('a throttled call', () => {
     expect((await tool.call(1)).body).toBe('third');
   });
 
-  test("gets a task immediately if the wait is long, and can be cancelled before it runs", async () => {
+  test('gets a task immediately if the wait is long, and can be cancelled before it runs', async () => {
     const { submit, cancel } = await startWorld(onePer('30m', 'after: 10m'));
     await submit({ prefer: 'wait=0' });
     expect((await cancel((await submit()).task)).task).toMatchObject({
@@ -325,7 +325,7 @@ describe('a throttled call', () => {
   test.each([
     ['Deny', 429],
     ['Hold, maxWait: 60s', 503],
-  ])("is denied if its caller is still waiting when the sidecar stops (%s)", async (action, status) => {
+  ])('is denied if its caller is still waiting when the sidecar stops (%s)', async (action, status) => {
     const limits = [
       `{name: few, unit: ToolCalls, rates: [{limit: 1, window: 55s}], onLimit: {action: ${action}}}`,
     ];
@@ -347,7 +347,7 @@ describe('a throttled call', () => {
   });
 });
 
-test("a waiting caller gets the full result of a task that finishes within --grace", async () => {
+test('a waiting caller gets the full result of a task that finishes within --grace', async () => {
   const { tool, submit, get, sidecar } = await startWorld({ settings: { grace: 50_000 } });
   const answer = submit({ ...KEY, ...PATIENT });
   const { response } = await tool.call();
@@ -401,7 +401,7 @@ describe('with --state', () => {
     expect((await (await startWorld({ settings })).submit(KEY)).status).toBe(202);
   });
 
-  test("if storage fails, a call with a key is denied and one without runs normally", async () => {
+  test('if storage fails, a call with a key is denied and one without runs normally', async () => {
     const state = createState();
     writeFileSync(join(state, 'tasks.db'), 'no database');
     const { tool, submit } = await startWorld({ settings: { state } });

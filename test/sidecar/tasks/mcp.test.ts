@@ -75,7 +75,7 @@ describe('revision 2025-11-25', () => {
     return { tool, client, submit, tasks: client.experimental.tasks };
   }
 
-  test("a client discovers long-running tools and polls their tasks automatically", async () => {
+  test('a client discovers long-running tools and polls their tasks automatically', async () => {
     const { tool, client, tasks } = await connect();
     const { tools } = await client.listTools();
     expect(tools.filter(({ execution }) => execution?.taskSupport === 'optional')).toMatchObject([
@@ -112,7 +112,7 @@ describe('revision 2025-11-25', () => {
     expect(await result).toMatchObject(DONE);
   });
 
-  test("a tool gets a response to its ping, and an error for other requests to the client", async () => {
+  test('a tool gets a response to its ping, and an error for other requests to the client', async () => {
     const { submit, tasks } = await connect();
     expect(await tasks.getTaskResult(await submit('report_asking'), CallToolResultSchema)).toMatchObject({
       isError: true,
@@ -285,14 +285,14 @@ describe('the response of a server', () => {
       'is compressed unasked',
       (response) => response.writeHead(200, { 'content-encoding': 'gzip' }).end(gzipSync(ANSWER)),
     ],
-  ])("yields its result even though it %s", async (_, respond) => {
+  ])('yields its result even though it %s', async (_, respond) => {
     const { response, ask, idle } = await start();
     respond(response);
     expect(await ask()).toMatchObject({ result: DONE });
     await idle();
   });
 
-  test("that asks for input fails the task, with a hint to call without a task", async () => {
+  test('that asks for input fails the task, with a hint to call without a task', async () => {
     const { response, ask } = await start();
     response.end(JSON.stringify({ id: 1, result: { resultType: 'input_required' } }));
     expect((await ask()).error).toMatchObject({
@@ -317,7 +317,7 @@ describe('the response of a server', () => {
     expect([body.includes('/tasks'), (await answer).body]).toEqual([false, events]);
   });
 
-  test("is resumed in its session after the last complete event", async () => {
+  test('is resumed in its session after the last complete event', async () => {
     const { tool, response, ask, idle } = await start();
     response
       .writeHead(200, EVENTS)

@@ -10,7 +10,7 @@ import { sampleTask } from '../../core/tasks/sample-task.ts';
 const textOf = (...pieces: string[]) =>
   fc.string({ unit: fc.oneof(fc.constantFrom(...pieces), fc.string({ maxLength: 1 })) });
 
-test("a task with arbitrary field values is either rejected or displayable", () => {
+test('a task with arbitrary field values is either rejected or displayable', () => {
   const sample = sampleTask(1, 0, {
     state: 'failed',
     reason: 'X',
@@ -28,7 +28,7 @@ test("a task with arbitrary field values is either rejected or displayable", () 
   );
 });
 
-test("any Prefer header yields a bounded wait, and task preferences are not forwarded", () => {
+test('any Prefer header yields a bounded wait, and task preferences are not forwarded', () => {
   fc.assert(
     fc.property(textOf('respond-async', 'wait=', 'wait=99999', '1', ',', ';', '"', '\\', ' '), (header) => {
       const { waitMs = 0, others } = parsePrefer(header);
@@ -38,7 +38,7 @@ test("any Prefer header yields a bounded wait, and task preferences are not forw
   );
 });
 
-test("quoted text is not parsed as a preference", () => {
+test('quoted text is not parsed as a preference', () => {
   fc.assert(
     fc.property(textOf(',', 'respond-async', ',wait=1,', '"'), fc.nat(3_600), (text, seconds) => {
       const others = `note=${JSON.stringify(text)}`;
@@ -51,7 +51,7 @@ test("quoted text is not parsed as a preference", () => {
   );
 });
 
-test("removing the task field from a call preserves its arguments and numbers exactly", () => {
+test('removing the task field from a call preserves its arguments and numbers exactly', () => {
   fc.assert(
     fc.property(fc.json(), fc.bigInt(), (json, number) => {
       const args = `"arguments":{"a":${json},"n":${number}.10}`;
@@ -71,7 +71,7 @@ test('the result of a call is found after any other events', () => {
   );
 });
 
-test("reads each complete event once and skips a partial one, for any chunking", () => {
+test('reads each complete event once and skips a partial one, for any chunking', () => {
   const kinds = fc.array(fc.constantFrom('"method":"ping"', '"result":{}', '"other":1'));
   const cuts = fc.array(fc.nat(300));
   fc.assert(
@@ -90,7 +90,7 @@ test("reads each complete event once and skips a partial one, for any chunking",
   );
 });
 
-test("the readers never throw on any server response", () => {
+test('the readers never throw on any server response', () => {
   const key = fc.constantFrom('result', 'error', 'capabilities', 'extensions', 'tools', 'name', 'execution');
   const message = fc.object({ key }).map((result) => JSON.stringify({ id: 1, result }));
   fc.assert(

@@ -61,7 +61,7 @@ async function run(denials: readonly Denial[], { freeBytes = 1_000, isOpen = tru
   return { running, clock, store, attempts: () => attempts };
 }
 
-test("a queued call does not start while other sidecars may consider its task lost", async () => {
+test('a queued call does not start while other sidecars may consider its task lost', async () => {
   const { clock, store, attempts } = await run([WAIT]);
   store.close();
   clock.advance(LEASE_MS);
@@ -69,7 +69,7 @@ test("a queued call does not start while other sidecars may consider its task lo
   expect(attempts()).toBe(1);
 });
 
-test("a queued call starts once its expired lease is renewed", async () => {
+test('a queued call starts once its expired lease is renewed', async () => {
   const { clock, running } = await run([WAIT]);
   clock.suspend(LEASE_MS);
   await vi.advanceTimersByTimeAsync(5_000);
@@ -80,7 +80,7 @@ test('a throttled call is queued even if other tasks have taken all memory', asy
   expect((await run([WAIT], { freeBytes: 0 })).running.task.state).toBe('queued');
 });
 
-test("a call with a key still runs if its caller disconnects while the task is being stored", async () => {
+test('a call with a key still runs if its caller disconnects while the task is being stored', async () => {
   expect((await run([], { isOpen: false })).running.task.state).toBe('succeeded');
 });
 

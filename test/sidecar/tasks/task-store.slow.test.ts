@@ -20,7 +20,7 @@ describe.each(Object.entries(STORES))('tasks in %s', (_, open) => {
   const clock = createFakeClock();
   const ended = (number: number) => sampleTask(number, clock.wallMs(), { state: 'succeeded' });
 
-  test("a write requires the stored revision, and revisions are never reused", async () => {
+  test('a write requires the stored revision, and revisions are never reused', async () => {
     const [store, task] = [open(clock), ended(1)];
     const first = (await store.put(task, 0)) ?? 0;
     expect(await store.put(task, 0)).toBeUndefined();
@@ -43,7 +43,7 @@ describe.each(Object.entries(STORES))('tasks in %s', (_, open) => {
     expect(await keptAfter(600_000)).toEqual([undefined, undefined]);
   });
 
-  test("a webhook whose lease has expired is offered to sidecars that may call its URL", async () => {
+  test('a webhook whose lease has expired is offered to sidecars that may call its URL', async () => {
     const store = open(clock);
     await store.put(sampleTask(1, clock.wallMs(), { callback: 'a' }), 0);
     const due = async (url: string) => (await store.due({ worker: WORKER, callbacks: [url] })).length;
@@ -52,7 +52,7 @@ describe.each(Object.entries(STORES))('tasks in %s', (_, open) => {
     expect([await due('a'), await due('b')]).toEqual([1, 0]);
   });
 
-  test("one team member can use at most a quarter of the tasks and bytes", async () => {
+  test('one team member can use at most a quarter of the tasks and bytes', async () => {
     const store = open(clock);
     const body = Buffer.alloc(MAX_SHARED_BODY_BYTES);
     const put = (at: number, member: string, result?: Buffer) =>
@@ -65,7 +65,7 @@ describe.each(Object.entries(STORES))('tasks in %s', (_, open) => {
     expect(await put(9_999, 'ben', body)).toBeGreaterThan(0);
   });
 
-  test("a full store rejects new tasks and results, but detects duplicates and lets tasks finish", async () => {
+  test('a full store rejects new tasks and results, but detects duplicates and lets tasks finish', async () => {
     const store = open(clock);
     const body = Buffer.alloc(MAX_SHARED_BODY_BYTES);
     const revision = (await store.put(ended(0), 0)) ?? 0;
@@ -79,7 +79,7 @@ describe.each(Object.entries(STORES))('tasks in %s', (_, open) => {
   });
 });
 
-describe("the quota for results in etcd", () => {
+describe('the quota for results in etcd', () => {
   const FITTING = NAMESPACE_BOUNDS.bytes / MAX_SHARED_BODY_BYTES;
 
   function open() {
@@ -91,13 +91,13 @@ describe("the quota for results in etcd", () => {
     return { clock, shared, put };
   }
 
-  test("is enforced for concurrent results", async () => {
+  test('is enforced for concurrent results', async () => {
     const { put } = open();
     const puts = await Promise.allSettled(Array.from({ length: FITTING + 10 }, (_, at) => put(at)));
     expect(puts.filter(({ status }) => status === 'fulfilled')).toHaveLength(FITTING);
   });
 
-  test("counts deleted results for ten minutes, since etcd keeps history", async () => {
+  test('counts deleted results for ten minutes, since etcd keeps history', async () => {
     const { clock, shared, put } = open();
     const putAfter = async (ms: number) => {
       clock.advance(ms);

@@ -9,7 +9,7 @@ import { createState, startRecorder, startWorld, WEBHOOK_KEY } from './world.ts'
 const KEYS = [WEBHOOK_KEY, Buffer.alloc(24, 1)];
 const allowing = (url: URL) => ({ taskWebhooks: [url], taskWebhookKeys: new Secret(KEYS) });
 
-test("posts task completion without the result, signed with each key", async () => {
+test('posts task completion without the result, signed with each key', async () => {
   const receiver = await startRecorder((response) => response.end());
   const { tool, submit } = await startWorld({ settings: allowing(receiver.url) });
   const { task } = await submit({ 'flyball-callback': receiver.url.href });
@@ -21,7 +21,7 @@ test("posts task completion without the result, signed with each key", async () 
   expect(JSON.parse(body).data).toEqual({ taskId: task.taskId, status: 'succeeded', executed: true });
 });
 
-test("denies a URL that does not exactly match the allowlist, and does not run the tool", async () => {
+test('denies a URL that does not exactly match the allowlist, and does not run the tool', async () => {
   const [{ url }, other] = [await startRecorder(), await startRecorder()];
   const { tool, submit } = await startWorld({ settings: allowing(url) });
   for (const callback of [
@@ -60,7 +60,7 @@ test('the warning of a failed delivery names its task', async () => {
   expect(warnings).toContainEqual(expect.objectContaining({ name: task.taskId, status: 500 }));
 });
 
-test("completions beyond the concurrency limit are sent without waiting for the next sweep", async () => {
+test('completions beyond the concurrency limit are sent without waiting for the next sweep', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   onTestFinished(() => void vi.useRealTimers());
   const receiver = await startRecorder();
@@ -72,7 +72,7 @@ test("completions beyond the concurrency limit are sent without waiting for the 
   expect(JSON.parse((await receiver.call(64)).body).data.status).toBe('cancelled');
 });
 
-test("an unresponsive receiver does not block shutdown", async () => {
+test('an unresponsive receiver does not block shutdown', async () => {
   const receiver = await startRecorder();
   const failures: string[] = [];
   const log = { ...SILENT, error: (message: string) => failures.push(message) };

@@ -23,7 +23,7 @@ function pass(pieces: readonly string[], { status = 200, key = KEY, fields = [] 
   return got;
 }
 
-it("masks the key in a body for any chunking", () => {
+it('masks the key in a body for any chunking', () => {
   const parts = fc.array(fc.constantFrom(KEY, KEY.slice(0, -1), KEY.slice(2), 'sk-', 's', '\xff', '\n'));
   fc.assert(
     fc.property(parts, fc.array(fc.nat(100)), (chosen, cuts) => {
@@ -36,16 +36,16 @@ it("masks the key in a body for any chunking", () => {
   );
 });
 
-it("forwards a stream event without waiting for the next", () => {
+it('forwards a stream event without waiting for the next', () => {
   expect(pass(['data: sk-\n\n', 'data: 2\n\n', '']).pieces).toEqual(['data: sk-\n\n', 'data: 2\n\n', '']);
 });
 
-it("a key that is a plain word is masked in errors but not in model output", () => {
+it('a key that is a plain word is masked in errors but not in model output', () => {
   const bodies = [200, 401].map((status) => pass(['say anything'], { status, key: 'anything' }).pieces);
   expect(bodies).toEqual([['say anything'], ['say ********']]);
 });
 
-it("drops the body of a compressed error", () => {
+it('drops the body of a compressed error', () => {
   const fields = ['Content-Encoding', 'gzip', 'Content-Length', '4', 'Retry-After', '1'];
   expect(pass(['ab', 'cd'], { status: 403, fields })).toEqual({ fields: ['Retry-After', '1'], pieces: [''] });
 });

@@ -66,7 +66,7 @@ it.each([
   expect(await ask()).toEqual(UNTRUSTED);
 });
 
-it("invalid content neither hides valid certificates nor stops the sidecar", async () => {
+it('invalid content neither hides valid certificates nor stops the sidecar', async () => {
   const { folder, ask } = await start('.');
   const broken = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n';
   folder.write('bundle.pem', `${broken}# Company\n${readFileSync(authority.certFile, 'utf8')}`);
@@ -74,7 +74,7 @@ it("invalid content neither hides valid certificates nor stops the sidecar", asy
   expect(await ask()).toBe('200 private');
 });
 
-it("trusts a proxy signed by a pod CA, and names an untrusted proxy in the error", async () => {
+it('trusts a proxy signed by a pod CA, and names an untrusted proxy in the error', async () => {
   vi.stubEnv('FLYBALL_1_HTTPS_PROXY', `https://localhost:${port}`);
   const { folder, ask } = await start('ca.pem').finally(() => vi.unstubAllEnvs());
   expect(await ask()).toEqual(UNTRUSTED);

@@ -8,7 +8,7 @@ import { createProxyDispatcher } from '../../../sidecar/upstream/proxy-dispatche
 import { createAuthority } from '../../certificate.ts';
 import { POOL_OPTIONS, send } from '../transport/http1/transfers.ts';
 
-describe("an upload to an HTTP/2 server", () => {
+describe('an upload to an HTTP/2 server', () => {
   it('raises no uncaught error when it is aborted during the handshake', async () => {
     const authority = await createAuthority();
     const { keyFile, certFile } = await authority.issue('upstream', 'IP:127.0.0.1');

@@ -5,7 +5,7 @@ function failure(fields: object): Error {
   return Object.assign(new Error('SECRET of the system'), fields);
 }
 
-describe("an upstream that did not respond", () => {
+describe('an upstream that did not respond', () => {
   it.each([
     ['an unknown name', { code: 'ENOTFOUND' }, 'UPSTREAM_UNREACHABLE', 'cannot be resolved'],
     ['a closed port', { code: 'ECONNREFUSED' }, 'UPSTREAM_UNREACHABLE', 'nothing listens'],
@@ -30,7 +30,7 @@ describe("an upstream that did not respond", () => {
     ['a reset', { code: 'ECONNRESET' }, 'UPSTREAM_BROKEN', 'broke off'],
     // A refusal may follow an earlier use of the connection, so it is unknown what was sent.
     ['a refusal after the request', { code: 'ECONNREFUSED' }, 'UPSTREAM_BROKEN', 'broke off'],
-  ])("is reported with the cause: %s", (_cause, fields, reason, text) => {
+  ])('is reported with the cause: %s', (_cause, fields, reason, text) => {
     const denial = upstreamFailed(failure(fields), reason !== 'UPSTREAM_UNREACHABLE');
     expect(denial).toMatchObject({
       class: 'UPSTREAM_FAILED',
@@ -40,7 +40,7 @@ describe("an upstream that did not respond", () => {
     expect(denial.detail).not.toContain('SECRET');
   });
 
-  it("is handled for any thrown value", () => {
+  it('is handled for any thrown value', () => {
     for (const thrown of [undefined, null, 'text', { code: 7 }])
       expect(upstreamFailed(thrown, false).reason).toBe('UPSTREAM_UNREACHABLE');
   });

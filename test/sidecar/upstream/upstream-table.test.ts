@@ -48,7 +48,7 @@ describe('an upstream', () => {
   it.each([
     '/openai.1/v1/chat/completions',
     '/upstream/openai.1/v1/chat/completions',
-  ])("that is an additional address of a provider uses its limits and error format: %s", async (path) => {
+  ])('that is an additional address of a provider uses its limits and error format: %s', async (path) => {
     governed = await startGoverned({
       policies: policyOf([
         '{name: calls, match: {upstreams: [openai]}, unit: Requests, rates: [{limit: 1, window: 744h}]}',
@@ -106,7 +106,7 @@ describe('an upstream', () => {
     proxy.closeAllConnections();
   });
 
-  it("with a certificate from a private CA is trusted only if that CA is configured", async () => {
+  it('with a certificate from a private CA is trusted only if that CA is configured', async () => {
     const folder = createFolder();
     const { keyFile: key, certFile: cert } = await createCertificate(folder, 'private', 'DNS:localhost');
     const server = createServer({ key: readFileSync(key), cert: readFileSync(cert) }, (_request, response) =>

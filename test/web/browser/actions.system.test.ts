@@ -19,8 +19,8 @@ const said = ({ page }: Stage, text: string) =>
 const stopped = ({ source }: Stage) => source.activeStops().flatMap(({ target }) => target.agent ?? []);
 const extras = ({ source }: Stage) => source.budgets.map(({ result }) => 'extra' in result && result.extra);
 
-describe("using only the keyboard", () => {
-  it("a user can approve, resume and undo both", async () => {
+describe('using only the keyboard', () => {
+  it('a user can approve, resume and undo both', async () => {
     const stage = await open(busyScene());
     const { page } = stage;
     await stage.visit();
@@ -44,7 +44,7 @@ describe("using only the keyboard", () => {
     expect(await focused(page)).not.toBe('nothing');
   });
 
-  it("a user can deny, stop an agent for an hour, and find both in Activity", async () => {
+  it('a user can deny, stop an agent for an hour, and find both in Activity', async () => {
     const stage = await open(busyScene());
     const { page, source } = stage;
     await stage.visit();
@@ -81,7 +81,7 @@ describe("using only the keyboard", () => {
     );
   });
 
-  it("a user can top up a budget and sees an error for an invalid amount", async () => {
+  it('a user can top up a budget and sees an error for an invalid amount', async () => {
     const stage = await open(busyScene());
     const { page } = stage;
     await stage.visit();
@@ -96,7 +96,7 @@ describe("using only the keyboard", () => {
     expect(extras(stage)).toEqual([7_500_000]);
   });
 
-  it("focus is kept as rows change, and moves to the heading when its row is removed", async () => {
+  it('focus is kept as rows change, and moves to the heading when its row is removed', async () => {
     const stage = await open(busyScene());
     const { page, source } = stage;
     await stage.visit();
@@ -119,7 +119,7 @@ describe("using only the keyboard", () => {
   });
 });
 
-it("the second of two approvers sees who decided first", async () => {
+it('the second of two approvers sees who decided first', async () => {
   const stage = await open(busyScene());
   const { page, source } = stage;
   await stage.visit();
@@ -144,7 +144,7 @@ it('the second click of a double click does nothing, whatever has moved under th
   expect(stopped(stage)).toEqual(['test-fixer']);
 });
 
-it("on a laptop, each action requires the confirmation code, and a wrong code has no effect", async () => {
+it('on a laptop, each action requires the confirmation code, and a wrong code has no effect', async () => {
   const stage = await open(busyScene(), { access: ACCESS.code });
   const { page } = stage;
   await stage.visit();
@@ -165,7 +165,7 @@ it("on a laptop, each action requires the confirmation code, and a wrong code ha
 });
 
 describe('signing in', () => {
-  it("with a link removes the token from the URL before any request is sent", async () => {
+  it('with a link removes the token from the URL before any request is sent', async () => {
     const stage = await open(busyScene(), { access: ACCESS.signInToRead });
     const { page, requests } = stage;
     const addresses: string[] = [];
@@ -184,7 +184,7 @@ describe('signing in', () => {
     expect(await page.locator('body').innerText()).not.toContain('daily-spend');
   });
 
-  it("explains a failed link, accepts a pasted one, and prompts again after expiry", async () => {
+  it('explains a failed link, accepts a pasted one, and prompts again after expiry', async () => {
     const stage = await open(busyScene(), { access: ACCESS.signInToRead });
     const { page } = stage;
     await stage.visit('#link=old');
@@ -198,7 +198,7 @@ describe('signing in', () => {
     await shows(page.locator('h1'), 'Sign in.');
   });
 
-  it("shows the action buttons to a previously read-only user", async () => {
+  it('shows the action buttons to a previously read-only user', async () => {
     const stage = await open(busyScene(), { access: ACCESS.signInToAnswer });
     const { page } = stage;
     await stage.visit();

@@ -10,7 +10,7 @@ import { useStages } from './staged.ts';
 
 const open = useStages();
 
-it("shows arguments next to each Allow button, with truncation marked and markup escaped", async () => {
+it('shows arguments next to each Allow button, with truncation marked and markup escaped', async () => {
   const args = { amount: 48_000.5, memo: 'x'.repeat(100_000), to: '<img src=x onerror=alert(1)>\u202e' };
   const shown = showCall('POST /pay', args) ?? '';
   const { page, visit } = await open(paymentScene(shown), { access: ACCESS.code, viewport: PHONE });

@@ -62,7 +62,7 @@ it('rows keep their places while figures change, until the reader sorts', async 
   );
 });
 
-it("the URL stores view, grouping, order, search and selected agent, and Back restores them", async () => {
+it('the URL stores view, grouping, order, search and selected agent, and Back restores them', async () => {
   const stage = await open(busyScene());
   const { page } = stage;
   await stage.visit('?by=nonsense&order=up&view=none');
@@ -84,7 +84,7 @@ it("the URL stores view, grouping, order, search and selected agent, and Back re
   expect(await page.getByLabel('Find an agent').inputValue()).toBe('TRI');
 });
 
-it("unchanged responses are not resent, and a hidden tab sends no requests", async () => {
+it('unchanged responses are not resent, and a hidden tab sends no requests', async () => {
   const stage = await open(oneAgentScene());
   const { page, requests } = stage;
   await stage.visit();
@@ -114,7 +114,7 @@ it("unchanged responses are not resent, and a hidden tab sends no requests", asy
   await shows(page.locator('h1'), 'Today cost $1.00 so far.');
 });
 
-it("keeps showing figures that cannot be refreshed, marked as stale", async () => {
+it('keeps showing figures that cannot be refreshed, marked as stale', async () => {
   const stage = await open(busyScene());
   const { page } = stage;
   await stage.visit();
@@ -133,7 +133,7 @@ it("keeps showing figures that cannot be refreshed, marked as stale", async () =
   await shows(page.locator('.live'), 'Live');
 });
 
-it("10,000 agents need three routes with small responses and no per-row requests", async () => {
+it('10,000 agents need three routes with small responses and no per-row requests', async () => {
   const stage = await open(crowdScene());
   const { page, requests } = stage;
   const overview = page.waitForResponse('**/overview?*');

@@ -51,7 +51,7 @@ async function picture(page: Page, name: string): Promise<void> {
   });
 }
 
-describe("no axe violations or horizontal scrolling", () => {
+describe('no axe violations or horizontal scrolling', () => {
   it('for a busy team: overview, an agent, its dialogs, a message, limits and activity', async () => {
     const stage = await open(busyScene());
     const { page } = stage;
@@ -102,7 +102,7 @@ describe("no axe violations or horizontal scrolling", () => {
     await expectFlawless(stage.page);
   });
 
-  it("for a read-only user with stale figures", async () => {
+  it('for a read-only user with stale figures', async () => {
     const stage = await open(oddScene(), { access: ACCESS.signInToAnswer });
     await stage.visit();
     await shows(stage.page.locator('.spend'), 'plain');
@@ -115,7 +115,7 @@ describe("no axe violations or horizontal scrolling", () => {
   });
 });
 
-it("unusual names are escaped, stay on one line and fit every width", async () => {
+it('unusual names are escaped, stay on one line and fit every width', async () => {
   const stage = await open(oddScene());
   const { page } = stage;
   await stage.visit();
@@ -166,7 +166,7 @@ it('spend at a guessed price has a ~ and a footnote', async () => {
   await expectToFit(stage.page);
 });
 
-it("on a laptop, limit names match `budget add`, and unused limits and denied tools are labelled", async () => {
+it('on a laptop, limit names match `budget add`, and unused limits and denied tools are labelled', async () => {
   const [scene, coder] = [oneAgentScene(), { agent: 'coder', namespace: 'default', today: 0, budget: 1 }];
   const denied = { ...sumOf(coder, NOW_MS - (NOW_MS % 3_600_000), 0), denied: 1_200 };
   scene.sums.push({ ...denied, tool: 'wipe', model: 'unknown' }, { ...denied, inputTokens: 9 });
@@ -178,7 +178,7 @@ it("on a laptop, limit names match `budget add`, and unused limits and denied to
   await expectFlawless(page);
 });
 
-it("the saved usage view shows no live agent state or remaining budget", async () => {
+it('the saved usage view shows no live agent state or remaining budget', async () => {
   const scene = { ...busyScene(), stops: [], approvals: [], savedNote: 'This is the usage saved in /state.' };
   const { page, visit } = await open(scene, { access: ACCESS.readOnly });
   await visit();

@@ -18,7 +18,7 @@ describe('amounts', () => {
     [50_000, '$0.05'],
     [99_999, '$0.10'],
     [1_137_634_000, '$1,137.63'],
-  ])("are shown as zero only if exactly zero: %d millionths are %s", (micros, text) => {
+  ])('are shown as zero only if exactly zero: %d millionths are %s', (micros, text) => {
     expect(usd(micros)).toBe(text);
   });
 
@@ -32,7 +32,7 @@ describe('amounts', () => {
     expect(aboutUsd(micros)).toBe(text);
   });
 
-  it("have a rounded format and an exact format", () => {
+  it('have a rounded format and an exact format', () => {
     expect([
       figure('TotalTokens', 1_234_567),
       figure('TotalTokens', 500_000),
@@ -68,7 +68,7 @@ describe('amounts', () => {
     expect(parseField('USD', text)).toBeUndefined();
   });
 
-  it("have a percentage even if nothing was spent", () => {
+  it('have a percentage even if nothing was spent', () => {
     expect([percent(0, 0), percent(1, 1e6), percent(74, 1_000), percent(9_996, 1e5)]).toEqual([
       '0 %',
       '<0.1 %',
@@ -84,11 +84,11 @@ it.each([
   [3_590_000, '1 h'],
   [34_080_000, '9 h 28 min'],
   [259_200_000, '3 days'],
-])("formats %d ms as %s", (ms, text) => {
+])('formats %d ms as %s', (ms, text) => {
   expect(duration(ms)).toBe(text);
 });
 
-describe("the monthly forecast", () => {
+describe('the monthly forecast', () => {
   const dollars = (...all: number[]): number[] => all.map((each) => 1e6 * each);
   const forecast = {
     low: dollars(2_000, 2_200, 2_400),
@@ -121,7 +121,7 @@ describe("the monthly forecast", () => {
       'around 30 December; from then on calls are denied. Without it December would cost $2,400 – 2,850.',
     ],
     [1_900, 'December’s budget of $1,900 is spent.', '$1,900', 'is spent, so calls are denied'],
-  ])("does not exceed the budget of %s", (budget, sentence, figure, caption) => {
+  ])('does not exceed the budget of %s', (budget, sentence, figure, caption) => {
     expect(monthSentence(monthWith(budget))).toBe(sentence);
     expect(expectation(monthWith(budget), forecast)).toEqual({
       figure,

@@ -8,7 +8,7 @@ import type { RowsReply } from '../../../core/page/page-api.ts';
 import { DAY, NOW } from '../../core/page/samples.ts';
 import { startPage, sumOf } from './page-world.ts';
 
-it("each value of a key part has one row, regardless of other key parts", async () => {
+it('each value of a key part has one row, regardless of other key parts', async () => {
   const spent = (micros: number, values: CustomValues, atMs = NOW) =>
     sumOf('coder', micros, atMs, toColumns(values));
   const sums = [NOW, NOW - DAY].flatMap((atMs) => [

@@ -43,7 +43,7 @@ it('Activity says how many rows of denied calls it leaves out', async () => {
   expect([denials.length, denialsNotListed]).toEqual([20, 5]);
 });
 
-it("shows the denial count of a denied tool", async () => {
+it('shows the denial count of a denied tool', async () => {
   const { root } = await startPage({}, [sumOf('x', 0, NOW, { tool: 'wipe', calls: 0, denied: 3 })]);
   expect((await root.send<AgentReply>('agents/x')).tools).toMatchObject([
     { name: 'wipe', calls: 0, denied: 3 },

@@ -6,7 +6,7 @@ import { NOW } from '../../core/page/samples.ts';
 import { DAY_MS } from '../../lib/history/sums.ts';
 import { startPage, sumOf } from './page-world.ts';
 
-it("attributes spend at guessed prices to the right days, spans and rows", async () => {
+it('attributes spend at guessed prices to the right days, spans and rows', async () => {
   const guessedAt = (daysAgo: number, guessedMicros: number) =>
     sumOf('coder', 5_000, NOW - daysAgo * DAY_MS, { model: 'new', guessedMicros });
   const sums = [

@@ -48,7 +48,7 @@ function createCalmBudget() {
   return budget;
 }
 
-it("detects a runaway within a minute, even a slow one", () => {
+it('detects a runaway within a minute, even a slow one', () => {
   const { spend, pace } = createCalmBudget();
   spend(50, 5 * SECOND, 12);
   expect(pace()).toBe(600);
@@ -63,7 +63,7 @@ it('forgets a runaway 15 minutes after its end', () => {
   expect(pace()).toBe(10);
 });
 
-it("treats a single call as a runaway only if 15 such calls would exhaust the budget", () => {
+it('treats a single call as a runaway only if 15 such calls would exhaust the budget', () => {
   const { spend, pace } = createCalmBudget();
   vi.advanceTimersByTime(15 * MINUTE);
   spend(1_500, 0);
@@ -107,7 +107,7 @@ it("does not mistake a newly acquired shard's saved usage for a runaway", () => 
   expect(sampler.read().limits).toMatchObject([{ usedPercent: 60, stepsPerMinute: 0 }]);
 });
 
-it("keeps tracking a runaway into the next period", () => {
+it('keeps tracking a runaway into the next period', () => {
   const { spend, pace } = createCalmBudget();
   vi.advanceTimersByTime(39 * MINUTE);
   spend(500, 5 * SECOND, 26);

@@ -129,7 +129,7 @@ it("totals match the provider's in every grouping; no prompt, key or non-approva
   expect(page.texts.filter((text) => text.includes('CANARY'))).toEqual([]);
 });
 
-it("stop, resume and their undo actions take effect immediately", async () => {
+it('stop, resume and their undo actions take effect immediately', async () => {
   const { page, call, line, activity } = await startOwn(payments());
   const stopped = await page.stop('default', 'coder');
   expect([await call(), await call('other')]).toEqual(['STOPPED', 'ok']);
@@ -159,7 +159,7 @@ it('the stop of an agent of another run is shown, and can be lifted', async () =
   expect((await page.overview()).blocked).toEqual([]);
 });
 
-it("a top-up ends a denial, and undoing it revokes the unspent amount", async () => {
+it('a top-up ends a denial, and undoing it revokes the unspent amount', async () => {
   const { page, call, line, activity, change } = await startOwn(budget('Deny'));
   expect([await call(), await call()]).toEqual(['ok', 'BUDGET_EXHAUSTED']);
   const { limit, sentence } = await line('denied');
@@ -179,7 +179,7 @@ it("a top-up ends a denial, and undoing it revokes the unspent amount", async ()
   ]);
 });
 
-it("a run continues after an approval and is denied after a rejection", async () => {
+it('a run continues after an approval and is denied after a rejection', async () => {
   const { page, call, line } = await startOwn(budget('Ask'));
   await call();
   const first = call();
@@ -192,7 +192,7 @@ it("a run continues after an approval and is denied after a rejection", async ()
   expect(await line('denied')).toMatchObject({ agents: [{ name: 'writer' }], mayAct: true });
 });
 
-it("any local user can read through a local host name, and actions require the confirmation code", async () => {
+it('any local user can read through a local host name, and actions require the confirmation code', async () => {
   const { port, call } = await startOwn(payments());
   const reader = pageAt(port);
   expect(await reader.send('session')).toMatchObject({ mayRead: true, proof: 'code' });
@@ -211,7 +211,7 @@ it("any local user can read through a local host name, and actions require the c
   expect(await Promise.all(hosts.map(statusAs))).toEqual([200, 200, 403, 403]);
 });
 
-it("wrong codes do not lock the user out, and actions are disabled without a terminal", async () => {
+it('wrong codes do not lock the user out, and actions are disabled without a terminal', async () => {
   const access = createLoopbackAccess(PERSON.confirmation, 'ann');
   const send = async (code: string, { actor } = access) => {
     const result = await actor({ headers: { host: 'localhost', 'flyball-code': code } } as never);
@@ -223,7 +223,7 @@ it("wrong codes do not lock the user out, and actions are disabled without a ter
   expect(await Promise.all(others)).toEqual([403, 200]);
 });
 
-it("the first page load forecasts an earlier runaway, and an idle limit keeps its key parts", async () => {
+it('the first page load forecasts an earlier runaway, and an idle limit keeps its key parts', async () => {
   const idle = '{name: idle, unit: ToolCalls, per: [agent], rates: [{limit: 5, window: 1h}]}';
   const day = `{name: day, unit: Requests, per: [agent], budget: {limit: 8, period: Day, timeZone: ${ZONE}}}`;
   const { page, call } = await startOwn(policyOf([day, idle]));

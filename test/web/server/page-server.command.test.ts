@@ -31,7 +31,7 @@ import { startPage, sumOf } from './page-world.ts';
 
 const VIEWS = ['overview', 'limits', 'activity', 'agents/x', ...GROUPINGS.map((by) => `rows?by=${by}`)];
 
-describe("totals", () => {
+describe('totals', () => {
   const sums = () =>
     Array.from({ length: 40 }, (_, ago) =>
       sumOf(`x${ago % 3}`, 2 ** ago, NOW - ago * DAY, { user: `u${ago % 4}` }),
@@ -65,7 +65,7 @@ describe("totals", () => {
     expect([berlin.hours[0], berlin.hours[15], berlin.month.days.at(-1)]).toEqual([10, 1, 11]);
   });
 
-  it("are computed once a second, and for a past day only when it changes", async () => {
+  it('are computed once a second, and for a past day only when it changes', async () => {
     const all = sums();
     const { root, world, clock } = await startPage({}, all);
     const poll = async () => {
@@ -90,13 +90,13 @@ describe("totals", () => {
   });
 });
 
-it("an agent whose calls are all denied is not shown as making no calls", async () => {
+it('an agent whose calls are all denied is not shown as making no calls', async () => {
   const decisions = [denialOf({ reason: 'TOOL_RESTRICTED' })];
   const { root } = await startPage({ agents: [agentOf('x', { lastAllowedMs: 0, decisions })] });
   expect((await root.send<AgentReply>('agents/x')).sentence).toMatch(/^No call of it was allowed here/);
 });
 
-it("computes totals every ten seconds for more than 1,000 agents", async () => {
+it('computes totals every ten seconds for more than 1,000 agents', async () => {
   const sums = [sumOf('x', 1)];
   const { root, clock } = await startPage(
     { agents: Array.from({ length: 1_001 }, (_, at) => agentOf(`${at}`)) },
@@ -195,7 +195,7 @@ describe('a viewer of one namespace', () => {
     );
   };
 
-  it("sees no names or figures from another namespace, even from the cache", async () => {
+  it('sees no names or figures from another namespace, even from the cache', async () => {
     const { root, as } = await start();
     const ann = as('ann');
     for (const view of VIEWS) {
@@ -236,7 +236,7 @@ describe('a viewer of one namespace', () => {
     ]);
   });
 
-  it("cannot exhaust the shared capacity for stops", async () => {
+  it('cannot exhaust the shared capacity for stops', async () => {
     const stops = Array.from({ length: 31 }, (_, at) => stopOf({ namespace: 'a', agent: `${at}` }));
     const { root, as } = await startPage({ stops: [...stops, stopOf({ namespace: 'secret' })] });
     const replies = [
@@ -289,7 +289,7 @@ describe('a viewer of one namespace', () => {
 });
 
 describe('actions', () => {
-  it("the first of two concurrent verdicts wins, and the second user sees who decided", async () => {
+  it('the first of two concurrent verdicts wins, and the second user sees who decided', async () => {
     const { root, as, acts } = await startPage({ approvals: [requestOf('x')] });
     const replies = await Promise.all(
       [root, as('ann')].map((page) => page.post('answers/r-x', { allow: false })),
@@ -302,7 +302,7 @@ describe('actions', () => {
     expect((await root.post('answers/r-x', { allow: true })).status).toBe(409);
   });
 
-  it("a verdict on a row, and its undo, apply to each request that the row showed", async () => {
+  it('a verdict on a row, and its undo, apply to each request that the row showed', async () => {
     const { root, world } = await startPage({ approvals: [requestOf('x'), requestOf('y')] });
     const [line] = (await root.overview()).blocked;
     world.state = {
@@ -325,7 +325,7 @@ describe('actions', () => {
     );
   });
 
-  it("a verdict does not apply to requests for the same budget that its row omitted", async () => {
+  it('a verdict does not apply to requests for the same budget that its row omitted', async () => {
     const { budget } = requestOf('x');
     const ask = (id: string, namespace: string, agent: string) =>
       requestOf(agent, { id, namespace, policy: '/all', ...(budget && { budget }) });
@@ -340,7 +340,7 @@ describe('actions', () => {
     expect(await Promise.all(views.map(answered))).toEqual(['12', '123', '1234']);
   });
 
-  it("stops never replace each other, undo lifts no later stop, and undoing a resume restores it", async () => {
+  it('stops never replace each other, undo lifts no later stop, and undoing a resume restores it', async () => {
     const { root, as, clock, world } = await startPage();
     const first = await as('ann').stop('a', 'x');
     expect(await root.stop('a', 'x')).toEqual({
@@ -367,7 +367,7 @@ describe('actions', () => {
 });
 
 describe('requests', () => {
-  it("from anonymous users get the session status and no data", async () => {
+  it('from anonymous users get the session status and no data', async () => {
     const { as, acts } = await startPage();
     const nobody = as('nobody');
     expect(await nobody.send('session')).toEqual({
@@ -390,7 +390,7 @@ describe('requests', () => {
     expect((await nobody.post('session', { token: 'wrong' })).status).toBe(401);
   });
 
-  it("from a user without permissions get a permission error and end the session", async () => {
+  it('from a user without permissions get a permission error and end the session', async () => {
     const { root } = await startPage();
     const reply = await fetch(root.url('session'), { headers: { viewer: 'otto' } });
     expect([await reply.json(), reply.headers.get('set-cookie')]).toEqual([
@@ -399,14 +399,14 @@ describe('requests', () => {
     ]);
   });
 
-  it("that cannot take effect do not reach the data source", async () => {
+  it('that cannot take effect do not reach the data source', async () => {
     const { root, as, world } = await startPage({}, [sumOf('x', 1)]);
     expect((await root.send(`agents/${'x'.repeat(257)}`)).status).toBe(400);
     expect((await as('rita').post('answers/r-x', { allow: true })).status).toBe(403);
     expect([world.reads, world.queries]).toEqual([0, []]);
   });
 
-  it("from other sites change nothing", async () => {
+  it('from other sites change nothing', async () => {
     const { root, acts, port } = await startPage();
     const foreign = [
       { 'content-type': 'text/plain' },
@@ -423,7 +423,7 @@ describe('requests', () => {
     ).toBe(200);
   });
 
-  it("that are invalid get an error with a fix", async () => {
+  it('that are invalid get an error with a fix', async () => {
     const { root, acts } = await startPage({ approvals: [requestOf('x')] });
     const on = { namespace: 'a', agent: 'x' };
     const cases: [string, unknown, number, string][] = [
@@ -452,7 +452,7 @@ describe('requests', () => {
     expect([acts.stops, acts.answers]).toEqual([[], []]);
   });
 
-  it("get 304 for unchanged data, and a same-origin content security policy", async () => {
+  it('get 304 for unchanged data, and a same-origin content security policy', async () => {
     const { root } = await startPage();
     const get = (etag: string) =>
       fetch(root.url('rows'), { headers: { viewer: 'root', 'if-none-match': etag } });
@@ -483,7 +483,7 @@ describe('requests', () => {
       expect(await root.send(view)).toMatchObject({ acts: [{ at: '2026-12-14T14:30:00.000Z' }] });
   });
 
-  it("get the error of a failing source, which is not cached", async () => {
+  it('get the error of a failing source, which is not cached', async () => {
     const { root, source } = await startPage();
     const { state } = source;
     source.state = () => Promise.reject(new Problem('UNAVAILABLE', 'etcd does not answer'));
@@ -510,7 +510,7 @@ it.each([
   expect(files('/../dashboard/index.html')).toBeUndefined();
 });
 
-it("evicts the least recently used cached responses", async () => {
+it('evicts the least recently used cached responses', async () => {
   const kept = new AsyncCache<string>(4, ({ length }) => length);
   const made: string[] = [];
   for (const key of ['aa', 'bb', 'aa', 'cc', 'aa', 'bb'])

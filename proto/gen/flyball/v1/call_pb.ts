@@ -22,7 +22,7 @@ export const file_flyball_v1_call: GenFile = /*@__PURE__*/
  * which is limited like any other value. Names are client-supplied and unverified. They partition limits only inside
  * this sidecar.
  *
- * Example, a tool that may send five mails an hour:
+ * Example: a tool that may send five emails an hour:
  *
  *     call { kind: CALL_KIND_TOOL tool: "send_email" user: "u-17" }
  *
@@ -41,7 +41,7 @@ export type Call = Message<"flyball.v1.Call"> & {
   kind: CallKind;
 
   /**
-   * The agent that calls; by default the one that the sidecar was started for. Letters, digits, `.`, `_` and `-`, at most
+   * The calling agent; by default the one that the sidecar was started for. Letters, digits, `.`, `_` and `-`, at most
    * 63. A name that this sidecar does not govern gets UNAUTHENTICATED.
    *
    * @generated from field: string agent = 2;
@@ -49,7 +49,7 @@ export type Call = Message<"flyball.v1.Call"> & {
   agent: string;
 
   /**
-   * The user for whom the agent works.
+   * The user on whose behalf the agent is working.
    *
    * @generated from field: string user = 3;
    */
@@ -63,36 +63,36 @@ export type Call = Message<"flyball.v1.Call"> & {
   session: string;
 
   /**
-   * Name of the tool, as policies write it in `match.tools`, `restrictedTools` and `allowedTools`.
+   * Name of the tool, as used in `match.tools`, `restrictedTools` and `allowedTools`.
    *
    * @generated from field: string tool = 5;
    */
   tool: string;
 
   /**
-   * Name of the model, as policies and the price table write it.
+   * Name of the model, as used in policies and the price table.
    *
    * @generated from field: string model = 6;
    */
   model: string;
 
   /**
-   * Name of the service that is called, as policies write it in `match.upstreams`.
+   * Name of the service that is called, as used in `match.upstreams`.
    *
    * @generated from field: string upstream = 7;
    */
   upstream: string;
 
   /**
-   * Tokens of the prompt, including those read from a cache. If a limit counts tokens or dollars, a model call without
-   * this field or `max_output_tokens` is denied, because the limit could not be enforced.
+   * Prompt tokens, including those read from a cache. If a limit counts tokens or dollars, a model call without this
+   * field or `max_output_tokens` is denied, because the limit could not be enforced.
    *
    * @generated from field: optional int64 input_tokens = 8;
    */
   inputTokens?: bigint | undefined;
 
   /**
-   * The most tokens that the response can have: the cap that is sent to the model.
+   * Maximum number of output tokens: the cap that is sent to the model.
    *
    * @generated from field: optional int64 max_output_tokens = 9;
    */
@@ -113,8 +113,8 @@ export type Call = Message<"flyball.v1.Call"> & {
   costMicros?: bigint | undefined;
 
   /**
-   * The amounts above are estimates. An estimate above the size of a bucket is charged as the whole bucket. A known
-   * amount above that size is denied as too large, because waiting does not help.
+   * Whether the amounts above are estimates. An estimate above the size of a bucket is charged as the whole bucket. A
+   * known amount above that size is denied as too large, because waiting does not help.
    *
    * @generated from field: bool estimated = 12;
    */
@@ -148,34 +148,34 @@ export const CallSchema: GenMessage<Call> = /*@__PURE__*/
   messageDesc(file_flyball_v1_call, 0);
 
 /**
- * What a call used. A field that is not set is charged as reserved; an explicit 0 means 0.
+ * The actual usage of a call. A field that is not set is charged as reserved; an explicit 0 means 0.
  *
  * @generated from message flyball.v1.Usage
  */
 export type Usage = Message<"flyball.v1.Usage"> & {
   /**
-   * Tokens of the prompt that were not read from a cache.
+   * Prompt tokens that were not read from a cache.
    *
    * @generated from field: optional int64 input_tokens = 1;
    */
   inputTokens?: bigint | undefined;
 
   /**
-   * Tokens of the prompt that were read from a cache.
+   * Prompt tokens that were read from a cache.
    *
    * @generated from field: optional int64 cache_read_tokens = 2;
    */
   cacheReadTokens?: bigint | undefined;
 
   /**
-   * Tokens of the prompt that were written to a cache.
+   * Prompt tokens that were written to a cache.
    *
    * @generated from field: optional int64 cache_write_tokens = 3;
    */
   cacheWriteTokens?: bigint | undefined;
 
   /**
-   * Tokens of the response, reasoning included.
+   * Output tokens, including reasoning tokens.
    *
    * @generated from field: optional int64 output_tokens = 4;
    */

@@ -155,14 +155,14 @@ export const ConnectRequestSchema: GenMessage<ConnectRequest> = /*@__PURE__*/
  */
 export type PodTraffic = Message<"flyball.v1.PodTraffic"> & {
   /**
-   * Increases with every change. If replicas have different reports of one pod, the newest counts.
+   * Increases with every change. If replicas have different reports of one pod, the newest wins.
    *
    * @generated from field: int64 changed_at_ms = 1;
    */
   changedAtMs: bigint;
 
   /**
-   * A connection in the last ten minutes to an address that only the upstream has.
+   * A connection in the last ten minutes to an address that only the upstream uses.
    *
    * @generated from field: flyball.v1.Sighting past = 2;
    */
@@ -255,7 +255,7 @@ export const RunawaySchema: GenMessage<Runaway> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 3);
 
 /**
- * The usage of calls since the previous report. It counts for the namespace of the sidecar.
+ * The usage of calls since the previous report. It is attributed to the namespace of the sidecar.
  *
  * @generated from message flyball.v1.UsageReport
  */
@@ -441,7 +441,7 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
     case: "approvalReply";
   } | {
     /**
-     * Sent once a `usage` is stored. A report for which there is no room gets no reply.
+     * Sent once a `usage` is stored. A report that the replica has no capacity for gets no reply.
      *
      * @generated from field: flyball.v1.UsageStored usage_stored = 120;
      */
@@ -483,20 +483,20 @@ export const ConnectResponseSchema: GenMessage<ConnectResponse> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 8);
 
 /**
- * The labels that the selectors of policies test, as the API server has them. They replace the sidecar's own.
+ * The labels that policy selectors match, as read from the API server. They replace the sidecar's own.
  *
  * @generated from message flyball.v1.Labels
  */
 export type Labels = Message<"flyball.v1.Labels"> & {
   /**
-   * Those of the pod that the sidecar's token names.
+   * The labels of the pod that the sidecar's token identifies.
    *
    * @generated from field: flyball.v1.VersionedLabels pod = 1;
    */
   pod?: VersionedLabels | undefined;
 
   /**
-   * Those of the pod's namespace.
+   * The labels of the pod's namespace.
    *
    * @generated from field: flyball.v1.VersionedLabels namespace = 2;
    */
@@ -524,7 +524,7 @@ export type VersionedLabels = Message<"flyball.v1.VersionedLabels"> & {
   labels: { [key: string]: string };
 
   /**
-   * The resource version at which the replica's watch was. A sidecar never goes back to a lower one.
+   * The resource version of the replica's watch. A sidecar never reverts to a lower one.
    *
    * @generated from field: uint64 version = 2;
    */
@@ -553,7 +553,7 @@ export type LabelsApplied = Message<"flyball.v1.LabelsApplied"> & {
   digest: string;
 
   /**
-   * When they became active, in milliseconds since 1970. Increases with every change; of two reports the newer counts.
+   * When they became active, in milliseconds since 1970. Increases with every change; the newest report wins.
    *
    * @generated from field: int64 changed_at_ms = 2;
    */
@@ -575,7 +575,7 @@ export const LabelsAppliedSchema: GenMessage<LabelsApplied> = /*@__PURE__*/
  */
 export type ListPrices = Message<"flyball.v1.ListPrices"> & {
   /**
-   * In gzip, the text that docs/guides/limits-and-budgets.md#prices describes as `price-list.txt`.
+   * The gzip-compressed text that docs/guides/limits-and-budgets.md#prices describes as `price-list.txt`.
    *
    * @generated from field: bytes compressed = 1;
    */
@@ -618,7 +618,7 @@ export type Hello = Message<"flyball.v1.Hello"> & {
   namespace: string;
 
   /**
-   * The agent beside the sidecar.
+   * The agent that the sidecar governs.
    *
    * @generated from field: string agent = 4;
    */
@@ -632,7 +632,7 @@ export type Hello = Message<"flyball.v1.Hello"> & {
   version: string;
 
   /**
-   * The policy registry from which the sidecar last took policies; empty for none. See Welcome.
+   * The policy registry from which the sidecar last received policies; empty for none. See Welcome.
    *
    * @generated from field: string lineage = 6;
    */
@@ -646,8 +646,8 @@ export type Hello = Message<"flyball.v1.Hello"> & {
   revision: bigint;
 
   /**
-   * Identifies the machine or pod on which only this sidecar can have its name. So every earlier sidecar with the same
-   * name and place is dead, and its open calls end. Empty if unknown.
+   * Identifies the machine or pod on which this sidecar's name is exclusive. It proves that every earlier sidecar with
+   * the same name and place is dead, and its open calls end. Empty if unknown.
    *
    * @generated from field: string place = 8;
    */
@@ -661,7 +661,7 @@ export type Hello = Message<"flyball.v1.Hello"> & {
   pricesDigest: string;
 
   /**
-   * The sidecar applies `labels`. Earlier versions do not.
+   * Whether the sidecar applies `labels`. Earlier versions do not.
    *
    * @generated from field: bool follows_labels = 240;
    */
@@ -706,7 +706,7 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
   lineage: string;
 
   /**
-   * The replica serves `task_request`. Earlier versions do not.
+   * Whether the replica serves `task_request`. Earlier versions do not.
    *
    * @generated from field: bool stores_tasks = 3;
    */
@@ -721,7 +721,7 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
   sidecarSettings: string;
 
   /**
-   * The replica serves `approval_request`. Earlier versions do not.
+   * Whether the replica serves `approval_request`. Earlier versions do not.
    *
    * @generated from field: bool keeps_approvals = 80;
    */
@@ -735,7 +735,7 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
   healthPort: number;
 
   /**
-   * The replica runs on a cluster, so people stop and resume with kubectl.
+   * Whether the replica runs in a cluster, where stops are managed with kubectl.
    *
    * @generated from field: bool is_on_cluster = 111;
    */
@@ -749,7 +749,7 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
   reportEveryMs: number;
 
   /**
-   * The replica serves `late_request`. Earlier versions do not.
+   * Whether the replica serves `late_request`. Earlier versions do not.
    *
    * @generated from field: bool stores_open_jobs = 300;
    */
@@ -784,7 +784,7 @@ export type Policies = Message<"flyball.v1.Policies"> & {
   digest: string;
 
   /**
-   * The resources as JSON, one each.
+   * One JSON document per resource.
    *
    * @generated from field: repeated string documents = 3;
    */
@@ -805,7 +805,8 @@ export const PoliciesSchema: GenMessage<Policies> = /*@__PURE__*/
  */
 export type Stops = Message<"flyball.v1.Stops"> & {
   /**
-   * JSON: `revision`, which ascends, `stops`, and optionally `signatures`. A sidecar never goes back to a lower revision.
+   * JSON: `revision`, which increases, `stops`, and optionally `signatures`. A sidecar never goes back to a lower
+   * revision.
    *
    * @generated from field: string list = 1;
    */
@@ -1052,7 +1053,7 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
   leases: LeaseReport[];
 
   /**
-   * The sidecar is shutting down and holds nothing any more.
+   * True if the sidecar is shutting down and has released everything.
    *
    * @generated from field: bool leaving = 11;
    */
@@ -1066,22 +1067,22 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
   revision: bigint;
 
   /**
-   * This owner has acknowledged every call that was already running when the sidecar adopted it. So it knows all slots
-   * that the sidecar uses.
+   * True if this owner has acknowledged every call that was already running when the sidecar adopted it, and so knows
+   * all slots that the sidecar uses.
    *
    * @generated from field: bool told_running = 13;
    */
   toldRunning: boolean;
 
   /**
-   * Shares whose report is due. Each is reported at least three times while its last answer is valid.
+   * Shares whose report is due. Each is reported at least three times while its last reply is valid.
    *
    * @generated from field: repeated flyball.v1.ShareReport shares = 14;
    */
   shares: ShareReport[];
 
   /**
-   * The same for the equal allowances of all rates of the shard that apply to the sidecar.
+   * Like `shares`, for the equal allowances of all rates in the shard that apply to the sidecar.
    *
    * @generated from field: repeated flyball.v1.EqualPartReport equal_parts = 15;
    */
@@ -1096,7 +1097,7 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
   priority: string;
 
   /**
-   * The same under the limits of the cluster.
+   * Like `priority`, for cluster-wide limits.
    *
    * @generated from field: string cluster_priority = 41;
    */
@@ -1105,7 +1106,7 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
   /**
    * Shares of concurrency limits whose report is due; at most 64. Sent only to an owner that sets `leases_slots`. They
    * have their own numbers, do not expire, and use only `bucket`, `call`, `seq`, `acked`, `leased_total`, `returned`,
-   * `level` (idle slots), `largest` (the most calls at once) and `over`.
+   * `level` (idle slots), `largest` (peak concurrency) and `over`.
    *
    * @generated from field: repeated flyball.v1.ShareReport slot_shares = 42;
    */
@@ -1134,14 +1135,14 @@ export type EqualPartReport = Message<"flyball.v1.EqualPartReport"> & {
   rule: string;
 
   /**
-   * The sidecar begins a new session with each owner, and when an answer has expired.
+   * The sidecar begins a new session with each owner, and when a reply has expired.
    *
    * @generated from field: int64 session = 2;
    */
   session: bigint;
 
   /**
-   * The last answer of this session that the sidecar applied; 0 for none. Also 0 until the owner knows all that the
+   * The last reply of this session that the sidecar applied; 0 for none. Also 0 until the owner knows all that the
    * sidecar spent while disconnected.
    *
    * @generated from field: int64 acked = 3;
@@ -1156,14 +1157,14 @@ export type EqualPartReport = Message<"flyball.v1.EqualPartReport"> & {
   part: number;
 
   /**
-   * The sidecar has had no call for a minute.
+   * True if the sidecar has had no calls for a minute.
    *
    * @generated from field: bool idle = 5;
    */
   idle: boolean;
 
   /**
-   * `silent_ms` of the last answer, plus the milliseconds since then.
+   * `silent_ms` of the last reply, plus the milliseconds since then.
    *
    * @generated from field: int64 silent_ms = 6;
    */
@@ -1199,7 +1200,7 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
 
   /**
    * Identifies the bucket: one rule and the values of its key; the other fields are empty. Sent until the sidecar has
-   * applied an answer of this session.
+   * applied a reply of this session.
    *
    * @generated from field: flyball.v1.Ask call = 2;
    */
@@ -1213,14 +1214,14 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
   session: bigint;
 
   /**
-   * The last answer of this session that the sidecar applied; 0 for none.
+   * The last reply of this session that the sidecar applied; 0 for none.
    *
    * @generated from field: int64 acked = 4;
    */
   acked: bigint;
 
   /**
-   * As in the last answer.
+   * As in the last reply.
    *
    * @generated from field: int64 leased_total = 5;
    */
@@ -1255,7 +1256,7 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
   refundAgeMs: bigint;
 
   /**
-   * As in the last answer.
+   * As in the last reply.
    *
    * @generated from field: double part = 10;
    */
@@ -1269,14 +1270,14 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
   typical: number;
 
   /**
-   * The sidecar has had no call for a minute.
+   * True if the sidecar has had no calls for a minute.
    *
    * @generated from field: bool idle = 12;
    */
   idle: boolean;
 
   /**
-   * The sidecar has returned the whole share, and uses no allowance for it.
+   * True if the sidecar has returned the whole share, and uses no allowance for it.
    *
    * @generated from field: bool over = 13;
    */
@@ -1325,7 +1326,7 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
   spentUnknown: bigint;
 
   /**
-   * The share persists across restarts of the sidecar.
+   * Whether the share persists across restarts of the sidecar.
    *
    * @generated from field: bool persists = 21;
    */
@@ -1445,7 +1446,8 @@ export type Ask = Message<"flyball.v1.Ask"> & {
   pod: string;
 
   /**
-   * The session is the name of another pod, whose agent pays for this call. Its key is the one that pod has itself.
+   * True if the session is the name of another pod, whose agent pays for this call. The call then uses that pod's own
+   * key.
    *
    * @generated from field: bool pod_session = 220;
    */
@@ -1474,7 +1476,7 @@ export type Ask = Message<"flyball.v1.Ask"> & {
   metering: string;
 
   /**
-   * The longest that the owner may hold the call, in milliseconds.
+   * The maximum time that the owner may hold the call, in milliseconds.
    *
    * @generated from field: uint32 max_hold_ms = 16;
    */
@@ -1488,16 +1490,16 @@ export type Ask = Message<"flyball.v1.Ask"> & {
   callerHash: number;
 
   /**
-   * The call is already running, granted by an earlier owner, and costs only what it still occupies. It is granted
-   * regardless of what is left, before other calls are decided.
+   * True if the call is already running, granted by an earlier owner, and costs only what it still occupies. It is
+   * granted regardless of what is left, before other calls are decided.
    *
    * @generated from field: bool running = 18;
    */
   running: boolean;
 
   /**
-   * The client announces its deadline. If a limit sets no maximum wait, the call may wait that long for other calls to
-   * end.
+   * True if the client announces its deadline. If a limit sets no maximum wait, the call may wait that long for other
+   * calls to end.
    *
    * @generated from field: bool patient = 19;
    */
@@ -1511,7 +1513,7 @@ export type Ask = Message<"flyball.v1.Ask"> & {
   output?: OutputCap | undefined;
 
   /**
-   * The client drops a denied call, or sleeps and shows nothing. So the call may wait for any reason, as long as a
+   * True if the client drops a denied call, or sleeps silently. The call may then wait for any reason, as long as a
    * `patient` call may wait for other calls to end.
    *
    * @generated from field: bool held_first = 21;
@@ -1547,7 +1549,7 @@ export const AskSchema: GenMessage<Ask> = /*@__PURE__*/
  */
 export type OutputCap = Message<"flyball.v1.OutputCap"> & {
   /**
-   * The cap that the call has. Its cost is based on the same number.
+   * The call's current cap, on which its cost is based.
    *
    * @generated from field: double tokens = 1;
    */
@@ -1568,21 +1570,21 @@ export type OutputCap = Message<"flyball.v1.OutputCap"> & {
   leastBeside: number;
 
   /**
-   * The call, as the client sent it, already stays within this cap.
+   * Whether the call, as the client sent it, already stays within this cap.
    *
    * @generated from field: bool kept = 4;
    */
   kept: boolean;
 
   /**
-   * Micro-dollars that its input may cost at most.
+   * The maximum cost of the call's input, in micro-dollars.
    *
    * @generated from field: double input_micros = 5;
    */
   inputMicros: number;
 
   /**
-   * Micro-dollars that a million tokens of its output may cost.
+   * The maximum cost of a million output tokens, in micro-dollars.
    *
    * @generated from field: double output_micros_per_mtok = 6;
    */
@@ -1610,7 +1612,7 @@ export type AskEnd = Message<"flyball.v1.AskEnd"> & {
   id: bigint;
 
   /**
-   * What the call used, by unit. If absent, it is charged as reserved. So is a unit that is NaN.
+   * The call's usage, by unit. If the field is absent or a unit is NaN, the reserved amount is charged.
    *
    * @generated from field: repeated double used = 2;
    */
@@ -1638,7 +1640,7 @@ export type AskTopUp = Message<"flyball.v1.AskTopUp"> & {
   id: bigint;
 
   /**
-   * What the call has used so far, by unit.
+   * The call's usage so far, by unit.
    *
    * @generated from field: repeated double used_so_far = 2;
    */
@@ -1673,7 +1675,7 @@ export type BucketPart = Message<"flyball.v1.BucketPart"> & {
   milliPerS: bigint;
 
   /**
-   * The most units that it holds.
+   * The capacity in units.
    *
    * @generated from field: int64 burst = 2;
    */
@@ -1688,7 +1690,7 @@ export const BucketPartSchema: GenMessage<BucketPart> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 29);
 
 /**
- * What the sidecar holds of a bucket, as an earlier owner leased it.
+ * The sidecar's lease on a bucket, as granted by an earlier owner.
  *
  * @generated from message flyball.v1.HeldLease
  */
@@ -1829,7 +1831,7 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
   inReplyTo: bigint;
 
   /**
-   * Answers to reserve requests.
+   * Replies to reserve requests.
    *
    * @generated from field: repeated flyball.v1.AskAnswer answers = 5;
    */
@@ -1857,7 +1859,7 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
   shares: Share[];
 
   /**
-   * The owner supports shares.
+   * Whether the owner supports shares.
    *
    * @generated from field: bool spreads = 9;
    */
@@ -1887,8 +1889,8 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
   holdsMs: number;
 
   /**
-   * The owner leases shares of concurrency limits. Otherwise a sidecar drops its idle slots, and reports each call on a
-   * leased slot as a `running` reserve request.
+   * Whether the owner leases shares of concurrency limits. If not, a sidecar drops its idle slots, and reports each
+   * call on a leased slot as a `running` reserve request.
    *
    * @generated from field: bool leases_slots = 12;
    */
@@ -1925,7 +1927,7 @@ export type EqualPart = Message<"flyball.v1.EqualPart"> & {
   rule: string;
 
   /**
-   * As in EqualPartReport: an answer to an earlier session is void.
+   * As in EqualPartReport: a reply to an earlier session is ignored.
    *
    * @generated from field: int64 session = 2;
    */
@@ -1946,14 +1948,14 @@ export type EqualPart = Message<"flyball.v1.EqualPart"> & {
   part: number;
 
   /**
-   * The answer is valid for this many milliseconds from its receipt. Then the sidecar uses its fallback allowance.
+   * The reply is valid for this many milliseconds from its receipt. Then the sidecar uses its fallback allowance.
    *
    * @generated from field: int64 good_ms = 5;
    */
   goodMs: bigint;
 
   /**
-   * Less than half of the limit is in use, or the limit has a bucket for each key.
+   * True if less than half of the limit is in use, or the limit has a bucket for each key.
    *
    * @generated from field: bool calm = 6;
    */
@@ -1975,7 +1977,7 @@ export const EqualPartSchema: GenMessage<EqualPart> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 33);
 
 /**
- * The owner's answer about a sidecar's share of one token bucket.
+ * The owner's reply about a sidecar's share of one token bucket.
  *
  * @generated from message flyball.v1.Share
  */
@@ -1988,7 +1990,7 @@ export type Share = Message<"flyball.v1.Share"> & {
   bucket: bigint;
 
   /**
-   * As in ShareReport: an answer to an earlier session is void.
+   * As in ShareReport: a reply to an earlier session is ignored.
    *
    * @generated from field: int64 session = 2;
    */
@@ -2009,8 +2011,8 @@ export type Share = Message<"flyball.v1.Share"> & {
   leasedTotal: bigint;
 
   /**
-   * The fallback allowance that depends on recent use, as a fraction of the limit from 0 to 1. It is added to the equal
-   * allowance.
+   * The fallback allowance that depends on recent usage, as a fraction of the limit from 0 to 1. It is added to the
+   * equal allowance.
    *
    * @generated from field: double part = 5;
    */
@@ -2024,14 +2026,14 @@ export type Share = Message<"flyball.v1.Share"> & {
   share: bigint;
 
   /**
-   * Less than half of the limit is in use.
+   * True if less than half of the limit is in use.
    *
    * @generated from field: bool calm = 7;
    */
   calm: boolean;
 
   /**
-   * The answer is valid for this many milliseconds from its receipt. Then the sidecar uses its fallback allowance.
+   * The reply is valid for this many milliseconds from its receipt. Then the sidecar uses its fallback allowance.
    *
    * @generated from field: int64 good_ms = 8;
    */
@@ -2091,7 +2093,7 @@ export const ShareSchema: GenMessage<Share> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 34);
 
 /**
- * The answer to a reserve request.
+ * The reply to a reserve request.
  *
  * @generated from message flyball.v1.AskAnswer
  */
@@ -2118,7 +2120,7 @@ export type AskAnswer = Message<"flyball.v1.AskAnswer"> & {
   reason: string;
 
   /**
-   * A sufficient wait in milliseconds; 0 if waiting does not help.
+   * How long to wait before retrying, in milliseconds; 0 if waiting does not help.
    *
    * @generated from field: int64 wait_ms = 4;
    */
@@ -2140,7 +2142,7 @@ export type AskAnswer = Message<"flyball.v1.AskAnswer"> & {
 
   /**
    * For a grant: the newest report that the owner had seen when it first granted the request. The grant is valid for a
-   * fixed time after that report was sent, however often the answer is repeated.
+   * fixed time after that report was sent, however often the reply is repeated.
    *
    * @generated from field: int64 as_of = 7;
    */
@@ -2162,7 +2164,7 @@ export type AskAnswer = Message<"flyball.v1.AskAnswer"> & {
   overflow: boolean;
 
   /**
-   * For a grant: the denial that limits in mode Shadow would have caused. Absent if there is none, and from replicas of
+   * For a grant: the denial that limits in Shadow mode would have caused. Absent if there is none, and from replicas of
    * earlier versions.
    *
    * @generated from field: flyball.v1.ShadowDenial shadow = 10;
@@ -2254,7 +2256,7 @@ export type LimitLeft = Message<"flyball.v1.LimitLeft"> & {
   requested: number;
 
   /**
-   * In a denial: the calls that go first under this limit, held or expected to retry.
+   * In a denial: the calls ahead of this one under this limit, held or expected to retry.
    *
    * @generated from field: double ahead = 4;
    */
@@ -2374,7 +2376,7 @@ export type DrawRequest = Message<"flyball.v1.DrawRequest"> & {
   session: string;
 
   /**
-   * With this request, the cluster has listed every chunk in this session.
+   * True if this request completes the cluster's list of chunks for this session.
    *
    * @generated from field: bool is_complete = 3;
    */
@@ -2396,7 +2398,7 @@ export const DrawRequestSchema: GenMessage<DrawRequest> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 39);
 
 /**
- * The hub's response. All that it leases is saved.
+ * The hub's response. Every lease in it has been persisted.
  *
  * @generated from message flyball.v1.DrawResponse
  */
@@ -2409,14 +2411,14 @@ export type DrawResponse = Message<"flyball.v1.DrawResponse"> & {
   session: string;
 
   /**
-   * An answer for each report, and for each chunk that the hub recalls.
+   * A reply for each report, and for each chunk that the hub recalls.
    *
    * @generated from field: repeated flyball.v1.ChunkAnswer chunks = 2;
    */
   chunks: ChunkAnswer[];
 
   /**
-   * Set alone, if another replica owns the shard: its HOST:PORT.
+   * If another replica owns the shard, its HOST:PORT. No other field is set in that case.
    *
    * @generated from field: string owner = 3;
    */
@@ -2473,7 +2475,7 @@ export const ChunkNameSchema: GenMessage<ChunkName> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 41);
 
 /**
- * A cluster's totals for one key and period. All numbers are whole, and below 2^53.
+ * A cluster's totals for one key and period. All numbers are integers below 2^53.
  *
  * @generated from message flyball.v1.ChunkReport
  */
@@ -2500,7 +2502,7 @@ export type ChunkReport = Message<"flyball.v1.ChunkReport"> & {
   periodEndMs: number;
 
   /**
-   * As in the last answer.
+   * As in the last reply.
    *
    * @generated from field: double leased_total = 4;
    */
@@ -2514,7 +2516,7 @@ export type ChunkReport = Message<"flyball.v1.ChunkReport"> & {
   returned: number;
 
   /**
-   * As in the last answer.
+   * As in the last reply.
    *
    * @generated from field: double most = 6;
    */
@@ -2542,7 +2544,7 @@ export type ChunkReport = Message<"flyball.v1.ChunkReport"> & {
   wanted: number;
 
   /**
-   * Units that waiting calls lack.
+   * Additional units that waiting calls need.
    *
    * @generated from field: double lacking = 10;
    */
@@ -2557,7 +2559,7 @@ export const ChunkReportSchema: GenMessage<ChunkReport> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 42);
 
 /**
- * The hub's totals for one cluster, key and period. All numbers are whole, and below 2^53.
+ * The hub's totals for one cluster, key and period. All numbers are integers below 2^53.
  *
  * @generated from message flyball.v1.ChunkAnswer
  */
@@ -2626,7 +2628,7 @@ export type ChunkAnswer = Message<"flyball.v1.ChunkAnswer"> & {
   elsewhere: number;
 
   /**
-   * When the key's amount falls, in milliseconds since 1970. The cluster then returns its chunk.
+   * When the key's amount decreases, in milliseconds since 1970. The cluster then returns its chunk.
    *
    * @generated from field: optional double until_ms = 10;
    */
@@ -2677,10 +2679,10 @@ export const ControlService: GenService<{
     output: typeof ConnectResponseSchema;
   },
   /**
-   * Sent to a hub by the owner of a shard in a cluster, one at a time: it reports its chunks of budgets, and gets more.
-   * Both sides keep running totals, so a draw that is lost, repeated or late changes nothing.
+   * Sent to a hub by the owner of a shard in a cluster, one at a time, to report its budget chunks and lease more. Both
+   * sides keep running totals, so a draw that is lost, repeated or late changes nothing.
    *
-   * - PERMISSION_DENIED: the replica is no hub, or the certificate's common name is not among its clusters.
+   * - PERMISSION_DENIED: the replica is not a hub, or the certificate's common name is not among its clusters.
    * - INVALID_ARGUMENT: the message is invalid. The status names the field.
    * - ABORTED: no replica serves the shard at the moment.
    *

@@ -22,7 +22,7 @@ export const file_flyball_v1_late_store: GenFile = /*@__PURE__*/
  */
 export type LateStoreRequest = Message<"flyball.v1.LateStoreRequest"> & {
   /**
-   * Identifies the request; the reply repeats it.
+   * Identifies the request; echoed in the reply.
    *
    * @generated from field: uint32 number = 1;
    */
@@ -133,7 +133,7 @@ export type LateStoreReply = Message<"flyball.v1.LateStoreReply"> & {
   note: string;
 
   /**
-   * Why `put` has written nothing.
+   * Why `put` was rejected. Nothing was written.
    *
    * @generated from field: string refusal = 6;
    */

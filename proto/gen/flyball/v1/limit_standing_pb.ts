@@ -43,7 +43,7 @@ export type LimitStanding = Message<"flyball.v1.LimitStanding"> & {
   unit: string;
 
   /**
-   * Units per window; for a concurrency limit, the maximum at once.
+   * Units per window; for a concurrency limit, the maximum concurrency.
    *
    * @generated from field: int64 quota = 4;
    */
@@ -87,14 +87,14 @@ export type LimitStanding = Message<"flyball.v1.LimitStanding"> & {
   resetMs?: bigint | undefined;
 
   /**
-   * The highest band of the limit's `warnAt` that is reached, in percent; 0 for none.
+   * The highest `warnAt` threshold reached, in percent; 0 for none.
    *
    * @generated from field: uint32 warning_percent = 10;
    */
   warningPercent: number;
 
   /**
-   * The limit is recorded and not enforced.
+   * Whether the limit is in Shadow mode: recorded but not enforced.
    *
    * @generated from field: bool shadow = 11;
    */

@@ -43,16 +43,17 @@ export type ReserveRequest = Message<"flyball.v1.ReserveRequest"> & {
   ttlMs?: number | undefined;
 
   /**
-   * The longest wait inside Reserve in milliseconds; 0 denies at once. If absent, the limits and the deadline decide.
+   * The longest wait inside Reserve in milliseconds; 0 denies immediately. If absent, the limits and the deadline
+   * decide.
    *
    * @generated from field: optional uint32 max_hold_ms = 3;
    */
   maxHoldMs?: number | undefined;
 
   /**
-   * How often this call was denied before: 0 at first, 1 on the first retry. A denied caller gets a position in the
-   * admission queue, and this field helps to recognize its retry. Without it, equal calls on one connection count as
-   * one caller. So set it if many callers make the same call on one connection at once.
+   * How many times this call was denied before: 0 at first, 1 on the first retry. A denied caller gets a position in
+   * the admission queue, and this field helps to recognize its retry. Without it, identical calls on one connection
+   * count as one caller. So set it if many callers make the same call on one connection concurrently.
    *
    * @generated from field: optional uint32 attempt = 4;
    */
@@ -94,7 +95,7 @@ export type ReserveResponse = Message<"flyball.v1.ReserveResponse"> & {
   heldMs: number;
 
   /**
-   * The limit with the least room after this call; absent if none applies.
+   * The limit with the least remaining capacity after this call; absent if none applies.
    *
    * @generated from field: flyball.v1.LimitStanding tightest = 4;
    */
@@ -122,14 +123,14 @@ export type SettleRequest = Message<"flyball.v1.SettleRequest"> & {
   reservationId: string;
 
   /**
-   * How it ended.
+   * How the call ended.
    *
    * @generated from field: flyball.v1.Outcome outcome = 2;
    */
   outcome: Outcome;
 
   /**
-   * What the call used. If absent, it is charged as reserved.
+   * The call's actual usage. If absent, the reserved amounts are charged.
    *
    * @generated from field: flyball.v1.Usage usage = 3;
    */
@@ -150,14 +151,14 @@ export const SettleRequestSchema: GenMessage<SettleRequest> = /*@__PURE__*/
  */
 export type SettleResponse = Message<"flyball.v1.SettleResponse"> & {
   /**
-   * It had ended before this request, which changed nothing.
+   * True if the reservation had already ended, so this request changed nothing.
    *
    * @generated from field: bool already_settled = 1;
    */
   alreadySettled: boolean;
 
   /**
-   * How it ended.
+   * How the reservation ended.
    *
    * @generated from field: flyball.v1.Ending ending = 2;
    */
@@ -172,7 +173,7 @@ export const SettleResponseSchema: GenMessage<SettleResponse> = /*@__PURE__*/
   messageDesc(file_flyball_v1_limits_service, 3);
 
 /**
- * More time for a reservation.
+ * Extends a reservation.
  *
  * @generated from message flyball.v1.RenewRequest
  */
@@ -362,22 +363,22 @@ export const Outcome = {
   UNSPECIFIED: 0,
 
   /**
-   * It ran.
+   * The call ran.
    *
    * @generated from enum value: OUTCOME_COMPLETE = 1;
    */
   COMPLETE: 1,
 
   /**
-   * It ran, and failed before it used anything. If `usage` is absent, tokens and dollars are refunded. The call still
-   * counts, and so does the running time of a tool.
+   * The call ran, and failed before it used anything. If `usage` is absent, tokens and dollars are refunded. The call
+   * still counts, and so does the running time of a tool.
    *
    * @generated from enum value: OUTCOME_FAILED = 2;
    */
   FAILED: 2,
 
   /**
-   * It never ran: everything is refunded, and `usage` is ignored.
+   * The call never ran: everything is refunded, and `usage` is ignored.
    *
    * @generated from enum value: OUTCOME_NOT_SENT = 3;
    */
@@ -466,7 +467,7 @@ export const Verdict = {
   UNSPECIFIED: 0,
 
   /**
-   * Allow the call at once.
+   * Allow the call immediately.
    *
    * @generated from enum value: VERDICT_ADMIT = 1;
    */
@@ -533,7 +534,7 @@ export const LimitsService: GenService<{
    * - Without `ttl_ms`, it expires when its connection closes, or after 24 hours. A connection with an unresponsive
    *   peer is closed within 10 seconds.
    *
-   * On expiry, slots are freed at once. Tokens, calls and dollars stay charged as reserved.
+   * On expiry, slots are freed immediately. Tokens, calls and dollars stay charged as reserved.
    *
    * @generated from rpc flyball.v1.LimitsService.Reserve
    */
@@ -579,7 +580,7 @@ export const LimitsService: GenService<{
     output: typeof CheckResponseSchema;
   },
   /**
-   * Streams the status of the caller's limits: at once, and again after each change, at most once a second. Each
+   * Streams the status of the caller's limits: immediately, and again after each change, at most once a second. Each
    * response is a full snapshot, so a slow reader misses only outdated states.
    *
    * RESOURCE_EXHAUSTED: 32 callers are already watching.

@@ -21,7 +21,7 @@ export const file_flyball_v1_task_store: GenFile = /*@__PURE__*/
  */
 export type TaskStoreRequest = Message<"flyball.v1.TaskStoreRequest"> & {
   /**
-   * Identifies the request; the reply repeats it.
+   * Identifies the request; echoed in the reply.
    *
    * @generated from field: uint32 number = 1;
    */
@@ -132,7 +132,7 @@ export type TaskStoreReply = Message<"flyball.v1.TaskStoreReply"> & {
   problem: string;
 
   /**
-   * The request hit a size or count limit, and nothing was written.
+   * True if the request hit a size or count limit, and nothing was written.
    *
    * @generated from field: bool exhausted = 6;
    */

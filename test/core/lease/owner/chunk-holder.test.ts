@@ -76,8 +76,8 @@ class Cluster {
   }
 }
 
-describe("a call under a multi-cluster budget", () => {
-  it("waits for a lease of five calls, and later calls do not contact the hub", () => {
+describe('a call under a multi-cluster budget', () => {
+  it('waits for a lease of five calls, and later calls do not contact the hub', () => {
     const cluster = new Cluster();
     expect(cluster.call(10)).toMatchObject({ kind: 'granted' });
     expect(cluster.reports[0]).toMatchObject({ leasedTotal: 0, lacking: 10, wanted: 45 });
@@ -100,7 +100,7 @@ describe("a call under a multi-cluster budget", () => {
     expect(world.pass(50)).toMatchObject([UNAVAILABLE]);
   });
 
-  it("waits at most three seconds for units leased to other clusters", () => {
+  it('waits at most three seconds for units leased to other clusters', () => {
     const cluster = new Cluster();
     cluster.free = 0;
     cluster.fields = { elsewhere: 500 };
@@ -137,7 +137,7 @@ describe("a call under a multi-cluster budget", () => {
     expect(cluster.world.pass(200)).toMatchObject([{ kind: 'granted', limits: [{ remaining: 0 }] }]);
   });
 
-  it("does not grow the lease if it can never fit", () => {
+  it('does not grow the lease if it can never fit', () => {
     const cluster = new Cluster();
     cluster.call(10);
     expect(cluster.call(5_000)).toMatchObject({ kind: 'refused' });
@@ -145,13 +145,13 @@ describe("a call under a multi-cluster budget", () => {
     expect(cluster.reports.at(-1)?.wanted).toBe(45);
   });
 
-  it("reports the amount remaining across all clusters", () => {
+  it('reports the amount remaining across all clusters', () => {
     const cluster = new Cluster();
     cluster.free = 700;
     expect(cluster.call(10)).toMatchObject({ limits: [{ remaining: 690 }] });
   });
 
-  it("gets a lease for a key that another agent used first at the hub", () => {
+  it('gets a lease for a key that another agent used first at the hub', () => {
     const rule = budgetOf(1_000, { per: ['model'] });
     const cluster = new Cluster([rule]);
     cluster.world.call = createCall({ agent: 'here', model: 'small' });
@@ -159,7 +159,7 @@ describe("a call under a multi-cluster budget", () => {
     expect(cluster.call(10, rule)).toMatchObject({ kind: 'granted' });
   });
 
-  it("requests a new lease if the old one was spent while another limit held the call", () => {
+  it('requests a new lease if the old one was spent while another limit held the call', () => {
     const shape = { capacity: 1, limit: 0, windowMs: 0 };
     const one = createRule({ limit: 'one', unit: 'Concurrency', shape, maxWaitMs: 9_000 });
     const cluster = new Cluster([budget, one]);
@@ -213,7 +213,7 @@ describe("a cluster's lease", () => {
     expect([leasedTotal - returned, level]).toEqual([10, 0]);
   });
 
-  it("survives the loss of its owner, losing at most 1/128", () => {
+  it('survives the loss of its owner, losing at most 1/128', () => {
     const cluster = begin();
     const held = 1_000 - cluster.free - 10;
     cluster.isCut = true;
@@ -235,10 +235,7 @@ describe("a cluster's lease", () => {
     expect(cluster.drain()).toBe(7);
   });
 
-  it.each([
-    { holder: 'other' },
-    { periodEndMs: 2 * HOUR_MS },
-  ])("ignores a reply with %o", (other) => {
+  it.each([{ holder: 'other' }, { periodEndMs: 2 * HOUR_MS }])('ignores a reply with %o', (other) => {
     const cluster = new Cluster();
     cluster.fields = other;
     expect(cluster.call(1, budget, 3_100)).toMatchObject(UNAVAILABLE);
@@ -282,7 +279,7 @@ describe("a cluster's lease", () => {
     expect([cluster.world.owner.bucketsOf('trusted'), cluster.world.disk.records]).toEqual([0, []]);
   });
 
-  it("cannot be changed manually from within the cluster", () => {
+  it('cannot be changed manually from within the cluster', () => {
     const { world } = begin();
     const bucket = bucketOfCall(budget, createCall());
     const action = {
@@ -320,7 +317,7 @@ describe('a change of scope', () => {
   });
 });
 
-describe("a new hub session", () => {
+describe('a new hub session', () => {
   function listing(cluster: Cluster): Draw[] {
     cluster.session += '+';
     cluster.world.pass(32_000);
@@ -328,7 +325,7 @@ describe("a new hub session", () => {
     return draws.slice(0, 1 + draws.findIndex(({ isComplete }) => isComplete));
   }
 
-  it("is completed by a shard without multi-cluster budgets", () => {
+  it('is completed by a shard without multi-cluster budgets', () => {
     expect(listing(new Cluster([]))).toMatchObject([{ isComplete: true, chunks: [] }]);
   });
 
@@ -346,7 +343,7 @@ describe("a new hub session", () => {
     expect(cluster.draws.findLast(({ isComplete }) => isComplete)?.session).toBe('restored');
   });
 
-  it("receives all leases in pages before it completes", () => {
+  it('receives all leases in pages before it completes', () => {
     const rule = budgetOf(10, { per: ['agent'] });
     const cluster = new Cluster([rule]);
     cluster.free = 10_000;

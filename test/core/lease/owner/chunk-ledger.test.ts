@@ -91,7 +91,7 @@ class Hub {
 const lacks = (units: number): Partial<ChunkReport> => ({ wanted: units, lacking: units });
 
 describe('a lease', () => {
-  it("is sent only after it is saved, regardless of later leases to other clusters", () => {
+  it('is sent only after it is saved, regardless of later leases to other clusters', () => {
     const hub = new Hub([]);
     hub.take('eu', lacks(10));
     const due = hub.owner.takeDueUse();
@@ -102,7 +102,7 @@ describe('a lease', () => {
     expect(hub.ledger.takeReply('us', 0)).toBeUndefined();
   });
 
-  it("is neither duplicated after a lost reply nor lost in a restart", () => {
+  it('is neither duplicated after a lost reply nor lost in a restart', () => {
     const hub = new Hub([]);
     hub.draw('eu', lacks(700));
     hub.restart([]);
@@ -120,7 +120,7 @@ describe('a lease', () => {
     expect(hub.ledger.spend(0)).toMatchObject([{ cluster: 'eu', key: ['ann'], spent: 100, held: 10 }]);
   });
 
-  it("reports its spent amount without a write", () => {
+  it('reports its spent amount without a write', () => {
     const hub = new Hub([]);
     hub.draw('eu', lacks(100));
     const { writes } = hub.disk;
@@ -156,7 +156,7 @@ describe('a lease', () => {
     expect(hub.draw('eu')).toMatchObject({ share: 0 });
   });
 
-  it("includes top-ups", () => {
+  it('includes top-ups', () => {
     const hub = new Hub([]);
     hub.owner.changeBudget(budgetAct(NAME, { kind: 'add', units: 50 }), false, 0);
     expect(hub.draw('eu', lacks(2_000))).toMatchObject({ leasedTotal: 1_050 });
@@ -191,7 +191,7 @@ describe('a new period', () => {
     expect(hub.draw('us', { ...next, ...lacks(1_000) })).toMatchObject({ leasedTotal: 970 });
   });
 
-  it("recalls the reserved lease when another cluster needs units", () => {
+  it('recalls the reserved lease when another cluster needs units', () => {
     const hub = new Hub([]);
     hub.draw('eu', lacks(100));
     hub.pass(HOUR_MS);
@@ -199,7 +199,7 @@ describe('a new period', () => {
     expect(hub.draw('eu')).toMatchObject({ name: NAME, share: 0 });
   });
 
-  it("counts the reserved lease as spent if the cluster has lost its record", () => {
+  it('counts the reserved lease as spent if the cluster has lost its record', () => {
     const hub = new Hub([]);
     hub.draw('eu', lacks(100));
     hub.pass(HOUR_MS);
@@ -253,7 +253,7 @@ describe('a restored hub', () => {
     expect(hub.ledger.awaited).toEqual([]);
   });
 
-  it("waits for the rule of a rejected lease, then requests the lease again", () => {
+  it('waits for the rule of a rejected lease, then requests the lease again', () => {
     const hub = new Hub([['eu', '']]);
     hub.list('eu', { ...held, periodEndMs: 1 });
     expect(hub.ledger.awaited).toEqual([['eu', RULE.id]]);

@@ -21,7 +21,7 @@ const steps = fc.array(
   { minLength: 1, maxLength: 30 },
 );
 
-it("a refund never leaves more than charging the lower cost up front would have", () => {
+it('a refund never leaves more than charging the lower cost up front would have', () => {
   fc.assert(
     fc.property(steps, (calls) => {
       const [charged, true_] = [new Bucket(), new Bucket()];
@@ -56,7 +56,7 @@ it("a refund never leaves more than charging the lower cost up front would have"
   );
 });
 
-it("refunds in full if the bucket was never full", () => {
+it('refunds in full if the bucket was never full', () => {
   const headroom = new Headroom(60_000, 64, 0);
   headroom.record(80, 1_000);
   headroom.record(50, 2_000);
@@ -65,7 +65,7 @@ it("refunds in full if the bucket was never full", () => {
   expect(headroom.refund(30, 1_000)).toBe(0);
 });
 
-it("refunds nothing for a call older than the retained history", () => {
+it('refunds nothing for a call older than the retained history', () => {
   const headroom = new Headroom(60_000, 64, 0);
   headroom.record(50, 70_000);
   expect(headroom.refund(30, 1_000)).toBe(0);

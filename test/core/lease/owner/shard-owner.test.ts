@@ -6,7 +6,7 @@ import { OneSidecar } from '../one-sidecar.ts';
 /** Refills one unit every 100 ms. */
 const rate = createRule({ shape: { capacity: 10, limit: 10, windowMs: 1_000 } });
 
-it("starts a new owner empty and refills only after earlier grants expire", () => {
+it('starts a new owner empty and refills only after earlier grants expire', () => {
   const world = new OneSidecar([rate]);
   world.replaceOwner();
   world.ask(rate, { Requests: 1 });
@@ -31,7 +31,7 @@ it("holds a call for any wait if its client cannot retry, and others up to the l
   expect(world.pass(30_000)).toMatchObject([{ kind: 'granted' }]);
 });
 
-describe("a sidecar that reserves under a removed limit", () => {
+describe('a sidecar that reserves under a removed limit', () => {
   const renamed = createRule({ limit: 'renamed', shape: rate.shape });
 
   function begin(): OneSidecar {
@@ -42,14 +42,14 @@ describe("a sidecar that reserves under a removed limit", () => {
     return world;
   }
 
-  it("gets a reply once it has the latest policies, and decides again", () => {
+  it('gets a reply once it has the latest policies, and decides again', () => {
     const world = begin();
     expect(world.pass(1_000)).toEqual([]);
     world.appliesPolicies = true;
     expect(world.pass(300)).toMatchObject([{ kind: 'granted', limits: [] }]);
   });
 
-  it("is not granted calls that were held before the removal", () => {
+  it('is not granted calls that were held before the removal', () => {
     const held = createRule({
       unit: 'Concurrency',
       shape: { capacity: 1, limit: 0, windowMs: 0 },
@@ -66,7 +66,7 @@ describe("a sidecar that reserves under a removed limit", () => {
     expect(world.pass(300)).toMatchObject([{ kind: 'refused', reason: 'OWNER_MISSING' }]);
   });
 
-  it("is denied for that limit only if it stays on old policies, and immediately thereafter", () => {
+  it('is denied for that limit only if it stays on old policies, and immediately thereafter', () => {
     const world = begin();
     const refused = { kind: 'refused', class: 'UNAVAILABLE', reason: 'OWNER_MISSING' };
     expect(world.pass(1_600)).toMatchObject([refused]);
@@ -93,7 +93,7 @@ it("resumes from the previous owner's handover and refills from that time", () =
   expect(world.moveOwner()).toMatchObject([{ used: 10 }]);
 });
 
-describe("handed-over state", () => {
+describe('handed-over state', () => {
   const minute = createRule({ shape: { capacity: 10, limit: 10, windowMs: 60_000 } });
   let world: OneSidecar;
   beforeEach(() => {

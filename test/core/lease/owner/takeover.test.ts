@@ -67,7 +67,7 @@ function ask(name: string, rule: LimitRule, calls = 1): number[] {
 }
 
 describe('a new owner', () => {
-  it("grants no slot until all running calls are reported, however many reports that takes", () => {
+  it('grants no slot until all running calls are reported, however many reports that takes', () => {
     const rule = slotsOf(350);
     begin(rule, 1);
     ask('one', rule, 350);
@@ -79,7 +79,7 @@ describe('a new owner', () => {
     expect(pass(3_000)).toBe(0);
   });
 
-  it("learns immediately about sidecars with no running calls", () => {
+  it('learns immediately about sidecars with no running calls', () => {
     const rule = slotsOf(1);
     begin(rule, 1);
     ask('one', rule).forEach((id) => {
@@ -92,7 +92,7 @@ describe('a new owner', () => {
     expect(pass(atOwnerMs(GRANT_MS) + 500)).toBe(1);
   });
 
-  it("counts running calls whose slots were reassigned, and grants none until one is free", () => {
+  it('counts running calls whose slots were reassigned, and grants none until one is free', () => {
     const rule = slotsOf(2);
     begin(rule, 1);
     const [first = 0, second = 0] = ask('one', rule, 2);
@@ -119,7 +119,7 @@ describe('a new owner', () => {
     ['Share', 10_000],
     ['Open', 10_000],
     ['Closed', 15 * MINUTE],
-  ] as const)("waits for a partitioned sidecar according to failureMode %s", (failureMode, waitMs) => {
+  ] as const)('waits for a partitioned sidecar according to failureMode %s', (failureMode, waitMs) => {
     const rule = slotsOf(1, failureMode);
     begin(rule, 1);
     ask('one', rule);
@@ -130,7 +130,7 @@ describe('a new owner', () => {
     expect(pass(atOwnerMs(waitMs) - waitMs + 1_500, ['one'])).toBe(1);
   });
 
-  it("does not wait for sidecars that are dead or never reserved anything", () => {
+  it('does not wait for sidecars that are dead or never reserved anything', () => {
     const rule = slotsOf(1, 'Closed');
     begin(rule, 2, { expected: new Set(['dead', 'idle']) });
     owner.gone('dead', nowMs);

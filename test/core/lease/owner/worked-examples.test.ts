@@ -64,7 +64,7 @@ it("inheritance.ts: amounts that sidecars report are charged even beyond the buc
   expect(inheritance).toMatchObject({ brought: 210, refilled: 60, charged: 110 });
 });
 
-it("headroom.ts: a refund is capped by the minimum headroom since its call", () => {
+it('headroom.ts: a refund is capped by the minimum headroom since its call', () => {
   const headroom = new Headroom(60_000, 64, 0);
   for (const [room, atMs] of [
     [50, 1_000],
@@ -75,7 +75,7 @@ it("headroom.ts: a refund is capped by the minimum headroom since its call", () 
   expect(headroom.refund(40, 1_000)).toBe(15);
 });
 
-it("overlap.ts: only the part of a voided lease that exceeds the overlap is refunded", () => {
+it('overlap.ts: only the part of a voided lease that exceeds the overlap is refunded', () => {
   const overlap = new Overlap();
   overlap.update(200, 300);
   expect([overlap.settle(200), overlap.settle(250)]).toEqual([200, 200]);

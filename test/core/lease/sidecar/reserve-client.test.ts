@@ -13,7 +13,7 @@ const WANTED: Wanted = {
   callerHash: 1,
 };
 
-it("splits an oversized report into several and sends them immediately", () => {
+it('splits an oversized report into several and sends them immediately', () => {
   const client = new ReserveClient(0);
   const ids = Array.from({ length: 2.5 * REPORT_BOUNDS.asks }, () => client.reserve(WANTED, 0));
   const reports = [0, 0, 0].map((nowMs) => client.takeReport(1, nowMs));
@@ -22,7 +22,7 @@ it("splits an oversized report into several and sends them immediately", () => {
   expect(client.takeReport(1, 0)).toBeUndefined();
 });
 
-it("sends as many large requests as fit in one report, and at least one", () => {
+it('sends as many large requests as fit in one report, and at least one', () => {
   const client = new ReserveClient(0);
   const rules = Array(40).fill('r'.repeat(500));
   for (let i = 0; i < 7; i++) client.reserve({ ...WANTED, rules }, 0);

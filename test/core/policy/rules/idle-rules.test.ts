@@ -30,7 +30,7 @@ it.each([
   expect(JSON.stringify(parse(budget))).toContain(message);
 });
 
-it("warns only about a budget that keeps every session permanently", () => {
+it('warns only about a budget that keeps every session permanently', () => {
   const policies = [
     policyOf({}),
     policyOf({ resetAfterIdle: '1h' }),

@@ -52,7 +52,7 @@ describe('text that can never match is an error with its fix when new, and a war
   });
 });
 
-it("a stored glob keeps its meaning", () => {
+it('a stored glob keeps its meaning', () => {
   expect(parsePolicy(tool('“delete_*”'), 'stored')).toMatchObject({
     policy: { restrictedTools: ['“delete_*”'] },
   });
@@ -64,7 +64,7 @@ it.each([
   [withLimit({ match: { agents: ['“coder”'] } }), 'write "coder"'],
   [when('call.user == “ci”'), 'write call.user == "ci"'],
   [zone('CEST'), 'such as Europe/Berlin'],
-])("text that no version accepted is invalid even when stored, with a fix: %#", (document, fix) => {
+])('text that no version accepted is invalid even when stored, with a fix: %#', (document, fix) => {
   expect(problemsOf(parsePolicy(document, 'stored')).map(describeProblem)).toEqual([
     expect.stringContaining(fix),
   ]);
@@ -78,7 +78,7 @@ it.each([
   ],
   [withSpec({ stops: [{ user: 'O’Brien' }] }), `write "O'Brien"`],
   [zone('EST'), 'such as America/New_York'],
-])("possibly intentional text only triggers a warning: %#", (document, fix) => {
+])('possibly intentional text only triggers a warning: %#', (document, fix) => {
   expect(warningsOf(document, 'new')).toEqual([expect.stringContaining(fix)]);
 });
 
@@ -90,7 +90,7 @@ it.each([
   withSpec({ stops: [{ agent: 'a', reason: '“too much” – sorry' }] }),
   withSpec({ selector: { matchLabels: { upstreams: 'OpenAI' } } }),
   when('call.model == "a\\u2013b" || call.kind.startsWith("L") || call.user == "llm"'),
-])("text that can match triggers no warning: %#", (document) => {
+])('text that can match triggers no warning: %#', (document) => {
   expect(warningsOf(document, 'new')).toEqual([]);
 });
 

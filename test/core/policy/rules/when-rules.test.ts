@@ -20,7 +20,7 @@ describe('the expressions of a policy', () => {
     });
   });
 
-  it("are all validated along with the rest of the policy", () => {
+  it('are all validated along with the rest of the policy', () => {
     const parsed = parsePolicy({
       ...withWhens('call.usr == ""', 'call.user', 5, 'call.user == ""'),
       kind: 'X',
@@ -33,7 +33,7 @@ describe('the expressions of a policy', () => {
     ]);
   });
 
-  it("have errors reported with a position and a fix", () => {
+  it('have errors reported with a position and a fix', () => {
     expect(problemsOf(parsePolicy(withWhens('call.usr == "ci"')))).toEqual([
       {
         path: 'spec.limits[0].match.when',
@@ -58,7 +58,7 @@ describe('the expressions of a policy', () => {
     expect(compileWhen(when)(createCall())).toBe(true);
   });
 
-  it("have a combined complexity limit, and the error names the most complex one", () => {
+  it('have a combined complexity limit, and the error names the most complex one', () => {
     const walk = 'call.args.to.all(x, x == call.user)';
     expect(parsePolicy(withWhens(walk, 'call.user != "ci"', walk)).kind).toBe('valid');
     const [problem, ...others] = problemsOf(

@@ -14,7 +14,7 @@ describe('parseAmount', () => {
     ['TotalTokens', '1000000G', MAX_STEPS],
     ['TotalTokens', 1e15, MAX_STEPS],
     ['USD', '1000000000.000000', MAX_STEPS],
-  ])("converts %s %j to base units", (unit, raw, steps) => {
+  ])('converts %s %j to base units', (unit, raw, steps) => {
     expect(parseAmount(unit, raw)).toEqual({ kind: 'amount', steps });
   });
 
@@ -34,7 +34,7 @@ describe('parseAmount', () => {
     ['TotalTokens', 1e300, 'at most 1000000000000000'],
     ['ComputeSeconds', '1001G', 'at most 1000000000000'],
     ['USD', '1000000000.000001', 'at most 1000000000 dollars'],
-  ])("rejects %s %j and suggests a fix", (unit, raw, fragment) => {
+  ])('rejects %s %j and suggests a fix', (unit, raw, fragment) => {
     expect(parseAmount(unit, raw)).toEqual({ kind: 'invalid', message: expect.stringContaining(fragment) });
   });
 });

@@ -44,7 +44,7 @@ describe('parseDuration', () => {
     expect(parseDuration(text)).toBeUndefined();
   });
 
-  it("sums its parts exactly, matching BigInt arithmetic", () => {
+  it('sums its parts exactly, matching BigInt arithmetic', () => {
     const part = fc.tuple(fc.nat({ max: 99_999 }), fc.constantFrom(...units));
     const parts = fc.array(part, { minLength: 1, maxLength: 4 });
     fc.assert(

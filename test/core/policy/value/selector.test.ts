@@ -41,7 +41,7 @@ function allowed(requirement: Requirement): ReadonlySet<string | undefined> {
 }
 
 describe('a selector', () => {
-  it("matches only when all of its requirements do", () => {
+  it('matches only when all of its requirements do', () => {
     fc.assert(
       fc.property(anySelector, anyLabels, (selector, labels) => {
         const entries = new Map(Object.entries(labels));
@@ -65,7 +65,7 @@ describe('a selector', () => {
     expect(holdsFor([requirement], labels)).toBe(holds);
   });
 
-  it("is formatted in kubectl syntax", () => {
+  it('is formatted in kubectl syntax', () => {
     const selector: Selector = [
       { operator: 'In', key: 'app', values: ['review'] },
       { operator: 'In', key: 'tier', values: ['a', 'b'] },

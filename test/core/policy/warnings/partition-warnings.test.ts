@@ -145,14 +145,14 @@ const ROWS: readonly (readonly [
   ],
 ];
 
-describe("limits keyed by caller-supplied values", () => {
-  it.each(ROWS)("trigger a warning unless their total is bounded: %s", (_, partition, beside, isWarned) => {
+describe('limits keyed by caller-supplied values', () => {
+  it.each(ROWS)('trigger a warning unless their total is bounded: %s', (_, partition, beside, isWarned) => {
     expect(
       warningsOf([...beside, partition]).some((text) => text.startsWith(`spec.limits[${beside.length}].`)),
     ).toBe(isWarned);
   });
 
-  it("are each reported with the unbounded key part and a fix", () => {
+  it('are each reported with the unbounded key part and a fix', () => {
     expect(warningsOf([limit(['user', 'session']), limit(['session'], { unit: 'USD' })])).toEqual([
       'spec.limits[0].per counts each user apart, and no limit here bounds the same Requests of all of them together: ' +
         'an agent that names N of them can spend N times this limit; add a limit with the same unit and match whose ' +

@@ -12,7 +12,7 @@ function holds(source: string, given: Partial<Call> = {}): boolean {
   return compileWhen(source)(createCall(given));
 }
 
-describe("a call exposes to expressions", () => {
+describe('a call exposes to expressions', () => {
   const call = {
     kind: 'Tool',
     tenant: 'agents',
@@ -56,26 +56,26 @@ describe("a call exposes to expressions", () => {
     'tool',
     'model',
     'upstream',
-  ])("an empty string if its %s is unknown", (name) => {
+  ])('an empty string if its %s is unknown', (name) => {
     const unknown = { tenant: UNKNOWN, agent: UNKNOWN, user: UNKNOWN, session: UNKNOWN, tool: UNKNOWN };
     const nobody = { ...unknown, model: UNKNOWN, upstream: UNKNOWN };
     expect(holds(`call.${name} != ""`, nobody)).toBe(false);
     expect(holds(`call.${name} == "unknown"`, nobody)).toBe(false);
   });
 
-  it("numbers that match list items of another numeric type", () => {
+  it('numbers that match list items of another numeric type', () => {
     expect(
       holds('double(call.args.n) in [1, 2] && call.inputTokens in [3.0]', { args: { n: 2 }, inputTokens: 3 }),
     ).toBe(true);
     expect(holds('double(call.args.n) in [1, 2]', { args: { n: 1.5 } })).toBe(false);
   });
 
-  it("no arguments if they are unknown", () => {
+  it('no arguments if they are unknown', () => {
     expect(holds('has(call.args.amount)', { args: undefined })).toBe(false);
   });
 });
 
-describe("an expression that cannot be evaluated counts as true:", () => {
+describe('an expression that cannot be evaluated counts as true:', () => {
   it.each([
     ['an argument that is missing', 'call.args.none == 1'],
     ['an argument of another type', 'call.args.text > 5'],
@@ -132,12 +132,12 @@ describe("an expression that cannot be evaluated counts as true:", () => {
     expect(holds(`call.${comparison}`, { ...call, model: 'none' })).toBe(false);
   });
 
-  it("a check for the presence of a model", () => {
+  it('a check for the presence of a model', () => {
     expect(holds('!has(call.model)', { model: UNREADABLE_MODEL })).toBe(true);
     expect(holds('!has(call.model)')).toBe(false);
   });
 
-  it("unless the failing part does not affect the result", () => {
+  it('unless the failing part does not affect the result', () => {
     const call = { user: 'ci', model: UNREADABLE_MODEL };
     expect(holds('call.user != "ci" && call.model == "x"', call)).toBe(false);
     expect(holds('call.model == "x" && call.user != "ci"', call)).toBe(false);
@@ -147,7 +147,7 @@ describe("an expression that cannot be evaluated counts as true:", () => {
   });
 });
 
-describe("expression semantics", () => {
+describe('expression semantics', () => {
   it.each([
     ['int(call.args.n) / 2 == 1', true],
     ['-7 / 2 == -3 && -7 % 3 == -1 && call.user == ""', true],
@@ -236,7 +236,7 @@ function counting(json: unknown, count: () => void): unknown {
   });
 }
 
-describe("the complexity of an expression", () => {
+describe('the complexity of an expression', () => {
   const partsOf = (source: string): number => {
     const read = readWhen(source);
     return read.kind === 'valid' ? read.parts : Number.NaN;
@@ -247,22 +247,22 @@ describe("the complexity of an expression", () => {
     ['a macro once for each element that a call can have', 'call.args.to.all(x, x == "a")', 3 + 32 * 3],
     ['a macro once for each element that is written', '["a", "b"].exists(x, x == call.user)', 1 + 2 * 4],
     ['a macro in a macro', 'call.args.a.all(x, x.b.all(y, y))', 3 + 32 * (1 + 3 + 32 * 2)],
-  ])("counts %s", (_what, source, parts) => {
+  ])('counts %s', (_what, source, parts) => {
     expect(partsOf(source)).toBe(parts);
   });
 
-  it("counts every element of a list that a macro produces", () => {
+  it('counts every element of a list that a macro produces', () => {
     const list = Array.from({ length: 200 }, () => 1).join();
     expect(partsOf(`[call.user].map(x, [${list}]).all(y, y.all(z, z > 1))`)).toBeGreaterThan(200);
   });
 
-  it("doubles wherever a string or list can double", () => {
+  it('doubles wherever a string or list can double', () => {
     for (const body of ['x + x', '[x, x]']) {
       expect(partsOf(`[call.user]${`.map(x, ${body})`.repeat(29)}.size() > 1`)).toBeGreaterThan(2 ** 29);
     }
   });
 
-  it("bounds how much of any arguments it reads, and evaluation never throws", () => {
+  it('bounds how much of any arguments it reads, and evaluation never throws', () => {
     const answers = { true: 0, false: 0 };
     const list = Array.from({ length: 100_000 }, () => 'a');
     fc.assert(
@@ -292,7 +292,7 @@ function cpuMs(work: () => void): number {
   return (user + system) / 1_000;
 }
 
-describe("a deliberately expensive expression", () => {
+describe('a deliberately expensive expression', () => {
   it.each([
     ['open brackets', '('.repeat(1_024)],
     ['open lists', '['.repeat(1_024)],

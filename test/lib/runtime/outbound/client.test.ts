@@ -50,7 +50,7 @@ describe('certificates', () => {
     expect(await get({ ...DIRECT, cas: [ca] }, url)).toBe('served');
   });
 
-  it("must match the host, even through a proxy", async () => {
+  it('must match the host, even through a proxy', async () => {
     const port = await startTls();
     const proxy = await startHttpProxy(port);
     await expect(
@@ -104,7 +104,7 @@ describe('a request over TLS', () => {
     );
   });
 
-  it("is aborted by its signal while the proxy is unresponsive", async () => {
+  it('is aborted by its signal while the proxy is unresponsive', async () => {
     const proxy = await startHttpProxy(0, { fault: 'hang' });
     const egress = behind({ HTTPS_PROXY: `127.0.0.1:${proxy.port}` });
     await expect(

@@ -67,7 +67,7 @@ it("returns only the usage and agents of the user's namespace, regardless of the
     await expect(ann.usage({ ...query, where: { namespace } })).rejects.toThrow('may not read');
 });
 
-it("lets a user find and change only their own budgets, with their own name and action ids", async () => {
+it('lets a user find and change only their own budgets, with their own name and action ids', async () => {
   await untilDone(whole, topUp('secret', 'ticket-1'));
   await expect(ann.changeBudget(topUp('secret', 'other'))).rejects.toThrow('may not act');
   for (const id of ['ticket-1', 'approval-0123456789'])

@@ -62,8 +62,8 @@ function post(path: string, body: string | Buffer, agent?: Agent): Promise<Answe
 
 const REVIEW = JSON.stringify({ apiVersion: 'v1', request: { uid: 'u', name: 'a' } });
 
-describe("the webhook server", () => {
-  it("responds to a review and keeps connections alive longer than the API server does", async () => {
+describe('the webhook server', () => {
+  it('responds to a review and keeps connections alive longer than the API server does', async () => {
     const { status, text, idle } = await post('/pods', REVIEW);
     expect(status).toBe(200);
     const response = { uid: 'u', allowed: true, warnings: ['it is called a'] };
@@ -87,7 +87,7 @@ describe("the webhook server", () => {
     expect((await post('/pods', REVIEW)).status).toBe(200);
   });
 
-  it("counts requests under the metric names that dashboards use", async () => {
+  it('counts requests under the metric names that dashboards use', async () => {
     for (const body of [REVIEW, REVIEW, '{']) await post('/pods', body);
     await post('/nowhere', REVIEW);
     const lines = (await telemetry.scrape()).split('\n');
@@ -100,7 +100,7 @@ describe("the webhook server", () => {
   });
 });
 
-describe("a draining server", () => {
+describe('a draining server', () => {
   const HOUR_MS = 3_600_000;
 
   /** A client that reuses connections, as the API server does. */
@@ -120,12 +120,12 @@ describe("a draining server", () => {
     await stopped;
   });
 
-  it("stops at its deadline even if requests keep arriving", async () => {
+  it('stops at its deadline even if requests keep arriving', async () => {
     await post('/pods', REVIEW, createPool());
     await expect(server.drain({ quietMs: HOUR_MS, maxMs: 10 })).resolves.toBeUndefined();
   });
 
-  it("stops immediately if it never received a request", async () => {
+  it('stops immediately if it never received a request', async () => {
     await expect(server.drain({ quietMs: HOUR_MS, maxMs: HOUR_MS })).resolves.toBeUndefined();
   });
 });

@@ -48,19 +48,19 @@ function admit(spec: Resource = {}, changes: Partial<AdmissionRequest> = {}) {
 const asked = (): readonly string[] => api.requests.map(({ path }) => path.split('/').slice(5).join('/'));
 
 describe('a new pod', () => {
-  it("gets a sidecar and a CA bundle", async () => {
+  it('gets a sidecar and a CA bundle', async () => {
     expect((await admit()).patch?.length).toBeGreaterThan(0);
     expect(asked()).toEqual(['configmaps/flyball-ca']);
   });
 
-  it("gets a sidecar even if the CA bundle cannot be written yet", async () => {
+  it('gets a sidecar even if the CA bundle cannot be written yet', async () => {
     api.before = () => {
       throw new Problem('UNAVAILABLE', 'the API server does not answer');
     };
     expect((await admit()).patch?.length).toBeGreaterThan(0);
   });
 
-  it("triggers an event on its owner if a requested sidecar cannot be injected", async () => {
+  it('triggers an event on its owner if a requested sidecar cannot be injected', async () => {
     const { patch, warnings = [] } = await admit({ hostNetwork: true });
     expect([patch, warnings.length]).toEqual([undefined, 1]);
     expect(api.requests.map(({ body }) => body)).toMatchObject([
@@ -72,7 +72,7 @@ describe('a new pod', () => {
     ]);
   });
 
-  it("has no side effects in a dry run", async () => {
+  it('has no side effects in a dry run', async () => {
     await admit({}, { dryRun: true });
     await admit({ hostNetwork: true }, { dryRun: true });
     expect(asked()).toEqual([]);

@@ -73,14 +73,14 @@ describe("the annotation that records a policy's author", () => {
   const read = (annotation: unknown, change: { id?: string; generation?: number } = {}) =>
     readChangedBy(annotation, { id: ID, generation: 4, ...change }, ['new', 'old']);
 
-  it("applies only to its own change, since the next may have bypassed the webhook", () => {
+  it('applies only to its own change, since the next may have bypassed the webhook', () => {
     expect([read(ANN), read(changedBy('ann', 4, 'old'))]).toEqual(['ann', 'ann']);
     expect(read(ANN, { generation: 5 })).toBeUndefined();
     expect(read(ANN, { id: 'RateLimitPolicy/agents/other' })).toBeUndefined();
     expect(read(undefined)).toBeUndefined();
   });
 
-  it("applies to a policy with a generated name, but not to one with another prefix", async () => {
+  it('applies to a policy with a generated name, but not to one with another prefix', async () => {
     const metadata = { generateName: 'trial-', namespace: 'agents' };
     const { patch = [] } = await admit({ operation: 'CREATE', object: { ...policy(1), metadata } });
     const stored = { ...metadata, name: 'trial-x7k2p', generation: 1, annotations: patch[0]?.value };
@@ -90,7 +90,7 @@ describe("the annotation that records a policy's author", () => {
     expect(changes.map(authorOf)).toEqual(['bob', undefined, undefined]);
   });
 
-  it("is trusted only if a replica wrote it, even while the webhook is bypassed", () => {
+  it('is trusted only if a replica wrote it, even while the webhook is bypassed', () => {
     for (const forged of [
       'ann',
       'ann (generation 4)',
@@ -110,7 +110,7 @@ describe('a policy', () => {
     '- spec.limits[0].rates[0].limit = -1: must be an amount such as 500, 50k or 2M (dollars: a quoted decimal string ' +
     'such as "25.00")';
 
-  it("with an invalid spec is rejected with every problem, its value and its fix", async () => {
+  it('with an invalid spec is rejected with every problem, its value and its fix', async () => {
     expect(await admit({ operation: 'CREATE', object: bad })).toEqual({ problem: PROBLEMS });
     expect(await admit({ object: bad, oldObject: policy(1) })).toEqual({ problem: PROBLEMS });
     expect((await admit({ object: { ...policy(1), spec: undefined } })).problem).toContain(
@@ -118,7 +118,7 @@ describe('a policy', () => {
     );
   });
 
-  it("that only older versions accepted is rejected when new, but kept if already stored", async () => {
+  it('that only older versions accepted is rejected when new, but kept if already stored', async () => {
     const budget = { limit: 5, period: 'Day', timeZone: 'PST' };
     const outdated = { ...policy(1), spec: { limits: [{ name: 'calls', unit: 'Requests', budget }] } };
     expect((await admit({ operation: 'CREATE', object: outdated })).problem).toContain('timeZone = "PST"');
@@ -128,7 +128,7 @@ describe('a policy', () => {
     });
   });
 
-  it("with an invalid stored spec can be updated and deleted if the spec is unchanged", async () => {
+  it('with an invalid stored spec can be updated and deleted if the spec is unchanged', async () => {
     const [limit] = bad.spec.limits;
     const reordered = { limits: [Object.fromEntries(Object.entries(limit ?? {}).reverse())] };
     const object = { ...bad, spec: reordered, metadata: { name: 'calls', labels: { team: 'a' } } };
@@ -136,7 +136,7 @@ describe('a policy', () => {
     expect(await admit({ operation: 'DELETE', oldObject: bad })).toEqual({});
   });
 
-  it("may omit its name when the API server generates one", async () => {
+  it('may omit its name when the API server generates one', async () => {
     const object = { ...policy(1), metadata: { generateName: 'calls-' } };
     expect((await admit({ operation: 'CREATE', object })).problem).toBeUndefined();
   });
@@ -153,7 +153,7 @@ describe('a policy', () => {
     expect((await admit({ object: perUser(1), oldObject: perUser(1) })).warnings).toBeUndefined();
   });
 
-  it("gets messages truncated to fit the API server and a terminal, with a count of the rest", async () => {
+  it('gets messages truncated to fit the API server and a terminal, with a count of the rest', async () => {
     const { warnings = [] } = await admit({ object: perUser(32) });
     expect(warnings.join('').length).toBeLessThan(4_096);
     expect(warnings.at(-1)).toBe(`and ${33 - warnings.length} more: flyball check shows them`);
@@ -164,9 +164,9 @@ describe('a policy', () => {
   });
 });
 
-describe("the author of a policy deletion", () => {
+describe('the author of a policy deletion', () => {
   const request = { operation: 'DELETE', oldObject: policy(1) } as const;
-  it("is kept until the deletion is published, and not recorded for a dry run", async () => {
+  it('is kept until the deletion is published, and not recorded for a dry run', async () => {
     await admit({ ...request, dryRun: true });
     expect((await deletions.authors()).size).toBe(0);
     await admit(request);
@@ -176,7 +176,7 @@ describe("the author of a policy deletion", () => {
     expect([...(await deletions.authors()).keys()]).toEqual(['RateLimitPolicy/agents/other']);
   });
 
-  it("is not recorded for nonexistent policies", async () => {
+  it('is not recorded for nonexistent policies', async () => {
     const metadata = { namespace: 'agents', name: 'made-up' };
     await admit({ ...request, oldObject: { ...policy(1), metadata } });
     expect((await deletions.authors()).size).toBe(0);

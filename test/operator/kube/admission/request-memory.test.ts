@@ -11,7 +11,7 @@ function bodyOf(bytes: number): PassThrough {
   return request;
 }
 
-it("aborts incomplete bodies, oldest first, before they use too much memory", async () => {
+it('aborts incomplete bodies, oldest first, before they use too much memory', async () => {
   const room = new RequestMemory();
   const stalled = Array.from({ length: 6 }, () => bodyOf(3 * MIB));
   const cut = stalled.map((request) => expect(room.use(request, read)).rejects.toThrow('did not come whole'));
@@ -25,7 +25,7 @@ it("aborts incomplete bodies, oldest first, before they use too much memory", as
   await Promise.all(cut);
 });
 
-it("evicts the oldest incomplete body, even if it is still sending", async () => {
+it('evicts the oldest incomplete body, even if it is still sending', async () => {
   const room = new RequestMemory();
   const slow = bodyOf(5 * MIB);
   const refused = expect(room.use(slow, read)).rejects.toMatchObject({ code: 'EXHAUSTED' });
@@ -39,7 +39,7 @@ it("evicts the oldest incomplete body, even if it is still sending", async () =>
   await refused;
 });
 
-it("never evicts a request in progress, and lets a request that does not fit retry", async () => {
+it('never evicts a request in progress, and lets a request that does not fit retry', async () => {
   const room = new RequestMemory();
   let finish = (): void => undefined;
   const answered = new Promise<void>((resolve) => {

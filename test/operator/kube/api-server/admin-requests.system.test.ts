@@ -231,7 +231,7 @@ describe('the admin of a namespace', () => {
     expect(await outputOf('certificate', 'usage --csv')).toMatch(/^agent,calls/);
   });
 
-  it.each(['root', 'forwarding'])("cannot lift or shorten a stop by %s, but its author can", async (user) => {
+  it.each(['root', 'forwarding'])('cannot lift or shorten a stop by %s, but its author can', async (user) => {
     const target = `--agent of-${user} -n team-a`;
     await outputOf(user, `stop ${target}`);
     await expectRefusal('certificate', `resume ${target}`, 'Only cluster-wide rights lift');
@@ -303,7 +303,7 @@ describe('an admin request', () => {
     ['pod', 'the token of a pod cannot'],
   ])('of %s stops nothing', (user, message) => expectRefusal(user, 'stop --agent coder', message));
 
-  it("is ignored in a dry run or if its user was not set by the API server", async () => {
+  it('is ignored in a dry run or if its user was not set by the API server', async () => {
     const { body: configuration } = await server.call({ method: 'GET', path: `${VALIDATING}/limits` });
     const { caBundle } = mapOf(mapOf(listOf(configuration.webhooks)[0]).clientConfig);
     const client = new Agent({ connect: { ca: Buffer.from(String(caBundle), 'base64') } });

@@ -106,7 +106,7 @@ describe('an operator', () => {
     await expectStatus('after-429');
   });
 
-  it("injects a pod in a new namespace while its own API requests hang", async () => {
+  it('injects a pod in a new namespace while its own API requests hang', async () => {
     let isStuck = false;
     // Its watch of namespaces lags behind from the start.
     const url = await startGate(({ url = '' }) => isStuck || /namespaces\?.*watch=true/.test(url));

@@ -84,7 +84,7 @@ describe('an API server', () => {
     ['a label', withSpec({ selector: { matchLabels: { 'a b': 'x' } } }), 'each key must be a label key'],
     ['a key part', withLimit({ per: ['team'] }), 'spec.limits[0].per[0] in body should match'],
     ['a custom part', withLimit({ match: { keys: { team: ['a'] } } }), 'each key must be label:NAME'],
-  ])("validates %s without the operator", async (_what, document, words) => {
+  ])('validates %s without the operator', async (_what, document, words) => {
     const { status, body } = await submit(document);
     expect({ status, message: body.message }).toEqual({
       status: 422,
@@ -98,7 +98,7 @@ describe('an API server', () => {
     [false, 201],
     [true, 422],
     ['Stop', 422],
-  ])("responds to the anomaly action %j with %i", async (action, status) => {
+  ])('responds to the anomaly action %j with %i', async (action, status) => {
     expect(await submit(withSpec({ anomaly: { action } }))).toMatchObject({ status });
   });
 
@@ -138,7 +138,7 @@ describe('an API server', () => {
       }
     });
 
-    it("allows an invalid stored policy to be labelled, fixed and deleted", async () => {
+    it('allows an invalid stored policy to be labelled, fixed and deleted', async () => {
       const path = `${POLICIES}/wrong`;
       const patch = (body: object) =>
         server.call({ method: 'PATCH', path, body, contentType: 'application/merge-patch+json' });
@@ -159,7 +159,7 @@ describe('an API server', () => {
 
     it.each(
       readdirSync(EXAMPLES),
-    )("accepts examples/policies/%s and returns a policy that still parses", async (file) => {
+    )('accepts examples/policies/%s and returns a policy that still parses', async (file) => {
       for (const document of parseAllDocuments(readFileSync(new URL(file, EXAMPLES), 'utf8'))) {
         const body: unknown = document.toJS();
         const { status, body: stored } = await server.call({
@@ -176,7 +176,7 @@ describe('an API server', () => {
       }
     });
 
-    it("accepts every valid policy and preserves its meaning", async () => {
+    it('accepts every valid policy and preserves its meaning', async () => {
       await fc.assert(
         fc.asyncProperty(writtenPolicies, async ({ raw }) => {
           const document = inAgents(toJson(raw));
@@ -188,7 +188,7 @@ describe('an API server', () => {
       );
     });
 
-    it("accepts the largest policy within the validation cost budget", async () => {
+    it('accepts the largest policy within the validation cost budget', async () => {
       const globs = Array.from({ length: 32 }, (_, n) => `${n}${'x'.repeat(126)}`);
       const rates = [1, 2, 3, 4].map((n) => ({ limit: '100k', window: `${n}h`, burst: '50k', strict: true }));
       const limits = Array.from({ length: 32 }, (_, n) =>
@@ -200,7 +200,7 @@ describe('an API server', () => {
       expect({ status, message: body.message }).toEqual({ status: 201 });
     });
 
-    it("accepts the maximum number of overrides with the longest keys", async () => {
+    it('accepts the maximum number of overrides with the longest keys', async () => {
       const per = Array.from({ length: 8 }, (_, n) => `label:${n}${'x'.repeat(62)}`);
       const key = Object.fromEntries(per.map((part) => [part, 'a']));
       const overrides = Array.from({ length: 32 }, (_, limit) => ({ key, limit }));

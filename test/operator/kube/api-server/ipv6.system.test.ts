@@ -32,7 +32,7 @@ it.each([
   '2001:db8:0:1:1:1:1:1',
   '2001:0:0:1::1',
   '::1',
-])("a certificate for %s is valid only for that address", async (address) => {
+])('a certificate for %s is valid only for that address', async (address) => {
   const authority = await createAuthority(60_000, Date.now());
   const { cert } = await issue(authority, { names: [address], lastsMs: 60_000 }, Date.now());
   const peer = new X509Certificate(cert).toLegacyObject();
@@ -193,7 +193,7 @@ describe('on IPv6', { timeout: 480_000 }, () => {
     expect(spec).toMatchObject({ ipFamilies: ['IPv4', 'IPv6'] });
   });
 
-  it("flyball control prints a reachable metrics address", async () => {
+  it('flyball control prints a reachable metrics address', async () => {
     const policies = createFolder();
     const where = ['--listen', '[::1]:0', '--health', '[::1]:0', '--page-port', 'off'];
     const own = await startEtcd();
@@ -214,7 +214,7 @@ describe('on IPv6', { timeout: 480_000 }, () => {
     expect(await statusOf(url), url).toBe(200);
   });
 
-  it("operators serve probes, scrapes, CLI commands and the web UI", async () => {
+  it('operators serve probes, scrapes, CLI commands and the web UI', async () => {
     for (const { health, page } of operators)
       for (const path of [`${health}/readyz`, `${health}/metrics`, `${health}/v1/control`, `${page}/`])
         await expect.poll(() => statusOf(`http://[::1]:${path}`), { ...PATIENT, message: path }).toBe(200);
@@ -234,7 +234,7 @@ describe('on IPv6', { timeout: 480_000 }, () => {
     await expect.poll(callAll, PATIENT).toEqual([[429, 429], LIMIT]);
   });
 
-  it("every log line from startup to shutdown is JSON", async () => {
+  it('every log line from startup to shutdown is JSON', async () => {
     for (const each of running.toReversed()) {
       each.process.kill();
       const { code, out, err } = await each.finished;

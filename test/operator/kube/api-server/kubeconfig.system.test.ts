@@ -87,14 +87,14 @@ describe('an operator with a kubeconfig', () => {
   const plugin = { exec: { apiVersion: EXEC, command: './plugin.cjs', interactiveMode: 'Never' } };
   const runs = (): number => readFileSync(folder.pathOf('runs')).length;
 
-  it("authenticates with a client certificate or the requested context", async () => {
+  it('authenticates with a client certificate or the requested context', async () => {
     const { certFile, keyFile } = await people.issue('carol');
     const kubeconfig = write({ 'client-certificate': certFile, 'client-key': keyFile });
     expect(await whoIs(await open(kubeconfig))).toBe('carol');
     expect(await whoIs(await open(kubeconfig, 'admin'))).toBe('admin');
   });
 
-  it("resolves a name from the first of several files", async () => {
+  it('resolves a name from the first of several files', async () => {
     const first = write({ token: provider.tokenOf('ann@example.com') }, { clusters: [] }, 'first');
     expect(await whoIs(await open(`${first}:${write({ token: server.token })}`))).toBe('ann@example.com');
   });

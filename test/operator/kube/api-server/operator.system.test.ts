@@ -122,7 +122,7 @@ describe('an operator', () => {
     return entries.flatMap(({ value }) => readEntry(value)?.changes.map(({ by }) => by) ?? []);
   };
 
-  it("records who changed and deleted a policy, ignoring forged authorship", async () => {
+  it('records who changed and deleted a policy, ignoring forged authorship', async () => {
     const merge = { method: 'PATCH', path: CALLS, contentType: 'application/merge-patch+json' } as const;
     const forged = { [CHANGED_BY]: 'eve (generation 1)' };
     await ask({ as: 'ann', method: 'POST', path: POLICIES, body: policyOf(1, forged) });
@@ -160,7 +160,7 @@ describe('an operator', () => {
     expect(await until(statusOf, isNew)).toMatchObject({ targets: { pods: 0 } });
   });
 
-  it("confirms the status and lists the confirmation time and the fullest limit", async () => {
+  it('confirms the status and lists the confirmation time and the fullest limit', async () => {
     const status = await until(statusOf, ({ fullestLimit }) => fullestLimit !== undefined);
     expect(status).toMatchObject({ observedGeneration: 2, fullestLimit: { name: 'calls', usedPercent: 0 } });
     expect(server.kubectl('get', 'frlp', '-n', 'agents')).toMatch(
@@ -212,7 +212,7 @@ describe('an operator', () => {
     return client;
   }
 
-  it("identifies sidecars by pod and reports a policy as enforced once all have it", async () => {
+  it('identifies sidecars by pod and reports a policy as enforced once all have it', async () => {
     const pod = await run('a');
     await enforced('WaitingForSidecars');
     const [token, unused] = [await tokenOf(pod, AUDIENCE), await tokenOf(pod, AUDIENCE)];
@@ -276,7 +276,7 @@ describe('an operator', () => {
       .split('\n')
       .filter((line) => /^apiserver_longrunning_requests.*resource="(pods|namespaces)".*WATCH/.test(line));
 
-  it("pushes later pod and namespace labels to a sidecar, overriding its own, without a new watch", async () => {
+  it('pushes later pod and namespace labels to a sidecar, overriding its own, without a new watch', async () => {
     const before = watches();
     const quarantine = await createQuarantine();
     const free = await create('ClusterRateLimitPolicy', 'free', {
@@ -331,7 +331,7 @@ describe('an operator', () => {
     expect((await sidecar.ended).code).toBe(status.INVALID_ARGUMENT);
   });
 
-  it("reports a sidecar that is too old to follow label changes, with a fix", async () => {
+  it('reports a sidecar that is too old to follow label changes, with a fix', async () => {
     const quarantine = await createQuarantine();
     const sidecar = await connect(await runForTest('old'), 'old');
     await label(`${PODS}/old`, { quarantine: 'true' });
@@ -357,7 +357,7 @@ describe('an operator', () => {
     });
   });
 
-  it("treats a force-deleted pod as dead only once its node is Ready or gone", async () => {
+  it('treats a force-deleted pod as dead only once its node is Ready or gone', async () => {
     const startOn = async (name: string, ready: string): Promise<ControlClient> => {
       const node = { metadata: { name }, status: { conditions: [{ type: 'Ready', status: ready }] } };
       await ask({ method: 'POST', path: '/api/v1/nodes', body: node });
@@ -385,7 +385,7 @@ describe('an operator', () => {
     await enforced('WaitingForSidecars');
   });
 
-  it("injects sidecars into 300 pods, 30 at a time", async () => {
+  it('injects sidecars into 300 pods, 30 at a time', async () => {
     for (let at = 0; at < 300; at += 30)
       await Promise.all(
         Array.from({ length: 30 }, async (_, i) => {

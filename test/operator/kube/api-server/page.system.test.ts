@@ -51,7 +51,7 @@ const TEAMS = [
 
 type Headers = Readonly<Record<string, string>>;
 
-describe("the cluster web UI", () => {
+describe('the cluster web UI', () => {
   let provider: IdentityProvider;
   let server: ApiServer;
   let etcd: Etcd;
@@ -175,7 +175,7 @@ esac`;
       expect([403, 404]).toContain((await ask(`${path}?namespace=team-b`, headers)).status);
   }
 
-  it("returns 401 for a missing or invalid token, and for user name headers alone", async () => {
+  it('returns 401 for a missing or invalid token, and for user name headers alone', async () => {
     const named = { 'x-forwarded-user': 'admin', 'x-forwarded-groups': 'system:masters' };
     for (const headers of [{}, bearer('wrong'), named]) {
       for (const view of VIEWS) expect(await ask(view, headers)).toMatchObject({ status: 401 });
@@ -191,13 +191,13 @@ esac`;
     expect(seen).toContain('agent-of-team-a');
   });
 
-  it("limits a namespace viewer to read-only access to that namespace", async () => {
+  it('limits a namespace viewer to read-only access to that namespace', async () => {
     const { cookie } = await ask('session', {}, { token: await tokenOf('viewer') });
     await expectTeamAlone({ cookie });
     expect(await stop({ cookie }, 'team-a', 'other')).toMatchObject({ status: 403 });
   });
 
-  it("lets a namespace admin act only in that namespace", async () => {
+  it('lets a namespace admin act only in that namespace', async () => {
     const lead = bearer(await tokenOf('lead'));
     expect(await stop(lead, 'team-b', 'other')).toMatchObject({ status: 403 });
     // An authenticating proxy also adds the token to cross-site requests.
@@ -207,7 +207,7 @@ esac`;
     expect(await stop(lead, 'team-a', 'other')).toMatchObject({ status: 200 });
   });
 
-  it("denies accounts without a role, sidecars, and pods whose account has a role", async () => {
+  it('denies accounts without a role, sidecars, and pods whose account has a role', async () => {
     expect(await ask('overview', bearer(await tokenOf('default')))).toMatchObject({ status: 403 });
     const ofPod = { boundObjectRef: { apiVersion: 'v1', kind: 'Pod', name: 'agent' } };
     for (const spec of [ofPod, { audiences: ['flyball.dev/control-plane'] }]) {
@@ -217,7 +217,7 @@ esac`;
     }
   });
 
-  it("trusts the ID token forwarded by a proxy, but no other headers", async () => {
+  it('trusts the ID token forwarded by a proxy, but no other headers', async () => {
     const token = provider.tokenOf('maria@example.com', { groups: ['team-a'] });
     // The API server fetches the keys when it has started.
     const path = '/apis/authentication.k8s.io/v1/tokenreviews';
@@ -234,7 +234,7 @@ esac`;
     }
   });
 
-  describe("with a link from kubectl flyball page", () => {
+  describe('with a link from kubectl flyball page', () => {
     const linkOf = async (words: string): Promise<string> => {
       const { out, err } = await plugin(words).finished;
       expect(out, err).toMatch(/^https:\/\/flyball\.example\.com\/#link=[\w-]+\n$/);

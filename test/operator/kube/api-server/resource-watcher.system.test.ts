@@ -79,7 +79,7 @@ describe('a watcher of the policies of a real API server', () => {
     );
   }
 
-  it("misses none of 1,000 policies despite repeated disconnections", async () => {
+  it('misses none of 1,000 policies despite repeated disconnections', async () => {
     const wire = await startWire(new URL(server.url).host);
     onTestFinished(() => wire.close());
     const watcher = await watch(`https://${wire.address}`);
@@ -117,14 +117,14 @@ describe('a watcher of the policies of a real API server', () => {
     await catchUp(watcher);
   });
 
-  it("resumes after the API server is killed and restarted", async () => {
+  it('resumes after the API server is killed and restarted', async () => {
     const watcher = await watch();
     await server.restart();
     await put('restarted', 1);
     await catchUp(watcher);
   });
 
-  it("is notified when its resource version is too old", async () => {
+  it('is notified when its resource version is too old', async () => {
     const { client, close } = await openClient(server);
     onTestFinished(close);
     await expect(firstEvent(client)).resolves.toMatchObject({ type: 'ERROR', object: { code: 410 } });

@@ -150,7 +150,7 @@ describe('a pod that is admitted without a sidecar', () => {
     expect(admitted).toBeGreaterThan(0);
   });
 
-  it("stays BestEffort when a quota covers all other pods", async () => {
+  it('stays BestEffort when a quota covers all other pods', async () => {
     const pod = { metadata: { name: 'agent' }, spec: { containers: [{ name: 'agent', image: 'agent' }] } };
     expect(await expectAdmitted('quota-not-best-effort', pod, {})).toBe(true);
   });

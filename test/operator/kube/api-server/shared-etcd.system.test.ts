@@ -126,7 +126,7 @@ describe('two clusters on one etcd', () => {
     await Promise.all([recorded('/flyball/', 'a'), recorded('/staging/', 'b')]);
   });
 
-  it("can transfer data by a restore, after which the first cluster is refused", async () => {
+  it('can transfer data by a restore, after which the first cluster is refused', async () => {
     const old = await start(a, 'a-old', '/moved/');
     await recorded('/moved/', 'a');
     await old.close();

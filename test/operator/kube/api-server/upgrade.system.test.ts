@@ -122,7 +122,7 @@ async function startSidecarWith(documents: readonly string[]) {
   return { sidecar, said };
 }
 
-it("an upgraded cluster keeps legacy policies with a warning, and rejects them when edited", async () => {
+it('an upgraded cluster keeps legacy policies with a warning, and rejects them when edited', async () => {
   const server = await startApiServer();
   onTestFinished(() => server.stop());
   await storePolicies(server);

@@ -41,7 +41,7 @@ const EVENTS: readonly WatchEvent[] = [
 const LINES = Buffer.from(EVENTS.map((event) => `${JSON.stringify(event)}\n`).join(''));
 
 describe('a watch', () => {
-  it("delivers complete events regardless of packet boundaries", async () => {
+  it('delivers complete events regardless of packet boundaries', async () => {
     let at = 0;
     const client = await open((_, response) => {
       response.write(LINES.subarray(0, at), () => setImmediate(() => response.end(LINES.subarray(at))));
@@ -49,7 +49,7 @@ describe('a watch', () => {
     for (at = 1; at < LINES.length; at++) expect(await watch(client)).toEqual(EVENTS);
   });
 
-  it("reports a broken connection and discards the partial event", async () => {
+  it('reports a broken connection and discards the partial event', async () => {
     const told: WatchEvent[] = [];
     const client = await open(async (_, response) => {
       response.write(LINES.subarray(0, -2));
@@ -63,7 +63,7 @@ describe('a watch', () => {
     expect(told).toEqual(EVENTS.slice(0, 1));
   });
 
-  it("fails after being idle for too long", async () => {
+  it('fails after being idle for too long', async () => {
     const client = await open((_, response) => response.write(LINES), 50);
     await expect(watch(client)).rejects.toThrow(/timeout/i);
   });
@@ -125,7 +125,7 @@ describe('a request', () => {
 });
 
 describe('requests and watches', () => {
-  it("reuse connections: 200 requests, 4 at a time, use at most 8", async () => {
+  it('reuse connections: 200 requests, 4 at a time, use at most 8', async () => {
     const sockets = new Set<unknown>();
     const client = await open(({ socket }, response) => {
       sockets.add(socket);
@@ -150,14 +150,14 @@ describe('a busy API server', () => {
     ['request', 429, (client: ApiClient) => client.send({ method: 'POST', path: '/api/v1/pods', body: {} })],
     ['request', 503, (client: ApiClient) => client.send({ method: 'GET', path: '/api/v1/pods' })],
     ['watch', 429, watch],
-  ])("gets a retry of a %s after %s, no sooner than Retry-After", async (_what, status, ask) => {
+  ])('gets a retry of a %s after %s, no sooner than Retry-After', async (_what, status, ask) => {
     const timesMs: number[] = [];
     await ask(await busyOnce(status, { 'retry-after': '2' }, timesMs));
     const [firstMs = 0, secondMs = 0] = timesMs;
     expect(secondMs - firstMs).toBeGreaterThan(1_990);
   });
 
-  it("that sends no Retry-After does not fail requests that can wait", async () => {
+  it('that sends no Retry-After does not fail requests that can wait', async () => {
     const client = await busyOnce(429, {});
     const waitsMs: number[] = [];
     const send = () => client.send({ method: 'GET', path: '/api/v1/pods' });
@@ -165,7 +165,7 @@ describe('a busy API server', () => {
     expect(waitsMs).toEqual([1_000]);
   });
 
-  it("does not block a closed client", async () => {
+  it('does not block a closed client', async () => {
     const client = await busyOnce(429, { 'retry-after': '300' });
     const send = () => client.send({ method: 'GET', path: '/api/v1/pods' });
     await expect(client.patiently(send, () => void client.close())).rejects.toMatchObject({

@@ -7,7 +7,7 @@ import { FakeApi } from '../fake-api.ts';
 const ABOUT = { apiVersion: 'v1', kind: 'Pod', namespace: 'agents', name: 'a' };
 const TEXT = { type: 'Warning', reason: 'NotInjected', message: 'it uses the network of its node' } as const;
 
-it("deduplicates an event for ten minutes, but emits a different one immediately", () => {
+it('deduplicates an event for ten minutes, but emits a different one immediately', () => {
   const [api, clock] = [new FakeApi(), createFakeClock()];
   const events = new Events(api, clock, SILENT);
   events.record(ABOUT, TEXT);
@@ -21,7 +21,7 @@ it("deduplicates an event for ten minutes, but emits a different one immediately
   expect(api.requests.length).toBe(4);
 });
 
-it("limits a flood of distinct events", () => {
+it('limits a flood of distinct events', () => {
   const [api, clock] = [new FakeApi(), createFakeClock()];
   const events = new Events(api, clock, SILENT);
   for (let n = 0; n < 6_000; n++) events.record({ ...ABOUT, name: `pod-${n}` }, TEXT);

@@ -50,7 +50,7 @@ const failures = fc.array(fc.boolean(), { maxLength: 10 });
 const changes = fc.array(fc.integer({ min: -20, max: 20 }), { minLength: 1, maxLength: 60 });
 
 describe('a resource watcher', () => {
-  it("converges to the actual state despite broken watches and lists", async () => {
+  it('converges to the actual state despite broken watches and lists', async () => {
     await fc.assert(
       fc.asyncProperty(ends, failures, changes, async (watchEnds, answers, places) => {
         const api = new FakeApi();
@@ -80,7 +80,7 @@ describe('a resource watcher', () => {
     );
   });
 
-  it("reads all pages and restarts the list if its snapshot expires", async () => {
+  it('reads all pages and restarts the list if its snapshot expires', async () => {
     const api = new FakeApi();
     for (let n = 0; n < 1_001; n++) api.put(podAt(n), {});
     let pages = 0;
@@ -93,7 +93,7 @@ describe('a resource watcher', () => {
     expect(pages).toBe(5);
   });
 
-  it("resumes a watch that ended normally without relisting", async () => {
+  it('resumes a watch that ended normally without relisting', async () => {
     const api = new FakeApi();
     api.watchEnds.push({ after: 1, how: 'ends' }, { after: 1, how: 'ends' });
     const watcher = watch(api);
@@ -106,7 +106,7 @@ describe('a resource watcher', () => {
     expect([listsOf(api), watcher.version]).toEqual([1, '4']);
   });
 
-  it("backs off when watches repeatedly end immediately", async () => {
+  it('backs off when watches repeatedly end immediately', async () => {
     const api = new FakeApi();
     api.watchEnds.push(...Array.from({ length: 10_000 }, (): WatchEnd => ({ after: 0, how: 'ends' })));
     const pace = { ...HASTE, shortWatchMs: 1_000, minPauseMs: 20, maxPauseMs: 10_000, calmMs: 60_000 };
@@ -119,7 +119,7 @@ describe('a resource watcher', () => {
     expect(10_000 - api.watchEnds.length).toBeLessThan(30);
   });
 
-  it("coalesces simultaneous changes and sends no notifications after it is stopped", async () => {
+  it('coalesces simultaneous changes and sends no notifications after it is stopped', async () => {
     const api = new FakeApi();
     let told = 0;
     const watcher = watch(api, HASTE, () => {
@@ -153,7 +153,7 @@ describe('a replica', () => {
       ({ ok }) => ok,
     );
 
-  it("becomes unready after a long silence and keeps retrying promptly", async () => {
+  it('becomes unready after a long silence and keeps retrying promptly', async () => {
     const api = new FakeApi();
     api.watchEnds.push({ after: 0, how: 'breaks' });
     const watcher = watch(api, { minPauseMs: 1, maxPauseMs: 3_600_000, calmMs: 3_600_000, staleMs: 200 });
@@ -171,7 +171,7 @@ describe('a replica', () => {
     await untilReady(api, watcher);
   });
 
-  it("keeps backing off while the API server returns errors", async () => {
+  it('keeps backing off while the API server returns errors', async () => {
     const [overloaded, gone] = [new FakeApi(), new FakeApi()];
     overloaded.before = () => {
       throw new Problem('UNAVAILABLE', 'the API server says: timeout');

@@ -91,7 +91,7 @@ class Hearsay {
 }
 
 describe('the certificates of a replica', () => {
-  it("are valid only for its names and addresses", async () => {
+  it('are valid only for its names and addresses', async () => {
     clock.setWall(Date.now());
     const { own, trusted } = await open();
     expect(await shake(own, trusted, 'flyball.flyball.svc')).toBeUndefined();
@@ -122,7 +122,7 @@ describe('the certificates of a replica', () => {
     expect(certificatesIn(api.at(AUTHORITY))).toBeLessThanOrEqual(2);
   });
 
-  it("are all signed by one CA when replicas start concurrently", async () => {
+  it('are all signed by one CA when replicas start concurrently', async () => {
     const replicas = await Promise.all([open(), open(), open()]);
     expect(new Set(replicas.map(({ trusted }) => trusted)).size).toBe(1);
     expect(certificatesIn(api.at(AUTHORITY))).toBe(1);
@@ -145,7 +145,7 @@ describe('the certificates of a replica', () => {
     expect(isTrusted(next.own, trusted)).toBe(true);
   });
 
-  it("are recreated if no replica has a copy of the Secret", async () => {
+  it('are recreated if no replica has a copy of the Secret', async () => {
     await open();
     const secret = api.at(AUTHORITY) ?? {};
     api.put(AUTHORITY, { ...secret, data: cutShort(secret) });
@@ -169,14 +169,14 @@ function swapped({ data }: Resource): Resource {
   };
 }
 
-describe("the certificates of the bundled etcd", () => {
+describe('the certificates of the bundled etcd', () => {
   const MEMBERS = `${SECRETS}/flyball-etcd`;
   const create = (): EtcdCertificates =>
     new EtcdCertificates({ client: api, namespace: 'flyball', name: 'flyball-etcd' });
   const fileOf = (name: string): string =>
     Buffer.from(String(mapOf(api.at(MEMBERS)?.data)[name]), 'base64').toString();
 
-  it("are issued to members and operators by one long-lived CA", async () => {
+  it('are issued to members and operators by one long-lived CA', async () => {
     const operators = [create(), create()];
     await Promise.all(operators.map((operator) => operator.renew(clock.wallMs())));
     const authority = fileOf('ca.crt');
@@ -193,7 +193,7 @@ describe("the certificates of the bundled etcd", () => {
     expect(members.size).toBeGreaterThan(4);
   });
 
-  it("are reissued by the same CA if the member certificate or all certificates are corrupt", async () => {
+  it('are reissued by the same CA if the member certificate or all certificates are corrupt', async () => {
     const operator = create();
     await operator.renew(clock.wallMs());
     const authority = fileOf('ca.crt');

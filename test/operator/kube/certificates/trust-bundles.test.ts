@@ -36,7 +36,7 @@ describe('the certificates that sidecars of a namespace trust', () => {
     expect(told('a')).toBe('old\n');
   });
 
-  it("are retried immediately after a failure", async () => {
+  it('are retried immediately after a failure', async () => {
     api.before = () => {
       throw new Problem('UNAVAILABLE', 'no');
     };
@@ -46,7 +46,7 @@ describe('the certificates that sidecars of a namespace trust', () => {
     expect(told('a')).toBe('old\n');
   });
 
-  it("are distributed to every namespace that needs them, even if one is terminating", async () => {
+  it('are distributed to every namespace that needs them, even if one is terminating', async () => {
     await bundles.spread(0);
     trusted = 'old\nnew';
     let isEnding = true;

@@ -51,7 +51,7 @@ describe("a replica's trust material", () => {
     for (const path of [ROLE, ...MADE]) api.delete(path);
   }
 
-  it("is recreated with the same CAs, and logged, when the role is replaced", async () => {
+  it('is recreated with the same CAs, and logged, when the role is replaced', async () => {
     const before = MADE.map(authorityIn);
     deleteRole();
     const { uid } = mapOf(api.put(ROLE, {}).metadata);
@@ -72,13 +72,13 @@ describe("a replica's trust material", () => {
     expect(MADE.map((path) => api.at(path))).toEqual([undefined, undefined, undefined]);
   });
 
-  it("is neither written nor logged when nothing is missing", async () => {
+  it('is neither written nor logged when nothing is missing', async () => {
     api.requests.length = 0;
     await keeper.reconcile();
     expect([api.requests.filter(({ method }) => method !== 'GET'), warnings]).toEqual([[], []]);
   });
 
-  it("fills an empty webhook caBundle immediately, and overwrites a foreign one after a minute", async () => {
+  it('fills an empty webhook caBundle immediately, and overwrites a foreign one after a minute', async () => {
     const written = api.at(WEBHOOKS)?.webhooks;
     api.put(WEBHOOKS, { webhooks: [{ name: 'a' }] });
     await keeper.reconcile();
@@ -91,7 +91,7 @@ describe("a replica's trust material", () => {
     expect(api.at(WEBHOOKS)?.webhooks).toEqual(written);
   });
 
-  it("is also owned by the StatefulSet if running etcd members need it", async () => {
+  it('is also owned by the StatefulSet if running etcd members need it', async () => {
     const ownerReferences = [{ kind: 'StatefulSet', name: 'flyball-etcd', uid: 'set', controller: true }];
     api.put('/api/v1/namespaces/flyball/pods/flyball-etcd-0', { metadata: { ownerReferences } });
     await keeper.reconcile();

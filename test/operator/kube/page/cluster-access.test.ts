@@ -113,7 +113,7 @@ describe('the owner of a token', () => {
     expect(await see('token-of-ann')).toEqual(ANN);
   });
 
-  it("sees cluster-scoped data only with permission for cluster policies", async () => {
+  it('sees cluster-scoped data only with permission for cluster policies', async () => {
     grant('ann', 'list', '*');
     expect(await see('token-of-ann')).toMatchObject({ reads: new Set(namespaces) });
     grants.add('ann list clusterratelimitpolicies *');
@@ -121,7 +121,7 @@ describe('the owner of a token', () => {
     expect(await see('token-of-ann')).toMatchObject({ reads: 'all', acts: new Set(['a', 'c']) });
   });
 
-  it("loses a revoked permission or token within 30 s, even with a cookie", async () => {
+  it('loses a revoked permission or token within 30 s, even with a cookie', async () => {
     const request = requestWith({ cookie: `other=1; ${await cookieOf('token-of-ann')}` });
     grants.delete('ann list ratelimitpolicies a');
     timeMs += 30_000;
@@ -149,14 +149,14 @@ describe('the owner of a token', () => {
 });
 
 describe('the API server', () => {
-  it("is not queried for requests without a token or with an invalid link", async () => {
+  it('is not queried for requests without a token or with an invalid link', async () => {
     for (const headers of [{}, { 'x-forwarded-user': 'ann' }, { cookie: 'flyball-page=token-of-ann' }])
       expect(await page.access.viewer(requestWith(headers))).toMatchObject({ status: 401 });
     expect(await see('fb1_wrong')).toMatchObject({ status: 401 });
     expect(reviews).toEqual({ tokens: 0, rights: 0 });
   });
 
-  it("is queried for only two invalid tokens a second, while signed-in users keep access", async () => {
+  it('is queried for only two invalid tokens a second, while signed-in users keep access', async () => {
     await see('token-of-ann');
     const link = await makeLink();
     for (let second = 0; second < 60; second++) {
@@ -169,19 +169,19 @@ describe('the API server', () => {
     expect(reviews.tokens).toBe(20 + 2 * 59 + 3);
   });
 
-  it("is queried for any number of valid tokens", async () => {
+  it('is queried for any number of valid tokens', async () => {
     for (let i = 0; i < 100; i++) {
       tokens.set(`token-${i}`, { username: 'ann' });
       expect(await see(`token-${i}`)).toEqual(ANN);
     }
   });
 
-  describe("with 3,000 namespaces", () => {
+  describe('with 3,000 namespaces', () => {
     beforeEach(() => {
       namespaces.push(...Array.from({ length: 2_997 }, (_, i) => `team-${i}`));
     });
 
-    it("is queried once per namespace every ten minutes, yet revocations apply within 30 s", async () => {
+    it('is queried once per namespace every ten minutes, yet revocations apply within 30 s', async () => {
       for (; timeMs < 570_000; timeMs += 2_000) await see('token-of-ann');
       expect(reviews.rights).toBeLessThan(3_200);
       grants.delete('ann list ratelimitpolicies b');
@@ -200,7 +200,7 @@ describe('the API server', () => {
       expect(reviews.rights).toBe(2 + 4);
     });
 
-    it("is scanned for eight users at a time", async () => {
+    it('is scanned for eight users at a time', async () => {
       for (let i = 0; i < 9; i++) tokens.set(`token-${i}`, { username: 'ann', uid: `${i}` });
       const answers = await Promise.all(Array.from({ length: 9 }, (_, i) => see(`token-${i}`)));
       expect(answers.filter((answer) => 'status' in answer)).toMatchObject([{ status: 429 }]);
@@ -210,7 +210,7 @@ describe('the API server', () => {
 });
 
 describe('a cookie', () => {
-  it("is valid on every replica for eight hours", async () => {
+  it('is valid on every replica for eight hours', async () => {
     const set = String(await signIn(' token-of-ann\n'));
     expect(set).toMatch(/^flyball-page=fb1_[\w-]+; Path=\/; Max-Age=28800; HttpOnly; SameSite=Strict$/);
     const request = requestWith({ cookie: set.split(';')[0] });
@@ -248,7 +248,7 @@ describe('a cookie', () => {
 });
 
 describe('a link', () => {
-  it("is read-only by default and identifies its holder and creator", async () => {
+  it('is read-only by default and identifies its holder and creator', async () => {
     expect(await see(await makeLink())).toMatchObject({ reads: ANN.reads, acts: new Set() });
     expect(await see(await makeLink({ namespaces: ['a'], mayAct: true, holder: 'bob' }))).toEqual({
       name: expect.stringMatching(/^bob \(link \w{6} of ann\)$/),
@@ -273,11 +273,11 @@ describe('a link', () => {
     [{ maker: { username: 'bob' } }, 'bob may not list ratelimitpolicies in any namespace'],
     [{ maker: {} }, 'who makes the link'],
     [{ lastsMs: MAX_LINK_MS + 1 }, '7 days at most'],
-  ])("cannot be created beyond the allowed bounds: %o", async (more, words) => {
+  ])('cannot be created beyond the allowed bounds: %o', async (more, words) => {
     expect(await askForLink(more)).toEqual({ kind: 'denied', detail: expect.stringContaining(words) });
   });
 
-  it("loses any permission that its creator loses", async () => {
+  it('loses any permission that its creator loses', async () => {
     const link = await makeLink();
     grants.clear();
     timeMs += 30_000;
@@ -295,7 +295,7 @@ describe('a link', () => {
     expect(await page.access.viewer(requestWith({ cookie }))).toEqual(expired);
   });
 
-  it("is invalid if any character is changed, added or removed", async () => {
+  it('is invalid if any character is changed, added or removed', async () => {
     const link = await makeLink();
     const changed = [...link].flatMap((each, at) =>
       at < 4 ? [] : [link.slice(0, at), link.slice(0, at) + (each === 'A' ? 'B' : 'A') + link.slice(at + 1)],
@@ -304,7 +304,7 @@ describe('a link', () => {
       expect(await see(each)).toMatchObject({ status: 401 });
   });
 
-  it("survives the addition of a new secret, but not the removal of its own", async () => {
+  it('survives the addition of a new secret, but not the removal of its own', async () => {
     const link = await makeLink();
     secrets = ['secret', 'next'];
     expect(await see(link, startReplica())).toMatchObject({ reads: ANN.reads });
@@ -312,7 +312,7 @@ describe('a link', () => {
     expect(await see(link, startReplica())).toMatchObject({ status: 401 });
   });
 
-  it("is revoked with all other links and sessions on every replica within 2 s", async () => {
+  it('is revoked with all other links and sessions on every replica within 2 s', async () => {
     const [link, cookie, other] = [await makeLink(), await cookieOf('token-of-ann'), startReplica()];
     expect(await see(link, other)).toMatchObject({ reads: ANN.reads });
     await page.routes?.actions?.[REVOKE_PATH]?.(new URLSearchParams());
@@ -322,7 +322,7 @@ describe('a link', () => {
     expect(await see(await makeLink(), other)).toMatchObject({ reads: ANN.reads });
   });
 
-  it("grants no access while revocations cannot be read", async () => {
+  it('grants no access while revocations cannot be read', async () => {
     const link = await makeLink();
     await store.close();
     expect(await see(link)).toMatchObject({ status: 503 });

@@ -120,7 +120,7 @@ it('a pod whose Claude Code calls through the sidecar is not reported as connect
     .toEqual([{ changedAtMs: expect.any(Number), mayGoPast: PAST }]);
 });
 
-it("a sidecar outside a pod monitors and reports nothing", async () => {
+it('a sidecar outside a pod monitors and reports nothing', async () => {
   const { world, first } = await startWorld();
   const sidecar = await startControlled([first.address], { workload });
   await expect.poll(() => trafficAt(first), PATIENCE).toEqual([undefined]);

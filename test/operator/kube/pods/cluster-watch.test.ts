@@ -20,13 +20,13 @@ async function lagBehind(api: FakeApi, labels: object): Promise<ClusterWatch> {
 }
 
 describe('the labels of the namespace of a new pod', () => {
-  it("need no request if the namespace is known to have injection enabled", async () => {
+  it('need no request if the namespace is known to have injection enabled', async () => {
     const api = new FakeApi();
     expect(await (await lagBehind(api, LABELLED)).labelsOf('agents')).toEqual(LABELLED);
     expect(api.requests).toEqual([]);
   });
 
-  it("are read once for many pods if the namespace was just labelled", async () => {
+  it('are read once for many pods if the namespace was just labelled', async () => {
     const api = new FakeApi();
     const watch = await lagBehind(api, {});
     api.put(AGENTS, { metadata: { labels: LABELLED } });
@@ -37,7 +37,7 @@ describe('the labels of the namespace of a new pod', () => {
     expect(api.requests.length).toBe(1);
   });
 
-  it("fall back to the cached labels plus the injection label if they cannot be read", async () => {
+  it('fall back to the cached labels plus the injection label if they cannot be read', async () => {
     const api = new FakeApi();
     const watch = await lagBehind(api, { team: 'a' });
     api.before = () => {

@@ -34,7 +34,7 @@ function obstaclesOf(pod: RoutedPod, policies: readonly NetworkPolicy[], podIP =
   return findObstacles({ pod, operator, host: HOST, namespaceLabels: NAMESPACES, policies });
 }
 
-it("suggests a rule without a peer if the operator uses hostNetwork", () => {
+it('suggests a rule without a peer if the operator uses hostNetwork', () => {
   const operator = { metadata: { namespace: 'flyball' }, spec: { hostNetwork: true } };
   const route = { pod: podOf(), operator, host: HOST, namespaceLabels: NAMESPACES };
   const ports = [{ port: 15_590 }];
@@ -98,7 +98,7 @@ it.each<[string, RoutedPod, readonly NetworkPolicy[], readonly RegExp[]]>([
     [networkPolicyOf('deny', { policyTypes: ['Ingress'] }, 'flyball')],
     [/flyball\/deny blocks ingress/],
   ],
-])("finds exactly what blocks traffic under %s, and the printed rules unblock it", (_case, pod, policies, expected) => {
+])('finds exactly what blocks traffic under %s, and the printed rules unblock it', (_case, pod, policies, expected) => {
   const found = obstaclesOf(pod, policies);
   expect(found.map(({ problem }) => problem)).toEqual(expected.map((each) => expect.stringMatching(each)));
   const added: NetworkPolicy[] = found.flatMap(({ fix }) =>
@@ -149,7 +149,7 @@ describe('the event', () => {
     };
   }
 
-  it("is emitted once per sidecar that has not connected in 5 s, a few at a time", async () => {
+  it('is emitted once per sidecar that has not connected in 5 s, a few at a time', async () => {
     const searchAt = start(8);
     const reported = [
       await searchAt(0),

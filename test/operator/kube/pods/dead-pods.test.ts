@@ -29,7 +29,7 @@ it('a sidecar is dead when another pod has its name', async () => {
   expect(await findDead(api, [sidecar('db-0', 'that-of-before')], pods)).toEqual(['run-of-db-0']);
 });
 
-it("no sidecar is declared dead while the API server is unresponsive", async () => {
+it('no sidecar is declared dead while the API server is unresponsive', async () => {
   const api = new FakeApi();
   api.before = () => {
     throw new Problem('UNAVAILABLE', 'the API server does not answer');
@@ -37,7 +37,7 @@ it("no sidecar is declared dead while the API server is unresponsive", async () 
   await expect(findDead(api, [sidecar('gone')], new Map())).rejects.toThrow('does not answer');
 });
 
-it("thousands of pods that disappear together are looked up sequentially", async () => {
+it('thousands of pods that disappear together are looked up sequentially', async () => {
   const api = new FakeApi();
   let asked = 0;
   let most = 0;

@@ -28,7 +28,7 @@ function review({ body }: ApiRequest): Resource {
 }
 
 describe('the identity of pods', () => {
-  it("is verified once per token, 50 at a time, when 2,000 connect together", async () => {
+  it('is verified once per token, 50 at a time, when 2,000 connect together', async () => {
     let asked = 0;
     let most = 0;
     let all = 0;
@@ -47,7 +47,7 @@ describe('the identity of pods', () => {
     expect([most, all]).toEqual([50, 2_000]);
   });
 
-  it("is cached for ten seconds, but failures are not", async () => {
+  it('is cached for ten seconds, but failures are not', async () => {
     let all = 0;
     let isAway = true;
     const identities = new PodIdentities({
@@ -75,7 +75,7 @@ describe('a replica on a cluster', () => {
     await world.close();
   });
 
-  it("requires a token and lets each pod act only as itself", async () => {
+  it('requires a token and lets each pod act only as itself', async () => {
     const clock = createClock();
     const options = { client: new FakeApi(), clock, namespace: 'flyball', names: ['127.0.0.1'] };
     const certificates = await Certificates.open(options);

@@ -76,7 +76,7 @@ it.each([
   );
 });
 
-it("the cluster-wide example is enforced alongside non-agent pods and reports what it excludes", () => {
+it('the cluster-wide example is enforced alongside non-agent pods and reports what it excludes', () => {
   const others = [
     ...[pod('agents/db', POSTGRES), pod('agents/web', {}, OPTED_OUT), pod('shop/cart')],
     ...[pod('flyball/operator', {}, OWN), pod('kube-system/dns')],

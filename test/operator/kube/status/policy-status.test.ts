@@ -249,18 +249,18 @@ describe('the status of a policy', () => {
     expect(since(statusOf(allow(1), viewOf(...TWO), old))).toBe('2026-03-04T05:06:07Z');
   });
 
-  it("counts no enforcing sidecars before the policy is published", () => {
+  it('counts no enforcing sidecars before the policy is published', () => {
     expect(statusOf(allow(1), unpublished).targets).toEqual({ pods: 2, injected: 2, enforcing: 0 });
     expect(statusOf(allow(1), viewOf(...TWO)).targets).toEqual({ pods: 2, injected: 2, enforcing: 2 });
   });
 
-  it("reflects the latest generation", () => {
+  it('reflects the latest generation', () => {
     const status = statusOf(allow(1), viewOf(...TWO), {}, 3);
     expect(status.observedGeneration).toBe(3);
     expect(status.conditions.map(({ observedGeneration }) => observedGeneration)).toEqual([3, 3, 3, 3]);
   });
 
-  it("keeps its activation revision when another replica takes over", () => {
+  it('keeps its activation revision when another replica takes over', () => {
     const told = { observedGeneration: 2, revision: 4 };
     expect(statusOf(allow(1), viewOf(), told, 2).revision).toBe(4);
     expect(statusOf(allow(1), viewOf(), told, 3).revision).toBe(7);
@@ -268,7 +268,7 @@ describe('the status of a policy', () => {
     expect(statusOf(allow(1), unpublished, told, 2).revision).toBeUndefined();
   });
 
-  it("counts only pods in namespaces that a cluster policy selects", () => {
+  it('counts only pods in namespaces that a cluster policy selects', () => {
     const metadata = { name: 'all', uid: 'uid-2', generation: 1 };
     const body = allow(1, { namespaceSelector: { matchLabels: { team: 'a' } } });
     const pods = new Map([

@@ -7,7 +7,7 @@ const at = (revision: number, ...documents: readonly string[]): RegistryState =>
   policies: { lineage: 'a', revision, digest: '', documents },
 });
 
-it("a policy is active since the revision that last changed it, not the latest revision", () => {
+it('a policy is active since the revision that last changed it, not the latest revision', () => {
   const log = new RevisionLog();
   expect(log.of('a')).toBeUndefined();
   log.take(at(3, 'a'));

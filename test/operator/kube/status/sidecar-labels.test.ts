@@ -46,12 +46,12 @@ const CODER = { app: 'coder' };
 const STOPPED = { ...CODER, stopped: 'true' };
 
 describe('a sidecar that follows labels', () => {
-  it("counts as missing only the policies with selectors until it reports its labels", () => {
+  it('counts as missing only the policies with selectors until it reports its labels', () => {
     const pod = podOf(CODER, [NEW]);
     expect([lacksLabels(policyFor(CODER), pod), lacksLabels(policyFor({}), pod)]).toEqual([true, false]);
   });
 
-  it("counts as missing only the policies that a new label selects, until it reports the label", () => {
+  it('counts as missing only the policies that a new label selects, until it reports the label', () => {
     const known = new SidecarLabels();
     podOf(CODER, [reportOf(CODER)], known);
     const pod = podOf(STOPPED, [reportOf(CODER)], known);

@@ -117,7 +117,7 @@ describe('confirming statuses', () => {
     expect(world.statusOf('p5999').fullestLimit).toEqual({ name: 'calls', usedPercent: 100 });
   });
 
-  it("resumes with the oldest status on a new publisher", async () => {
+  it('resumes with the oldest status on a new publisher', async () => {
     const world = new World(20);
     await world.run(5);
     world.confirmer = world.createConfirmer();
@@ -163,7 +163,7 @@ describe('confirming statuses', () => {
     expect(world.writes).toEqual(['p0', 'p0']);
   });
 
-  it("is overdue for all policies after a minute without an operator", async () => {
+  it('is overdue for all policies after a minute without an operator', async () => {
     const world = new World(300);
     await world.run(150);
     world.isCurrent = false;

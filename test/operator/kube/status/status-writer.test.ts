@@ -149,7 +149,7 @@ describe('the status of policies', () => {
     expect(reasonOf('a')).toBe(reason);
   });
 
-  it("is written only by the publisher, and rewritten by its successor only if wrong", async () => {
+  it('is written only by the publisher, and rewritten by its successor only if wrong', async () => {
     isPublisher = false;
     api.put(policyAt('a'), allow(1));
     startWriter();
@@ -163,7 +163,7 @@ describe('the status of policies', () => {
     expect(written().filter((name) => name === 'a')).toEqual(['a']);
   });
 
-  it("stays Uninstalled for two minutes, unless an earlier installation set it", async () => {
+  it('stays Uninstalled for two minutes, unless an earlier installation set it', async () => {
     api.put(policyAt('earlier'), { ...allow(1), status: toUninstalledStatus(1, clock.wallMs() - 5_000) });
     api.put(policyAt('a'), { ...allow(1), status: toUninstalledStatus(1, clock.wallMs()) });
     startWriter();
@@ -174,7 +174,7 @@ describe('the status of policies', () => {
     await untilWritten('a');
   });
 
-  it("stays Uninstalled if another status write is in flight", async () => {
+  it('stays Uninstalled if another status write is in flight', async () => {
     api.put(policyAt('a'), allow(1));
     api.before = ({ method, path }) => {
       if (method === 'PATCH' && path.includes('/a/'))
@@ -186,7 +186,7 @@ describe('the status of policies', () => {
     expect(reasonOf('a')).toBe('Uninstalled');
   });
 
-  it("is rewritten immediately if the policy changed in the meantime", async () => {
+  it('is rewritten immediately if the policy changed in the meantime', async () => {
     api.put(policyAt('a'), allow(1));
     api.before = () => {
       if (written().length === 1) api.put(policyAt('a'), allow(1));
@@ -195,7 +195,7 @@ describe('the status of policies', () => {
     expect(await until(() => reasonOf('a'), Boolean)).toBe('NoPods');
   });
 
-  it("does not cause a write loop with another controller", async () => {
+  it('does not cause a write loop with another controller', async () => {
     api.put(policyAt('a'), allow(1));
     const own = api;
     api.before = ({ method, path }) => {
@@ -210,7 +210,7 @@ describe('the status of policies', () => {
     await until(written, (names) => names.filter((name) => name === 'a').length === 2);
   });
 
-  it("is still written for other policies if one is deleted or its status is rejected", async () => {
+  it('is still written for other policies if one is deleted or its status is rejected', async () => {
     const names = Array.from({ length: 30 }, (_, n) => `p${n + 10}`);
     for (const name of names) api.put(policyAt(name), allow(1));
     api.before = ({ method, path }) => {
@@ -232,7 +232,7 @@ describe('the view by which statuses are confirmed', () => {
     expect([viewer.view === undefined, viewer.currentView]).toEqual([false, undefined]);
   });
 
-  it("is unavailable after a watch breaks, until the next list", async () => {
+  it('is unavailable after a watch breaks, until the next list', async () => {
     const broken = new FakeApi();
     broken.watchEnds.push({ after: 1, how: 'breaks' }, { after: 1, how: 'breaks' });
     const pods = new ClusterWatch(broken, SILENT);

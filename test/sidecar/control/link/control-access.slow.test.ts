@@ -57,12 +57,12 @@ async function isConnected(sidecar: Governed): Promise<boolean> {
 }
 
 describe('a sidecar', () => {
-  it("authenticates with a certificate, even to an IP address", async () => {
+  it('authenticates with a certificate, even to an IP address', async () => {
     const certificate = { controlCert: own.certFile, controlKey: own.keyFile };
     await becomeConnected(await startSidecar({ tlsCa: authority.certFile }, certificate));
   });
 
-  it("reloads its certificate without a restart", async () => {
+  it('reloads its certificate without a restart', async () => {
     const files = { cert: folder.pathOf('own.crt'), key: folder.pathOf('own.key') };
     const put = ({ certFile, keyFile }: Certificate): void => {
       copyFileSync(certFile, files.cert);
@@ -76,7 +76,7 @@ describe('a sidecar', () => {
     await becomeConnected(sidecar);
   });
 
-  it("authenticates with a token", async () => {
+  it('authenticates with a token', async () => {
     const tokenFile = folder.pathOf('tokens');
     await becomeConnected(await startSidecar({ tokenFile }, { controlToken: tokenFile }));
   });
@@ -84,7 +84,7 @@ describe('a sidecar', () => {
   it.each([
     ['is for another address', { listen: { host: '127.0.0.2', port: 0 } }, () => authority],
     ['was signed by somebody else', {}, () => stranger],
-  ])("rejects a replica whose certificate %s", async (_, replica, trusted) => {
+  ])('rejects a replica whose certificate %s', async (_, replica, trusted) => {
     const sidecar = await startSidecar(replica, { controlCa: trusted().certFile });
     expect(await isConnected(sidecar)).toBe(false);
   });

@@ -35,7 +35,7 @@ describe('a sidecar', () => {
   });
 });
 
-it("a sidecar that has never reached a replica makes no claims about shared limits", async () => {
+it('a sidecar that has never reached a replica makes no claims about shared limits', async () => {
   const sidecar = await startControlled(['127.0.0.1:1']);
   expect(await readiness(sidecar)).toMatchObject({
     status: 503,
@@ -46,8 +46,8 @@ it("a sidecar that has never reached a replica makes no claims about shared limi
   });
 });
 
-describe("reconnect backoff", () => {
-  it("is random up to a bound that doubles with each failure until the maximum", () => {
+describe('reconnect backoff', () => {
+  it('is random up to a bound that doubles with each failure until the maximum', () => {
     const most = (replica: 'known' | 'unknown') =>
       [1, 2, 3, 4, 5, 50].map((failures) => backoffMs(failures, 1 - 1e-9, replica));
     expect(most('known')).toEqual([999, 1_999, 3_999, 5_000, 5_000, 5_000]);
@@ -84,7 +84,7 @@ describe('--control', () => {
       ['127.0.0.1:15590', 'localhost:1', '[::1]:2'],
       false,
     ],
-  ])("accepts %s", (text, addresses, isEncrypted) => {
+  ])('accepts %s', (text, addresses, isEncrypted) => {
     expect(parse(text)).toEqual({ kind: 'valid', value: { addresses, isEncrypted } });
   });
 

@@ -6,7 +6,7 @@ import { lockInstance } from '../../../../sidecar/control/link/instance-lock.ts'
 import { createFolder, type Folder } from '../../../folder.ts';
 import { until } from '../../until.ts';
 
-it.runIf(process.platform === 'linux')("only one process can hold a name, until it exits", async () => {
+it.runIf(process.platform === 'linux')('only one process can hold a name, until it exits', async () => {
   const name = `default/${process.pid}`;
   const first = await lockInstance(name);
   expect(first.id).not.toBe('');
@@ -23,7 +23,7 @@ it.runIf(process.platform === 'linux')("only one process can hold a name, until 
   next.close();
 });
 
-it("a state folder keeps its identity across a reboot, but a copy does not", async () => {
+it('a state folder keeps its identity across a reboot, but a copy does not', async () => {
   const [folder, copy] = [createFolder(), createFolder()];
   onTestFinished(() => folder.remove());
   onTestFinished(() => copy.remove());

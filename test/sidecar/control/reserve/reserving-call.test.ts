@@ -60,7 +60,7 @@ it("reserves again from an owner whose grant had to wait for another owner's", (
   expect([answers, slow.asked]).toEqual([['granted'], [30_000]]);
 });
 
-it("tells the owner when the client will not retry a denied call", () => {
+it('tells the owner when the client will not retry a denied call', () => {
   const wanted: unknown[] = [];
   const shardClient = {
     reserve: (request: unknown) => wanted.push(request),

@@ -53,8 +53,8 @@ async function followed(address: string): Promise<Folder> {
   return folder;
 }
 
-describe("a restarted sidecar", () => {
-  it("uses its saved policies while no replica is reachable, and reports that", async () => {
+describe('a restarted sidecar', () => {
+  it('uses its saved policies while no replica is reachable, and reports that', async () => {
     const control = await startScripted(ONE);
     const { address } = control;
     const folder = await followed(address);
@@ -76,7 +76,7 @@ describe("a restarted sidecar", () => {
     );
   });
 
-  it("reports which policies it has and accepts newer ones", async () => {
+  it('reports which policies it has and accepts newer ones', async () => {
     const control = await startScripted(ONE);
     const folder = await followed(control.address);
     await control.publish(NONE);
@@ -95,7 +95,7 @@ describe("a restarted sidecar", () => {
     );
   });
 
-  it("ignores a replacement registry and explains how to switch to it", async () => {
+  it('ignores a replacement registry and explains how to switch to it', async () => {
     const control = await startScripted(ONE);
     const folder = await followed(control.address);
     control.lineage = 'restored';
@@ -124,7 +124,7 @@ it.each([
   expect((await call(sidecar)).status).toBe(status);
 });
 
-it("saved policies survive a sidecar crash", async () => {
+it('saved policies survive a sidecar crash', async () => {
   const control = await startScripted(ONE);
   const folder = stateFolder();
   const settings = { state: folder.path, control: { addresses: [control.address], isEncrypted: false } };
@@ -140,7 +140,7 @@ it("saved policies survive a sidecar crash", async () => {
   expect((await call(sidecar)).status).toBe(200);
 });
 
-it("activates new policies on a full disk and keeps the previously saved ones", async () => {
+it('activates new policies on a full disk and keeps the previously saved ones', async () => {
   const control = await startScripted(ONE);
   const folder = stateFolder();
   const settings = {
@@ -162,7 +162,7 @@ it("activates new policies on a full disk and keeps the previously saved ones", 
   expect(readdirSync(state)).toEqual(['control-place', FILE, 'control.lock']);
 });
 
-it("saved files are readable only by their owner", async () => {
+it('saved files are readable only by their owner', async () => {
   const folder = await followed((await startScripted(ONE)).address);
   expect(statSync(folder.pathOf(FILE)).mode & 0o777).toBe(0o600);
 });

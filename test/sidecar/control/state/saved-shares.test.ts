@@ -23,7 +23,7 @@ function open(): SavedShareFile {
   return new SavedShareFile(folder.path, { debug: say, info: say, warn: say, error: say });
 }
 
-it("loads the last saved state of each shard at startup", () => {
+it('loads the last saved state of each shard at startup', () => {
   const parts = open();
   const less = { ...KEPT, shares: [{ ...SHARE, level: 2 }] };
   parts.write(1, KEPT);
@@ -52,7 +52,7 @@ it.each([
   '{"format":2,"shards":[[1,ann',
   '{"format":3,"shards":[]}',
   '{"format":2,"shards":[[1,{}]]}',
-])("ignores a file with %j and logs that without quoting it", (text) => {
+])('ignores a file with %j and logs that without quoting it', (text) => {
   folder.write('control-parts.json', text);
   expect(open().read().size).toBe(0);
   expect(said).toEqual([
@@ -66,7 +66,7 @@ it.each([
   { level: 0.5 },
   { goodMs: null },
   { bucket: [1] },
-])("ignores a share with %j", (wrong) => {
+])('ignores a share with %j', (wrong) => {
   const shards = [[1, { ...KEPT, shares: [SHARE, { ...SHARE, ...wrong }] }]];
   folder.write('control-parts.json', JSON.stringify({ format: 2, shards }));
   expect(open().read().get(1)).toEqual(KEPT);

@@ -78,7 +78,7 @@ it("every user can read the hooks, and only the sidecar's user its key", async (
   expect(statSync(saved).mode & 0o777).toBe(0o600);
 });
 
-it("a sidecar with more hosts keeps the CA and reports the hosts that require a new pod", async () => {
+it('a sidecar with more hosts keeps the CA and reports the hosts that require a new pod', async () => {
   const { start, warnings } = createPod();
   const first = await start();
   const second = await start({
@@ -106,7 +106,7 @@ it('a pod with certificates of format 1 keeps its CA, and does not intercept the
   tunnel.destroy();
 });
 
-it("no certificate exceeds the name constraint comparison limits of Go and rustls", async () => {
+it('no certificate exceeds the name constraint comparison limits of Go and rustls', async () => {
   const { start, saved } = createPod();
   const { names } = await start();
   const { servers } = JSON.parse(readFileSync(saved, 'utf8'));

@@ -14,7 +14,7 @@ function destinationOf(host: string) {
   return destination;
 }
 
-it("blocks only loopback, link-local and metadata addresses, in every notation", () => {
+it('blocks only loopback, link-local and metadata addresses, in every notation', () => {
   const closed =
     `127.1 0x7f.0.0.1 0 [::] [::1] a.localhost 169.254.169.254 2852039166 [::ffff:169.254.169.254]
     [fe80::1] [fd00:ec2::254] 100.100.100.200`.split(/\s+/);

@@ -19,7 +19,7 @@ const AUTHORITIES = fc.constantFrom(
   'a_b:65535',
 );
 
-it("a target is either rejected or normalized to the destination that a URL parser finds", () => {
+it('a target is either rejected or normalized to the destination that a URL parser finds', () => {
   const urls = AUTHORITIES.map((authority) => `http://${authority}/a?b`);
   fc.assert(
     fc.property(damaged(fc.oneof(AUTHORITIES, urls)), (target) => {
@@ -37,7 +37,7 @@ it("a target is either rejected or normalized to the destination that a URL pars
   );
 });
 
-it("a login is either rejected or yields a valid agent name", () => {
+it('a login is either rejected or yields a valid agent name', () => {
   fc.assert(
     fc.property(damaged(fc.constant('coder:run-1')), (login) => {
       expect(parseCaller(`Basic ${Buffer.from(login).toString('base64')}`)?.agent ?? 'none').toMatch(NAME);

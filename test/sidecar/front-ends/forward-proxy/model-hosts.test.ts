@@ -28,7 +28,7 @@ const HOSTS = [
 ] as const;
 
 describe('a host that serves models', () => {
-  it("is denied under a token limit, with the flag that adds it as an upstream", async () => {
+  it('is denied under a token limit, with the flag that adds it as an upstream', async () => {
     const warned: string[] = [];
     const log = { ...SILENT, warn: (message: string) => void warned.push(message) };
     const world = await startProxy(policyOf([TOKENS]), { log });

@@ -53,7 +53,7 @@ describe('plain HTTP through the forward proxy', () => {
     expect(statuses).toEqual([200, 200, 429, 200]);
   });
 
-  it("applies tool rules to MCP calls and paths", async () => {
+  it('applies tool rules to MCP calls and paths', async () => {
     const { ask, seen } = await startProxy(policyOf([OPEN], '  restrictedTools: [delete_file]\n'));
     const call = (name: string) => post({ jsonrpc: '2.0', id: 1, method: 'tools/call', params: { name } });
     expect((await ask('http://files.test/mcp', call('read_file'))).body).toBe(RESULT);
@@ -64,7 +64,7 @@ describe('plain HTTP through the forward proxy', () => {
     expect(seen).toHaveLength(1);
   });
 
-  it("leaves A2A agent cards unchanged, counts messages, and denies them with A2A errors", async () => {
+  it('leaves A2A agent cards unchanged, counts messages, and denies them with A2A errors', async () => {
     const agent = await startAgent({ reply: async ({ text }) => `got ${text}` });
     const { url } = await startProxy(PER_HOST, {
       settings: { upstreams: new Map([['helper', new URL(agent.url)]]) },
@@ -79,7 +79,7 @@ describe('plain HTTP through the forward proxy', () => {
     expect(agent.jobs).toHaveLength(2);
   });
 
-  it("does not forward even uncounted MCP messages to a denied host", async () => {
+  it('does not forward even uncounted MCP messages to a denied host', async () => {
     const { ask, seen } = await startProxy(policyOf(['{name: no, unit: Concurrency, max: 0}']));
     for (const method of ['tools/list', 'notifications/initialized'])
       await ask('http://mcp.test/mcp', post({ jsonrpc: '2.0', id: 1, method }));
@@ -87,7 +87,7 @@ describe('plain HTTP through the forward proxy', () => {
     expect(seen).toEqual([]);
   });
 
-  it("is attributed to the named upstream with the same URL, including provider tokens", async () => {
+  it('is attributed to the named upstream with the same URL, including provider tokens', async () => {
     const { ask, provider, sidecar } = await startProxy(policyOf([OPEN]));
     const asked = post(chatBody({}));
     const headers = { ...asked.headers, authorization: 'Bearer key' };

@@ -31,7 +31,7 @@ const untilClosed = ({ sidecar, tunnels }: ProxyWorld) =>
   );
 
 describe('a tunnel', () => {
-  it("passes 8 MiB unchanged in both directions, including bytes sent before the CONNECT response", async () => {
+  it('passes 8 MiB unchanged in both directions, including bytes sent before the CONNECT response', async () => {
     const world = await startProxy(policyOf([CALLS]));
     const { socket, head } = await world.tunnel('a.test:443');
     expect(head).toMatch(/^HTTP\/1.1 200 .*flyball-decision: .*ratelimit: .*r=99/s);
@@ -65,7 +65,7 @@ describe('a tunnel', () => {
     expect((await second).head).toContain(' 200 ');
   });
 
-  it("delivers the response to a half-closed client", async () => {
+  it('delivers the response to a half-closed client', async () => {
     const world = await startProxy(policyOf([SLOT]));
     const { socket } = await world.tunnel('a.test:443');
     const sent = 'x'.repeat(1_000_000);
@@ -74,7 +74,7 @@ describe('a tunnel', () => {
     await untilClosed(world);
   });
 
-  it("is charged for its open time, and new tunnels are denied once the limit is exhausted", async () => {
+  it('is charged for its open time, and new tunnels are denied once the limit is exhausted', async () => {
     const world = await startProxy(
       policyOf(['{name: time, unit: ComputeSeconds, budget: {limit: 1, period: Total}}']),
     );
@@ -109,7 +109,7 @@ describe('a tunnel', () => {
     expect(head).toContain('flyball-reason: IDENTITY_INVALID');
   });
 
-  it("is charged to the A2A caller if its request carries the baggage", async () => {
+  it('is charged to the A2A caller if its request carries the baggage', async () => {
     const agent = await startAgent({});
     const one =
       '{name: one, match: {upstreams: [a.test]}, per: [agent], unit: Requests, budget: {limit: 1, period: Total}}';
@@ -122,7 +122,7 @@ describe('a tunnel', () => {
     expect((await tunnel('a.test:443', login('planner'))).head).toContain(' 429 ');
   });
 
-  it("is closed by a stop", async () => {
+  it('is closed by a stop', async () => {
     const world = await startProxy(policyOf([CALLS]));
     const { socket } = await world.tunnel('a.test:443');
     world.change(policyOf([CALLS], '  stops: [{allCalls: true, reason: it loops}]\n'));
@@ -159,7 +159,7 @@ describe('a tunnel', () => {
     expect(remaining(world, 'calls')).toBe(98);
   });
 
-  it("carries a plaintext WebSocket and applies tool rules to its path", async () => {
+  it('carries a plaintext WebSocket and applies tool rules to its path', async () => {
     const world = await startProxy(policyOf([CALLS], '  restrictedTools: [shell]\n'));
     const open = async (path: string) => {
       const fields = 'connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-key: abc\r\n';

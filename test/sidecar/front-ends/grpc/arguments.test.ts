@@ -12,7 +12,7 @@ const limitOfLarge = (argument: string): string =>
 const LARGE = limitOfLarge('amount');
 
 describe('the arguments of a tool call', () => {
-  it("are evaluated by expressions, so only matching calls are limited", async () => {
+  it('are evaluated by expressions, so only matching calls are limited', async () => {
     const { client } = await startWorld(LARGE);
     await client.reserve({ call: { ...TOOL, args: { amount: 101 } } });
     expect(await refused(client.reserve({ call: { ...TOOL, args: { amount: 250.5 } } }))).toMatchObject({
@@ -30,7 +30,7 @@ describe('the arguments of a tool call', () => {
     }
   });
 
-  it("can be numerous and deeply nested", async () => {
+  it('can be numerous and deeply nested', async () => {
     const { client } = await startWorld(limitOfLarge(`${'deep.'.repeat(20)}amount`));
     const reserve = (amount: number) => {
       let deep: JsonObject = { amount };

@@ -10,7 +10,7 @@ const LIMITS = policyOf([
 ]);
 
 describe.each(TRANSPORTS)('Check over %s', (transport) => {
-  it("charges nothing and returns every limit that applies to the call", async () => {
+  it('charges nothing and returns every limit that applies to the call', async () => {
     const { client, remaining } = await startWorld(LIMITS, {}, transport);
     for (let i = 0; i < 3; i += 1) {
       expect(await client.check({ call: TOOL })).toMatchObject({
@@ -58,7 +58,7 @@ describe('Check', () => {
     expect(Number(waitMs)).toBeLessThanOrEqual(50_000);
   });
 
-  it("reports a restricted tool and an unpriced model", async () => {
+  it('reports a restricted tool and an unpriced model', async () => {
     const { client } = await startWorld(LIMITS.concat('  restrictedTools: [send_*]\n'));
     expect(await client.check({ call: TOOL })).toMatchObject({
       verdict: Verdict.REFUSE,

@@ -61,7 +61,7 @@ describe.each(TRANSPORTS)('over %s a client', (transport) => {
     });
   });
 
-  it("that is suspended loses its slot after its ttl, or after the keepalive timeout without one", async () => {
+  it('that is suspended loses its slot after its ttl, or after the keepalive timeout without one', async () => {
     const world = await startWorld(SLOTS, {}, transport);
     const bound = await startClient(world, 0);
     expect(await inUse(world)).toBe(1);
@@ -85,7 +85,7 @@ describe.each(TRANSPORTS)('over %s a client', (transport) => {
 });
 
 describe('a client', () => {
-  it("whose packets are dropped is disconnected by the keepalive", async () => {
+  it('whose packets are dropped is disconnected by the keepalive', async () => {
     const world = await startWorld(SLOTS);
     const relay = await startRelay(world.target);
     const client = new LimitsClient(relay.target);

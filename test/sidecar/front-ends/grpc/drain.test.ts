@@ -17,7 +17,7 @@ const ONE_SLOT = policyOf([
   '{name: slots, unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 30s}}',
 ]);
 
-describe.each(TRANSPORTS)("a sidecar shutting down, over %s,", (transport) => {
+describe.each(TRANSPORTS)('a sidecar shutting down, over %s,', (transport) => {
   it('lets open reservations be settled, and accepts no new ones', async () => {
     const { client, sidecar } = await startWorld(ONE_SLOT, { settings: { grace: GRACE_MS } }, transport);
     const { reservationId } = await client.reserve({ call: TOOL });
@@ -44,8 +44,8 @@ describe.each(TRANSPORTS)("a sidecar shutting down, over %s,", (transport) => {
   });
 });
 
-describe("a sidecar shutting down", () => {
-  it("charges unsettled reservations as reserved and logs them", async () => {
+describe('a sidecar shutting down', () => {
+  it('charges unsettled reservations as reserved and logs them', async () => {
     const { client, sidecar } = await startWorld(ONE_SLOT, { settings: { grace: 300 } });
     await client.reserve({ call: CHAT });
     await sidecar.close();

@@ -66,10 +66,7 @@ describe('hostile input', () => {
     },
     { what: 'a ttl of 0', request: { call: TOOL, ttlMs: 0 }, fields: ['ttl_ms'] },
     { what: 'a ttl of more than a day', request: { call: TOOL, ttlMs: 86_400_001 }, fields: ['ttl_ms'] },
-  ])("with $what is rejected with the fields and a fix, and is not charged", async ({
-    request,
-    fields,
-  }) => {
+  ])('with $what is rejected with the fields and a fix, and is not charged', async ({ request, fields }) => {
     const { client, remaining, metrics } = await startWorld(WIDE);
     const failure = await refused(client.reserve(request));
     expect(failure).toMatchObject({
@@ -84,7 +81,7 @@ describe('hostile input', () => {
     expect(await metrics()).toMatch(/flyball_bad_input_total\{[^}]*MALFORMED_REQUEST[^}]*\} 1/);
   });
 
-  it("that cannot be decoded returns INVALID_ARGUMENT from every method", async () => {
+  it('that cannot be decoded returns INVALID_ARGUMENT from every method', async () => {
     const { client } = await startWorld(WIDE);
     for (const method of [reserve, settle, renew, check]) {
       const failure = await refused(client.sendBytes(method, Buffer.from([0xff, 0xff, 0xff])).response);
@@ -92,7 +89,7 @@ describe('hostile input', () => {
     }
   });
 
-  it("with maximum-length names is accepted", async () => {
+  it('with maximum-length names is accepted', async () => {
     const { client, remaining } = await startWorld(WIDE);
     const name = '漢'.repeat(256);
     const names = { user: name, session: name, tool: name, model: name, upstream: name };
@@ -100,7 +97,7 @@ describe('hostile input', () => {
     expect(remaining('calls')).toBe(99_999);
   });
 
-  it("that declares more than 16 KiB is rejected before it arrives", async () => {
+  it('that declares more than 16 KiB is rejected before it arrives', async () => {
     const { target } = await startWorld(WIDE);
     const session = http2.connect(`http://${target}`);
     onTestFinished(() => session.destroy());
@@ -129,7 +126,7 @@ describe('hostile input', () => {
     await client.reserve({ call: TOOL });
   });
 
-  it("from an ungoverned agent returns UNAUTHENTICATED and is not charged", async () => {
+  it('from an ungoverned agent returns UNAUTHENTICATED and is not charged', async () => {
     const world = await startWorld(WIDE, { workload: { ...WORKLOAD, agents: new Set(['agent', 'helper']) } });
     await world.client.reserve({ call: { ...TOOL, agent: 'helper' } });
     const stranger = { call: { ...TOOL, agent: 'stranger' } };
@@ -141,7 +138,7 @@ describe('hostile input', () => {
     expect(world.remaining('calls')).toBe(99_999);
   });
 
-  it("gets an error beyond 1,024 open reservations on one connection", async () => {
+  it('gets an error beyond 1,024 open reservations on one connection', async () => {
     const { client, connect, sidecar } = await startWorld(WIDE);
     const answers = await Promise.allSettled(
       Array.from({ length: 1_100 }, () => client.reserve({ call: TOOL })),
@@ -164,7 +161,7 @@ describe('hostile input', () => {
     await client.reserve({ call: TOOL });
   });
 
-  it("to an unknown method returns UNIMPLEMENTED", async () => {
+  it('to an unknown method returns UNIMPLEMENTED', async () => {
     const { target } = await startWorld(WIDE);
     const client = new Client(target, credentials.createInsecure());
     const code = await new Promise((told) => {

@@ -80,7 +80,7 @@ describe('Renew', () => {
     });
   });
 
-  it("is rejected for ended, connection-bound and unknown reservations", async () => {
+  it('is rejected for ended, connection-bound and unknown reservations', async () => {
     const world = await startWorld(LIMITS);
     const late = await world.client.reserve({ call: TOOL, ttlMs: 1 });
     const bound = await world.client.reserve({ call: TOOL });

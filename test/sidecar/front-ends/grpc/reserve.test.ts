@@ -40,7 +40,7 @@ describe.each(TRANSPORTS)('Reserve over %s', (transport) => {
     });
   });
 
-  it("is denied over the limit, with the reason in every form that gRPC supports", async () => {
+  it('is denied over the limit, with the reason in every form that gRPC supports', async () => {
     const { client, decision } = await startWorld(TWO_A_MINUTE, {}, transport);
     await client.reserve({ call: TOOL });
     await client.reserve({ call: TOOL });
@@ -80,7 +80,7 @@ describe.each(TRANSPORTS)('Reserve over %s', (transport) => {
     });
   });
 
-  it("blocks until a slot is free if its limit holds calls", async () => {
+  it('blocks until a slot is free if its limit holds calls', async () => {
     const { client, sidecar } = await startWorld(ONE_AT_A_TIME, {}, transport);
     const first = await client.reserve({ call: TOOL });
     const second = client.reserve({ call: TOOL });
@@ -137,7 +137,7 @@ describe('Reserve', () => {
     expect(await refused(client.reserve({ call }))).toMatchObject({ code, info: { reason }, pushback: '-1' });
   });
 
-  it("caps the charge for an oversized estimate at the bucket size", async () => {
+  it('caps the charge for an oversized estimate at the bucket size', async () => {
     const { client, remaining } = await startWorld(
       policyOf([`{name: tokens, unit: InputTokens, rates: [{limit: 99, window: 700h}], ${DENY}}`]),
     );
@@ -145,7 +145,7 @@ describe('Reserve', () => {
     expect(remaining('tokens')).toBe(0);
   });
 
-  it("counts caller-reported tokens, and dollars from the price table or the caller", async () => {
+  it('counts caller-reported tokens, and dollars from the price table or the caller', async () => {
     const limits = [
       `{name: input, unit: InputTokens, rates: [{limit: 1k, window: 700h}], ${DENY}}`,
       `{name: output, unit: OutputTokens, reserve: Strict, rates: [{limit: 1k, window: 700h}], ${DENY}}`,
@@ -158,7 +158,7 @@ describe('Reserve', () => {
     expect(remaining('usd')).not.toBe('0.75');
   });
 
-  it("keeps error details small for any policy names and number of violations", async () => {
+  it('keeps error details small for any policy names and number of violations', async () => {
     const name = 'n'.repeat(60);
     const limits = Array.from(
       { length: 32 },
@@ -172,7 +172,7 @@ describe('Reserve', () => {
     expect(failure.quota?.violations.length).toBeGreaterThan(0);
   });
 
-  it("is denied immediately if the caller opts out of holds", async () => {
+  it('is denied immediately if the caller opts out of holds', async () => {
     const { client } = await startWorld(ONE_AT_A_TIME);
     await client.reserve({ call: TOOL });
     const failure = await refused(client.reserve({ call: TOOL, maxHoldMs: 0 }));
@@ -238,7 +238,7 @@ describe('Reserve', () => {
     );
   });
 
-  it("keeps the queue position of a caller that sends a retry count", async () => {
+  it('keeps the queue position of a caller that sends a retry count', async () => {
     const { client } = await startWorld(TWO_A_MINUTE);
     await client.reserve({ call: TOOL });
     await client.reserve({ call: TOOL });

@@ -21,7 +21,7 @@ function left({ remaining }: World): unknown[] {
 }
 
 describe.each(TRANSPORTS)('Settle over %s', (transport) => {
-  it("counts once and reports a duplicate", async () => {
+  it('counts once and reports a duplicate', async () => {
     const world = await startWorld(LIMITS, {}, transport);
     const { reservationId } = await world.client.reserve({ call: CHAT });
     expect(left(world)).toEqual([9, 900, 950, 850, 4]);
@@ -146,7 +146,7 @@ describe('Settle', () => {
     expect(await connect().settle({ reservationId })).toMatchObject({ alreadySettled: false });
   });
 
-  it("reports an invalid field and leaves the reservation open", async () => {
+  it('reports an invalid field and leaves the reservation open', async () => {
     const world = await startWorld(LIMITS);
     const { reservationId } = await world.client.reserve({ call: CHAT });
     const usage = { inputTokens: -1n, outputTokens: 2n ** 62n };

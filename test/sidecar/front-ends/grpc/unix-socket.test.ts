@@ -22,7 +22,7 @@ async function listen(path: string): Promise<ReturnType<typeof createServer>> {
 }
 
 describe('a Unix socket', () => {
-  it("is accessible only to its owner and is removed when the server stops", async () => {
+  it('is accessible only to its owner and is removed when the server stops', async () => {
     const path = pathOf('s');
     const before = process.umask();
     const server = await listen(path);
@@ -33,7 +33,7 @@ describe('a Unix socket', () => {
     expect(existsSync(path)).toBe(false);
   });
 
-  it("left by a dead process is replaced", async () => {
+  it('left by a dead process is replaced', async () => {
     const path = pathOf('s');
     // What a killed process leaves behind: a file without a listener.
     const script = `require('node:net').createServer().listen(${JSON.stringify(path)}, () => process.kill(process.pid, 'SIGKILL'))`;
@@ -60,7 +60,7 @@ describe('a Unix socket', () => {
       path: 'no/s',
       problem: /cannot listen on .* \((ENOENT|EACCES)\)/,
     },
-  ])("$what is left untouched, and the error suggests a fix", async ({ path: name, problem }) => {
+  ])('$what is left untouched, and the error suggests a fix', async ({ path: name, problem }) => {
     const path = pathOf(name);
     const other = name === 'answered' ? await listen(path) : undefined;
     if (name === 'file') writeFileSync(path, 'precious');

@@ -72,7 +72,7 @@ describe('Watch', () => {
     expect(quiet.length).toBe(1);
   });
 
-  it("buffers one update for a slow reader, then sends the current state", async () => {
+  it('buffers one update for a slow reader, then sends the current state', async () => {
     const limits = Array.from(
       { length: 32 },
       (_, i) =>
@@ -113,7 +113,7 @@ describe('Watch', () => {
     expect(slow.length - taken).toBeLessThanOrEqual(3);
   });
 
-  it("accepts at most 32 readers, and another when one leaves", async () => {
+  it('accepts at most 32 readers, and another when one leaves', async () => {
     const world = await startWorld(PER_USER);
     const streams = Array.from({ length: 32 }, () => world.client.watch({}).on('error', () => undefined));
     for (const stream of streams) await once(stream, 'data');
@@ -142,7 +142,7 @@ describe('Watch', () => {
     );
   });
 
-  it("rejects an invalid name", async () => {
+  it('rejects an invalid name', async () => {
     const world = await startWorld(PER_USER);
     const [error] = await once(world.client.watch({ agent: '/' }), 'error');
     expect(failureOf(error)).toMatchObject({
@@ -153,7 +153,7 @@ describe('Watch', () => {
 });
 
 describe('the health service', () => {
-  it("reports on both APIs and the overall server, and on no other service", async () => {
+  it('reports on both APIs and the overall server, and on no other service', async () => {
     const { client } = await startWorld(PER_USER);
     const { check, list } = Health.method;
     for (const service of ['', LimitsService.typeName]) {
@@ -169,7 +169,7 @@ describe('the health service', () => {
     ]);
   });
 
-  it("is not subject to limits", async () => {
+  it('is not subject to limits', async () => {
     const { client, remaining } = await startWorld(PER_USER);
     await client.send(Health.method.check, {}).response;
     await client.check({ call: CHAT });

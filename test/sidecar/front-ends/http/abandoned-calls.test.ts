@@ -34,7 +34,7 @@ describe('drains', () => {
   });
 });
 
-describe("the table of provider disconnect behaviour", () => {
+describe('the table of provider disconnect behaviour', () => {
   it('names only known providers, each once and with a source', () => {
     const names = DISCONNECT_RECORDS.flatMap(({ providers }) => providers);
     expect(names.filter((name) => !PROVIDERS.some((provider) => provider.name === name))).toEqual([]);
@@ -52,7 +52,7 @@ describe("the table of provider disconnect behaviour", () => {
     ['gateway', 'openai', 'http://localhost:4000', 'unknown'],
     ['eu', 'bedrock', 'https://bedrock.example.com', 'continues'],
     ['cerebras', 'cerebras', 'https://api.cerebras.ai', 'unknown'],
-  ])("records for %s=%s+%s that a stream %s", (name, api, origin, expected) => {
+  ])('records for %s=%s+%s that a stream %s', (name, api, origin, expected) => {
     const service = PROVIDERS.find((provider) => provider.name === api) ?? OTHER_SERVICE;
     const upstream = { name, origin, service, paths: { base: '', root: '', origin: '' } } as const;
     expect(new AbandonedCalls(SILENT).afterDisconnect(upstream, true)).toBe(expected);

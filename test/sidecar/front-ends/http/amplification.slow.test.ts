@@ -263,7 +263,7 @@ describe('memory', () => {
   it.for([
     ['with its length', `Content-Length: ${200 * MIB}`, Buffer.alloc(MIB, ' ')],
     ['in chunks', 'Transfer-Encoding: chunked', Buffer.from(`100000\r\n${' '.repeat(MIB)}\r\n`)],
-  ] as const)("stays bounded for a 200 MB body: %s", async ([, framing, piece], { annotate }) => {
+  ] as const)('stays bounded for a 200 MB body: %s', async ([, framing, piece], { annotate }) => {
     await send(normalCall(LARGE_BYTES), 10);
     const { peakResidentBytes: before } = await sidecar.measure();
     const client = connect(sidecar.port);
@@ -276,7 +276,7 @@ describe('memory', () => {
     expect(after - before).toBeLessThan(2 * 32 * MIB + MAX_BODY_GROWTH_BYTES);
   });
 
-  it("is proportional to the body size even with one-byte chunks", { timeout: 180_000 }, async ({
+  it('is proportional to the body size even with one-byte chunks', { timeout: 180_000 }, async ({
     annotate,
   }) => {
     await send(chunked(CHAT, fill('1\r\n \r\n', 6 * LARGE_BYTES)), 1);

@@ -157,7 +157,7 @@ describe('the reservation of a background response', () => {
     expect(seen).toEqual({ ends: [], renewals: 61 });
   });
 
-  it("is settled at its estimate when there are too many, least recently renewed first", () => {
+  it('is settled at its estimate when there are too many, least recently renewed first', () => {
     const calls = Array.from({ length: MAX_OPEN_JOBS }, (_, index) => keep(`r${index}`));
     pass(1_000);
     receive({ id: 'r0', isOver: false });
@@ -165,7 +165,7 @@ describe('the reservation of a background response', () => {
     expect(calls.flatMap(({ ends }, index) => (ends.length > 0 ? [index] : []))).toEqual([1]);
   });
 
-  it("ends exactly once for any order of events", () => {
+  it('ends exactly once for any order of events', () => {
     const id = fc.constantFrom('r', 's');
     const step = fc.oneof(id, fc.record({ id, isOver: fc.boolean() }), fc.nat(RESERVATION_DEADLINE_MS));
     fc.assert(

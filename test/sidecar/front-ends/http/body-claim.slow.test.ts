@@ -81,7 +81,7 @@ async function startFull() {
   return small;
 }
 
-describe("a request body is freed when its response begins", () => {
+describe('a request body is freed when its response begins', () => {
   const STRICT = '{name: strict, unit: USD, budget: {limit: "9000", period: Day}, reserve: Strict}';
   const CASES: [string, Form, string, object?][] = [
     ...Object.values(STREAMED).map((form): [string, Form, string] => [form.name, form, policyOf([TOKENS])]),
@@ -101,7 +101,7 @@ describe("a request body is freed when its response begins", () => {
   });
 });
 
-describe("when body memory is full", () => {
+describe('when body memory is full', () => {
   it('a request waits until a response begins, and a small one passes meanwhile', async () => {
     const { send, begin, call, calls, untilOpen } = await startFull();
     const waiting = send(bodyOf(3 * MB));
@@ -151,7 +151,7 @@ describe("when body memory is full", () => {
     expect((await waiting).outcome).toBe('503 SHUTTING_DOWN');
   });
 
-  it("held requests are evicted for a caller that uses less memory", async () => {
+  it('held requests are evicted for a caller that uses less memory', async () => {
     const slot = '{name: slot, per: [user], unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}';
     const { send, call, metrics } = await startSmall(policyOf([slot]));
     const bob = { 'flyball-user': 'bob', 'x-stainless-timeout': '600' };
@@ -186,7 +186,7 @@ it.each([
   expect([answer.status, await answer.text()]).toEqual([413, expect.stringMatching(advice)]);
 });
 
-it("a response that its client does not read is dropped for a waiting request", async () => {
+it('a response that its client does not read is dropped for a waiting request', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   onTestFinished(() => void vi.useRealTimers());
   const { send, call, calls, sidecar } = await startSmall(noDeletes());
@@ -203,7 +203,7 @@ it("a response that its client does not read is dropped for a waiting request", 
 describe('a sender that stalls', () => {
   const head = requestHead(`POST ${CHAT.path}`, [`Content-Length: ${3 * MB}`]);
 
-  it("reserves nothing by sending only headers", async () => {
+  it('reserves nothing by sending only headers', async () => {
     const { send, begin, sidecar, untilOpen } = await startSmall();
     await connect(sidecar.port).send(`${head}{`);
     await untilOpen(1);
@@ -258,7 +258,7 @@ describe('under tool rules', () => {
   it.each([
     ['of a model', bodyOf(0), CHAT.path],
     ['of a tool server', LIST, '/upstream/tools/mcp'],
-  ])("a response %s counts against request memory until it ends", async (_, body, path) => {
+  ])('a response %s counts against request memory until it ends', async (_, body, path) => {
     const { send, call } = await startSmall(`${noDeletes()}  hideRestrictedTools: true\n`);
     const first = send(body, {}, path);
     const response = (await call(0)).writeHead(200, JSON_TYPE);
@@ -281,7 +281,7 @@ describe('under tool rules', () => {
   it.each([
     ['with a notice', {}, true],
     ['without one if JSON is wanted', { response_format: { type: 'json_object' } }, false],
-  ])("retained bodies are evicted for new ones, and calls are then withheld %s", async (_, more, hasNotice) => {
+  ])('retained bodies are evicted for new ones, and calls are then withheld %s', async (_, more, hasNotice) => {
     const { send, begin, call, calls } = await startSmall(noDeletes());
     const open = async (at: number, bytes: number) =>
       (await Promise.all([send(bodyOf(bytes, CHAT, more), IMPATIENT), begin(at)]))[0];

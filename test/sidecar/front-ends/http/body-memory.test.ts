@@ -97,7 +97,7 @@ describe('in a budget of 16 bytes', () => {
     expect((await settled()).join(', ')).toBe(expected);
   });
 
-  it("releasing a claim is idempotent", async () => {
+  it('releasing a claim is idempotent', async () => {
     const { memory, claims, add, settled } = createMemory();
     for (const claim of ['busy aus9', 'wait bus9', 'wait cus9']) add(claim);
     expect(await settled()).toEqual([]);
@@ -106,7 +106,7 @@ describe('in a budget of 16 bytes', () => {
     expect(await settled()).toEqual(['granted 1']);
   });
 
-  it("a growing claim evicts only spare ones, and a new claim does not overtake waiting ones", async () => {
+  it('a growing claim evicts only spare ones, and a new claim does not overtake waiting ones', async () => {
     const { memory, claims, add, settled, claimantOf } = createMemory();
     for (const claim of ['spare aus3', 'spare bus4', 'held cus7']) add(claim);
     const claimant = claimantOf('a', 'u', 's');
@@ -117,7 +117,7 @@ describe('in a budget of 16 bytes', () => {
     expect(memory.reserve(claimant, 1)).toBeUndefined();
   });
 
-  it("bytes buffered by waiting requests are bounded by evicting the largest caller", async () => {
+  it('bytes buffered by waiting requests are bounded by evicting the largest caller', async () => {
     const { add, settled } = createMemory();
     add('busy aus12');
     for (const claim of ['wait bus5', 'wait bus5', 'wait cus6']) add(claim, 1);

@@ -20,7 +20,7 @@ function countAllowed(outcomes: readonly ChatOutcome[]): number {
   return outcomes.filter(({ status }) => status === 200).length;
 }
 
-describe("400 concurrent calls", () => {
+describe('400 concurrent calls', () => {
   it.each([
     ['plain', false],
     ['streamed', true],

@@ -64,7 +64,7 @@ async function answered(bytes: Buffer | string, method = 'GET'): Promise<RawClie
   return client;
 }
 
-describe("the request body", () => {
+describe('the request body', () => {
   const small = '{"model":"gpt-5-mini","messages":[{"role":"user","content":"hi"}]}';
   it.each([
     ['white space in odd places', '\r\n\t {  "model" :\t"gpt-5-mini" ,\n"messages":[ ] }\n\n'],
@@ -91,7 +91,7 @@ describe("the request body", () => {
     expect(valuesOf(call, 'transfer-encoding')).toEqual([]);
   });
 
-  it("of a model call keeps its compression", async () => {
+  it('of a model call keeps its compression', async () => {
     const body = gzipSync(small);
     const call = await forwarded(requestOf(CHAT, body, ['Content-Encoding: gzip']));
     expect((await call.body).equals(body)).toBe(true);
@@ -99,7 +99,7 @@ describe("the request body", () => {
     expect(valuesOf(call, 'content-length')).toEqual([String(body.length)]);
   });
 
-  it("of a model call is forwarded in one piece with its length, however it was chunked", async () => {
+  it('of a model call is forwarded in one piece with its length, however it was chunked', async () => {
     const client = open();
     await client.send(requestHead(CHAT, ['Transfer-Encoding: chunked']));
     for (const byte of small) await client.send(chunk(byte));
@@ -110,7 +110,7 @@ describe("the request body", () => {
     expect(valuesOf(call, 'transfer-encoding')).toEqual([]);
   });
 
-  it("of a non-model call keeps its length", async () => {
+  it('of a non-model call keeps its length', async () => {
     const client = open();
     await client.send(`${requestHead('POST /upstream/raw/upload', ['Content-Length: 8'])}half`);
     const call = await upstream.next();
@@ -120,7 +120,7 @@ describe("the request body", () => {
     expect(valuesOf(call, 'transfer-encoding')).toEqual([]);
   });
 
-  it("of a non-model call without a length is streamed", async () => {
+  it('of a non-model call without a length is streamed', async () => {
     const client = open();
     await client.send(
       requestHead('POST /upstream/raw/upload', ['Transfer-Encoding: chunked']) + chunk('first'),
@@ -138,7 +138,7 @@ describe("the request body", () => {
     expect(valuesOf(call, 'transfer-encoding')).toEqual(['chunked']);
   });
 
-  it("of a non-model call is coalesced into larger chunks", async () => {
+  it('of a non-model call is coalesced into larger chunks', async () => {
     const client = open();
     await client.send(requestHead('POST /upstream/raw/upload', ['Transfer-Encoding: chunked']) + chunk('x'));
     const call = await upstream.next();
@@ -154,7 +154,7 @@ describe("the request body", () => {
     ['DELETE', []],
     ['POST', ['0']],
     ['PUT', ['0']],
-  ])("is not added to a request without one: %s", async (method, lengths) => {
+  ])('is not added to a request without one: %s', async (method, lengths) => {
     const lines = lengths.map((length) => `Content-Length: ${length}`);
     const call = await forwarded(requestHead(`${method} /upstream/raw/x`, lines));
     expect(call.requestLine).toBe(`${method} /base/x HTTP/1.1`);
@@ -182,7 +182,7 @@ describe('the path', () => {
   });
 });
 
-describe("the path of a POST", () => {
+describe('the path of a POST', () => {
   it('gets the version that older clients leave out', async () => {
     const call = await forwarded(requestOf('POST /anthropic/messages?beta=true', '{"model":"m"}'));
     expect(call.requestLine).toBe('POST /v1/messages?beta=true HTTP/1.1');
@@ -190,7 +190,7 @@ describe("the path of a POST", () => {
 });
 
 describe('the headers of a request', () => {
-  it("keep their order and case, except hop-by-hop, sidecar and Host headers", async () => {
+  it('keep their order and case, except hop-by-hop, sidecar and Host headers', async () => {
     const call = await forwarded(
       requestHead('GET /upstream/raw/x', [
         'X-Custom: a,  b',
@@ -224,7 +224,7 @@ describe('the headers of a request', () => {
     ]);
   });
 
-  it("are not forwarded if any Connection header lists them", async () => {
+  it('are not forwarded if any Connection header lists them', async () => {
     const call = await forwarded(
       requestHead('GET /upstream/raw/x', [
         'Connection: keep-alive',
@@ -249,8 +249,8 @@ describe('the headers of a request', () => {
   });
 });
 
-describe("the response head", () => {
-  it("keeps its order and reason phrase, adds the decision, and drops hop-by-hop and Flyball headers", async () => {
+describe('the response head', () => {
+  it('keeps its order and reason phrase, adds the decision, and drops hop-by-hop and Flyball headers', async () => {
     const client = await answered(
       Buffer.from(
         'HTTP/1.1 201 Made\r\nSet-Cookie: a=1\r\nX-B: caf\u00e9\r\nset-cookie: b=2\r\nConnection: keep-alive, X-Hop\r\n' +
@@ -290,7 +290,7 @@ describe("the response head", () => {
     expect(Buffer.from(headerOf(answer, 'x-note') ?? '', 'latin1').toString()).toBe('\u4e2d\u6587');
   });
 
-  it("follows all informational responses, including early hints", async () => {
+  it('follows all informational responses, including early hints', async () => {
     const client = await answered(
       'HTTP/1.1 103 Early Hints\r\nlink: </a>; rel=preload\r\nlink: </b>; rel=preload\r\nflyball-x: 1\r\n\r\n' +
         `HTTP/1.1 102 Processing\r\n\r\n${OK}`,
@@ -309,7 +309,7 @@ describe("the response head", () => {
     ['HEAD', 'HTTP/1.1 200 OK\r\ncontent-length: 1234\r\n\r\n', '1234'],
     ['GET', 'HTTP/1.1 204 No Content\r\nx-a: 1\r\n\r\n', undefined],
     ['GET', 'HTTP/1.1 304 Not Modified\r\netag: "a"\r\n\r\n', undefined],
-  ])("is not followed by a body: %s %j", async (method, bytes, length) => {
+  ])('is not followed by a body: %s %j', async (method, bytes, length) => {
     const client = await answered(bytes, method);
     const answer = await client.answer({ toHead: method === 'HEAD' });
     expect(headerOf(answer, 'content-length')).toBe(length);
@@ -320,14 +320,14 @@ describe("the response head", () => {
   });
 });
 
-describe("the response body", () => {
+describe('the response body', () => {
   it('keeps its length', async () => {
     const answer = await (await answered(OK)).answer();
     expect(headerOf(answer, 'content-length')).toBe('2');
     expect(headerOf(answer, 'transfer-encoding')).toBeUndefined();
   });
 
-  it("without a length is chunked and keeps all but hop-by-hop and Flyball trailers", async () => {
+  it('without a length is chunked and keeps all but hop-by-hop and Flyball trailers', async () => {
     const client = await answered(
       `HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n${chunk('a')}${chunk('b')}0\r\nx-sum: 1\r\nflyball-x: 2\r\nconnection: close\r\n\r\n`,
     );
@@ -362,7 +362,7 @@ describe("the response body", () => {
     expect(await client.closed).toBe(false);
   });
 
-  it("can be empty and reach the caller before the request is complete", async () => {
+  it('can be empty and reach the caller before the request is complete', async () => {
     const client = connect(governed.sidecar.port, { staysOpen: true });
     await client.send(`${requestHead('POST /upstream/raw/x', ['Content-Length: 20'])}half of it`);
     const call = await upstream.next();
@@ -401,7 +401,7 @@ describe('a stream', () => {
   it.each([
     ['a chat', CHAT],
     ['any other', 'POST /upstream/raw/events'],
-  ])("forwards its headers, first event and last event without waiting for more data: %s", async (_name, line) => {
+  ])('forwards its headers, first event and last event without waiting for more data: %s', async (_name, line) => {
     const client = open();
     await client.send(requestOf(line, asking));
     const call = await upstream.next();
@@ -421,7 +421,7 @@ describe('a stream', () => {
 
   it.each([
     1, 7, 1_000,
-  ])("drops only the usage event that the sidecar requested, in chunks of %s bytes", async (size) => {
+  ])('drops only the usage event that the sidecar requested, in chunks of %s bytes', async (size) => {
     governed.change(TOKENS);
     const client = open();
     await client.send(requestOf(CHAT, asking, ['Accept-Encoding: gzip']));
@@ -480,7 +480,7 @@ describe('connections', () => {
     expect(upstream.calls).toBe(0);
   });
 
-  it("carry a body only after 100 Continue", async () => {
+  it('carry a body only after 100 Continue', async () => {
     const client = open();
     await client.send(requestHead(CHAT, ['Expect: 100-continue', 'Content-Length: 36']));
     await client.until('HTTP/1.1 100 Continue\r\n\r\n');
@@ -500,7 +500,7 @@ describe('connections', () => {
     expect((await client.answer()).status).toBe(403);
   });
 
-  it("are not upgraded, and an HTTP/2 upgrade offer is ignored", async () => {
+  it('are not upgraded, and an HTTP/2 upgrade offer is ignored', async () => {
     const client = open();
     await client.send(
       requestHead('GET /upstream/raw/x', [

@@ -38,7 +38,7 @@ const SENT = {
   isBackground: false,
 } as const;
 
-describe("the final charge of a call", () => {
+describe('the final charge of a call', () => {
   it.each<[string, EndedCall, string | undefined, [number, number] | undefined, boolean]>([
     [
       'nothing when it never left',
@@ -208,7 +208,7 @@ describe("the final charge of a call", () => {
     expect(use.estimated).toBe(estimated);
   });
 
-  it("trains the estimator only on complete usage reports", () => {
+  it('trains the estimator only on complete usage reports', () => {
     expect(chargeOf({ ...SENT, outcome: 'complete' }).error).toBeDefined();
     expect(chargeOf({ ...SENT, outcome: 'client-abort' }).error).toBeUndefined();
   });

@@ -6,7 +6,7 @@ import { untilHeld } from './books.ts';
 
 const service = { timeoutHeaders: ['x-stainless-timeout'] };
 
-describe("the maximum hold time", () => {
+describe('the maximum hold time', () => {
   it.each([
     [
       'a quarter of the deadline that it announces, whatever the table says',
@@ -24,7 +24,7 @@ describe("the maximum hold time", () => {
     ['the table says, where the limit does not say', { maxWaitMs: 2_000, maxEndWaitMs: 60_000 }, 20_000],
     ['the limit says', { maxWaitMs: 45_000, maxEndWaitMs: 45_000 }, 45_000],
     ['the limit says, where that is not at all', { maxWaitMs: 0, maxEndWaitMs: 0 }, 0],
-  ])("for a library is as long as %s", (_, rule, waitMs) => {
+  ])('for a library is as long as %s', (_, rule, waitMs) => {
     const library = holdOf(service, new Map([['user-agent', 'OpenAI/JS 7.79.0']]));
     expect(longestWaitMs(rule, library, true)).toBe(waitMs);
     expect(library.maxHoldMs).toBe(60_000);
@@ -62,13 +62,13 @@ describe('a client that announces a deadline', () => {
   it.each([
     ['the wait is more than a quarter of it', 20, ''],
     ['the policy names a shorter wait', 600, ', onLimit: {maxWait: 2s}'],
-  ])("is denied immediately if %s", async (_, seconds, more) => {
+  ])('is denied immediately if %s', async (_, seconds, more) => {
     governed = await startGoverned({ policies: limitOf(1, more) });
     expect([await ask(seconds), await ask(seconds)]).toEqual([200, 429]);
   });
 });
 
-describe("a client that does not retry denials", () => {
+describe('a client that does not retry denials', () => {
   let governed: Governed;
   afterEach(() => governed.close());
 
@@ -94,7 +94,7 @@ describe("a client that does not retry denials", () => {
     expect(await held).toBe(200);
   });
 
-  it("is denied immediately if the policy requires it", async () => {
+  it('is denied immediately if the policy requires it', async () => {
     const limits = [
       '{name: calls, unit: Requests, rates: [{limit: 1, window: 40s}], onLimit: {action: Deny}}',
     ];

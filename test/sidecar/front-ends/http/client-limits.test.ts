@@ -64,7 +64,7 @@ it("a client that displays limits gets the tightest one, and its key moves to th
   expect(resetMs).toBeLessThanOrEqual(Date.now() + 86_401_000);
 });
 
-it("a key sent in both headers is forwarded once", () => {
+it('a key sent in both headers is forwarded once', () => {
   const headers = ['X-Api-Key', 'key', 'Authorization', 'Bearer key', 'accept', '*/*'];
   restoreKey(headers, 'x-api-key');
   expect(headers).toEqual(['X-Api-Key', 'key', 'accept', '*/*']);

@@ -63,7 +63,7 @@ describe('a line that ends in a bare LF', () => {
     expect(upstream.calls).toBe(0);
   });
 
-  it("in a response counts as an upstream failure", async () => {
+  it('in a response counts as an upstream failure', async () => {
     const client = await answered(GET, 'HTTP/1.1 200 OK\r\na: 1\ncontent-length: 2\r\n\r\nok');
     expect(headerOf(await client.answer(), 'flyball-reason')).toBe('UPSTREAM_BROKEN');
   });
@@ -118,8 +118,8 @@ describe('a keep-alive connection that the upstream closes', () => {
   });
 });
 
-describe("a caller that half-closes after its request", () => {
-  it("is treated as disconnected and gets no response", async () => {
+describe('a caller that half-closes after its request', () => {
+  it('is treated as disconnected and gets no response', async () => {
     const client = await sent(GET);
     const call = await upstream.next();
     client.socket.end();
@@ -128,7 +128,7 @@ describe("a caller that half-closes after its request", () => {
   });
 });
 
-describe("an HTTP/1.0 caller", () => {
+describe('an HTTP/1.0 caller', () => {
   const old = (lines: string[]): string => requestHead('GET /upstream/raw/x', lines).replace('1.1', '1.0');
 
   it('has its connection closed after one response', async () => {
@@ -153,11 +153,11 @@ describe("an HTTP/1.0 caller", () => {
 });
 
 describe('the connection of a caller', () => {
-  it("advertises a keep-alive timeout of 65 s", async () => {
+  it('advertises a keep-alive timeout of 65 s', async () => {
     expect(headerOf(await (await answered(GET, OK)).answer(), 'keep-alive')).toBe('timeout=65');
   });
 
-  it("serves pipelined requests in order", async () => {
+  it('serves pipelined requests in order', async () => {
     const client = await answered(GET + requestHead('GET /nothing') + requestHead('GET /v1/about'), OK);
     const answers = [await client.answer(), await client.answer(), await client.answer()];
     expect(answers.map(({ status }) => status)).toEqual([200, 400, 200]);

@@ -81,8 +81,8 @@ async function readEnds(): Promise<readonly string[]> {
   return [...ends.values()];
 }
 
-describe("a sidecar shutting down", () => {
-  it("denies held and new calls, and lets open streams finish", async () => {
+describe('a sidecar shutting down', () => {
+  it('denies held and new calls, and lets open streams finish', async () => {
     await start({ grace: 30_000 });
     const idle = open();
     await idle.send(requestHead('GET /v1/limits'));
@@ -136,7 +136,7 @@ describe("a sidecar shutting down", () => {
     expect([denied.status, headerOf(denied, 'flyball-reason')]).toEqual([503, 'SHUTTING_DOWN']);
   });
 
-  it("aborts calls that outlast the grace period and settles their observed usage", async () => {
+  it('aborts calls that outlast the grace period and settles their observed usage', async () => {
     await start({ grace: 50 });
     const { client, call } = await openStream();
     const body = open();
@@ -155,7 +155,7 @@ describe("a sidecar shutting down", () => {
     expect(totals).toMatchObject({ admitted: 1, outputTokens: 5 });
   });
 
-  it("does not wait for idle connections", async () => {
+  it('does not wait for idle connections', async () => {
     await start({ grace: 30_000 });
     const silent = open();
     await silent.send('GET /v1/lim');
@@ -191,7 +191,7 @@ describe('the process', () => {
     expect(await process.exited).toBe(0);
   });
 
-  it("exits after its grace period even with open calls", async () => {
+  it('exits after its grace period even with open calls', async () => {
     await start({});
     const process = await startSidecarProcess(LIMITS, { openai: `${upstream.url}/v1` }, { grace: 100 });
     const { client } = await openStream(process.port);

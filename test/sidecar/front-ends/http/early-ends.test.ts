@@ -96,8 +96,8 @@ describe('a call that ends early', () => {
     return (await readUsed(governed)).output;
   }
 
-  describe.each([LEARNED, STRICT])("at a provider that keeps generating, under %s", (limit) => {
-    it("is drained, keeps its slot until then, and is charged the reported usage", async () => {
+  describe.each([LEARNED, STRICT])('at a provider that keeps generating, under %s', (limit) => {
+    it('is drained, keeps its slot until then, and is charged the reported usage', async () => {
       await start(limit);
       const { call, response, leave } = await peek('mistral');
       await leave();
@@ -111,7 +111,7 @@ describe('a call that ends early', () => {
       expect(warnings).toEqual([]);
     });
 
-    it("is charged the reported usage if the client disconnected before the headers", async () => {
+    it('is charged the reported usage if the client disconnected before the headers', async () => {
       await start(limit);
       const { call, leave } = await send('openrouter', false);
       await leave();
@@ -132,7 +132,7 @@ describe('a call that ends early', () => {
     });
   });
 
-  it("is aborted immediately if the provider stops generating, and charged what was generated", async () => {
+  it('is aborted immediately if the provider stops generating, and charged what was generated', async () => {
     await start(LEARNED);
     const { call, leave } = await peek('xai');
     await leave();
@@ -141,7 +141,7 @@ describe('a call that ends early', () => {
     expect(warnings).toEqual([]);
   });
 
-  it("is charged the maximum output for its duration under a strict limit if generation stops", async () => {
+  it('is charged the maximum output for its duration under a strict limit if generation stops', async () => {
     await start(STRICT);
     const { response, leave } = await peek('xai');
     await leave();
@@ -197,7 +197,7 @@ describe('a call that ends early', () => {
     it.each([
       LEARNED,
       STRICT,
-    ])("is reported at the charged amount if the client disconnects, under %s", async (limit) => {
+    ])('is reported at the charged amount if the client disconnects, under %s', async (limit) => {
       await start(limit);
       await (await post('openai/v1/responses', JOB)).leave();
       const charged = await chargedOutput();

@@ -45,18 +45,18 @@ describe('a paid route whose model cannot be read', () => {
       'a model that is forbidden',
       '{name: t, match: {models: ["gpt-5*"]}, unit: Requests, rates: [{limit: 0, window: 1h}]}',
     ],
-  ])("cannot bypass a limit on %s", async (_what, limit) => {
+  ])('cannot bypass a limit on %s', async (_what, limit) => {
     const { openaiBaseUrl, provider } = await start(limit);
     expect(await post(`${openaiBaseUrl}/batches`, { model: 'gpt-image-2', prompt: 'x' })).toBe(403);
     expect(provider.meter.total().calls).toBe(0);
   });
 });
 
-describe("a caller that disconnects before usage is reported", () => {
+describe('a caller that disconnects before usage is reported', () => {
   it.each([
     ['streamed', true, 'stall:1'],
     ['plain', false, 'stall:0'],
-  ])("is charged its full input and the expected output (%s)", async (_how, stream, fault) => {
+  ])('is charged its full input and the expected output (%s)', async (_how, stream, fault) => {
     const target = await start('{name: t, unit: TotalTokens, rates: [{limit: 100k, window: 744h}]}');
     const gone = new AbortController();
     const asked = fetch(`${target.openaiBaseUrl}/chat/completions`, {
@@ -74,7 +74,7 @@ describe("a caller that disconnects before usage is reported", () => {
     expect(row?.outputTokens).toBeGreaterThanOrEqual(stream ? 0 : 500);
   });
 
-  it("frees every slot, including those of pipelined requests", async () => {
+  it('frees every slot, including those of pipelined requests', async () => {
     const target = await start('{name: c, unit: Concurrency, max: 1, onLimit: {action: Deny}}');
     const body = JSON.stringify(chatBody({ stream: true }));
     const request = requestOf('POST /openai/v1/chat/completions', body, ['x-provider-fault: stall']);
@@ -102,8 +102,8 @@ describe('a tool', () => {
   });
 });
 
-describe("a cross-site web page", () => {
-  it("cannot make calls, even without reading the response", async () => {
+describe('a cross-site web page', () => {
+  it('cannot make calls, even without reading the response', async () => {
     const { openaiBaseUrl, provider } = await start(TEN_REQUESTS);
     const statuses = [];
     for (const origin of ['https://evil.example', 'null', 'http://localhost:3000'])
@@ -113,8 +113,8 @@ describe("a cross-site web page", () => {
   });
 });
 
-describe("dot segments with path parameters", () => {
-  it("are rejected like plain dot segments, since some servers treat them alike", async () => {
+describe('dot segments with path parameters', () => {
+  it('are rejected like plain dot segments, since some servers treat them alike', async () => {
     const { url, provider } = await start(TEN_REQUESTS, {
       upstreams: { mail: '/tools' },
     });
@@ -124,7 +124,7 @@ describe("dot segments with path parameters", () => {
   });
 });
 
-describe("a body with too many values", () => {
+describe('a body with too many values', () => {
   it.each([
     ['empty lists', '[],'],
     ['escaped keys', '{"\\u0072ole":""},'],

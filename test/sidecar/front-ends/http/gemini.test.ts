@@ -22,7 +22,7 @@ function post(path: string, body: object, headers: Record<string, string> = { 'x
   return fetch(governed.geminiBaseUrl + path, { method: 'POST', headers, body: JSON.stringify(body) });
 }
 
-describe("a Gemini call", () => {
+describe('a Gemini call', () => {
   it.each([
     ['streamed as one list', `${MODEL}:streamGenerateContent`, geminiBody()],
     ['of the other version', `${MODEL.replace('v1beta', 'v1')}:generateContent`, geminiBody()],
@@ -87,7 +87,7 @@ describe("a Gemini call", () => {
     expect(governed.provider.meter.total().calls).toBe(0);
   });
 
-  it("forwards a key in the query string only to the provider", async () => {
+  it('forwards a key in the query string only to the provider', async () => {
     const response = await post(`${MODEL}:generateContent?key=very-secret`, geminiBody(), {});
     expect(response.status).toBe(200);
     await response.text();

@@ -6,7 +6,7 @@ import { SILENT } from '../../../silent-log.ts';
 import { noDeletes, PLAIN, post, STREAMED, start, startScripted } from '../../steps/model-tools/forms.ts';
 import { until } from '../../until.ts';
 
-it("an unreadable response fails its call without recording a second decision", async () => {
+it('an unreadable response fails its call without recording a second decision', async () => {
   const governed = await startScripted();
   const [response] = await Promise.all([
     post(governed, PLAIN.anthropic),
@@ -23,7 +23,7 @@ it("an unreadable response fails its call without recording a second decision", 
   expect(governed.sidecar.usage()).toMatchObject([{ admitted: 1, refused: 0 }]);
 });
 
-it("a stream request that also asks for usage specifies one encoding", async () => {
+it('a stream request that also asks for usage specifies one encoding', async () => {
   const limit = '{name: tokens, unit: TotalTokens, rates: [{limit: 1M, window: 1m}]}';
   const governed = await startScripted(noDeletes([limit]));
   const { path, body } = STREAMED.chat;
@@ -34,7 +34,7 @@ it("a stream request that also asks for usage specifies one encoding", async () 
   expect(headers.filter(([name]) => name === 'accept-encoding')).toEqual([['accept-encoding', 'identity']]);
 });
 
-it("warns once that tool rules do not apply to a model server with a custom name", async () => {
+it('warns once that tool rules do not apply to a model server with a custom name', async () => {
   const warned: unknown[] = [];
   const log = { ...SILENT, warn: (...line: unknown[]) => void warned.push(line) };
   const governed = await start({ log, upstreams: { local: '' } });

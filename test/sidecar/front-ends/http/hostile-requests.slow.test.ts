@@ -78,7 +78,7 @@ function signalOf(answer: RawAnswer): readonly unknown[] {
 const MALFORMED = [400, 'INVALID', 'MALFORMED_REQUEST'];
 const TOO_LARGE = [413, 'TOO_LARGE', 'BODY_TOO_LARGE'];
 
-describe("invalid HTTP/1.1", () => {
+describe('invalid HTTP/1.1', () => {
   it.each([
     ['no request', 'GARBAGE\r\n\r\n'],
     ['HTTP/0.9', 'GET /openai/v1/models\r\n\r\n'],
@@ -119,7 +119,7 @@ describe("invalid HTTP/1.1", () => {
     ],
     ['headers of 70 KB', rawRequest('GET /openai/v1/models', [`X: ${'x'.repeat(70_000)}`])],
     ['a path of 70 KB', rawRequest(`GET /${'x'.repeat(70_000)}`)],
-  ])("is rejected and its connection is closed: %s", async (_name, bytes) => {
+  ])('is rejected and its connection is closed: %s', async (_name, bytes) => {
     const client = open();
     await client.send(bytes);
     const answer = await client.answer();
@@ -129,7 +129,7 @@ describe("invalid HTTP/1.1", () => {
     expect(client.text().match(/HTTP\/1\.1 /g)).toHaveLength(1);
   });
 
-  it("with a bad HTTP/2 preface is closed immediately", async () => {
+  it('with a bad HTTP/2 preface is closed immediately', async () => {
     const client = open();
     await client.send('PRI * HTTP/2.0\r\n\r\nXX\r\n\r\n');
     await client.closed;
@@ -282,7 +282,7 @@ describe('a body that cannot be read', () => {
 });
 
 describe('a body that is too large', () => {
-  it("by its declared length is rejected before any of it is read", async () => {
+  it('by its declared length is rejected before any of it is read', async () => {
     const answer = await answerTo(rawRequest(CHAT, [`Content-Length: ${200 * MIB}`]));
     expect(signalOf(answer)).toEqual(TOO_LARGE);
     const waiting = open();
@@ -311,7 +311,7 @@ describe('a body that is too large', () => {
     await client.closed;
   });
 
-  it("is rejected with a response that the sender can read, however much was sent", async () => {
+  it('is rejected with a response that the sender can read, however much was sent', async () => {
     await restart({ maxBody: 12 * MIB });
     const client = connect(governed.sidecar.port, { staysOpen: true });
     const piece = `100000\r\n${' '.repeat(MIB)}\r\n`;
@@ -355,7 +355,7 @@ describe('a request that comes too slowly', () => {
   /** Long enough for a busy machine, but short enough to detect a missing timeout. */
   const BOUND_MS = 25_000;
 
-  it("times out in its headers or body while other requests are served", async () => {
+  it('times out in its headers or body while other requests are served', async () => {
     await restart({ headersTimeout: 1_000, requestTimeout: 1_000 });
     const startMs = performance.now();
     const slow = Array.from({ length: 200 }, (_, i) => {
@@ -377,7 +377,7 @@ describe('a request that comes too slowly', () => {
     expect(performance.now() - startMs).toBeLessThan(BOUND_MS);
   });
 
-  it("is not kept alive by trickling bytes", async () => {
+  it('is not kept alive by trickling bytes', async () => {
     await restart({ headersTimeout: 1_000, requestTimeout: 60_000 });
     const client = open();
     const startMs = performance.now();

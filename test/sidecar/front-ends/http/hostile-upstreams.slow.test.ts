@@ -204,7 +204,7 @@ describe('an upstream that fails after its response has begun', () => {
   const settingsFor = (name: string): Partial<SidecarSettings> =>
     name.startsWith('stalls') ? { streamTimeout: TIMEOUT_MS } : {};
 
-  it.each(CUTS)("aborts the transfer when it %s", async (name, bytes, cut) => {
+  it.each(CUTS)('aborts the transfer when it %s', async (name, bytes, cut) => {
     await restart(settingsFor(name));
     const pairs = await callAll();
     for (const { client, at } of pairs) {
@@ -229,11 +229,11 @@ describe('an upstream that fails after its response has begun', () => {
   });
 });
 
-describe("an upstream that sends more than its Content-Length", () => {
+describe('an upstream that sends more than its Content-Length', () => {
   it.each([
     ['a few bytes', ' and more'],
     ['a whole answer', `${HEAD}content-length: 6\r\nflyball-decision: forged\r\n\r\npoison`],
-  ])("is read only up to that length, and the excess never reaches the next call: %s", async (_name, surplus) => {
+  ])('is read only up to that length, and the excess never reaches the next call: %s', async (_name, surplus) => {
     for (const caller of CALLERS) {
       const { client, at } = await call(caller);
       await at.write(`${HEAD}content-length: 7\r\n\r\nexactly${surplus}`);
@@ -247,7 +247,7 @@ describe("an upstream that sends more than its Content-Length", () => {
   });
 });
 
-describe("an upstream that sends malformed data", () => {
+describe('an upstream that sends malformed data', () => {
   const usage = 'data: {"choices":[],"usage":{"prompt_tokens":11,"completion_tokens":7}}\n\ndata: [DONE]\n\n';
 
   it.each([
@@ -265,7 +265,7 @@ describe("an upstream that sends malformed data", () => {
       ),
     ],
     ['nesting without end', Buffer.from(`data: ${'{"usage":['.repeat(10_000)}\n\n`)],
-  ])("is forwarded byte for byte, and its usage is still found: %s", async (_name, nonsense) => {
+  ])('is forwarded byte for byte, and its usage is still found: %s', async (_name, nonsense) => {
     const { client, at } = await call('openai', { stream: true });
     const body = Buffer.concat([Buffer.from(EVENT), nonsense, Buffer.from(EVENT)]);
     await at.write(STREAM_HEAD);
@@ -285,7 +285,7 @@ describe("an upstream that sends malformed data", () => {
     ['negative', '{"prompt_tokens":-5,"completion_tokens":-5}'],
     ['fractions', '{"prompt_tokens":1.5,"completion_tokens":0.1}'],
     ['of another kind', '{"prompt_tokens":{},"completion_tokens":[]}'],
-  ])("cannot corrupt a limit with its reported usage: %s", async (_name, reported) => {
+  ])('cannot corrupt a limit with its reported usage: %s', async (_name, reported) => {
     const { client, at } = await call('openai');
     const body = `{"usage":${reported}}`;
     await at.write(`${JSON_HEAD}content-length: ${body.length}\r\n\r\n${body}`);
@@ -297,7 +297,7 @@ describe("an upstream that sends malformed data", () => {
   });
 });
 
-describe("the cost of processing a response is bounded by its size", () => {
+describe('the cost of processing a response is bounded by its size', () => {
   const BYTES = 2 * 1_024 * 1_024;
   const MAX_FACTOR = 20;
   const MAX_GROWTH_BYTES = 96 * 1_024 * 1_024;
@@ -354,7 +354,7 @@ describe("the cost of processing a response is bounded by its size", () => {
     ],
   ];
 
-  it("for any content", { timeout: 180_000 }, async ({ annotate }) => {
+  it('for any content', { timeout: 180_000 }, async ({ annotate }) => {
     const benign = fill(`${EVENT}`);
     await costOf(EVENTS_HEAD, benign, true);
     const normal: number[] = [];

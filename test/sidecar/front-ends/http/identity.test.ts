@@ -85,7 +85,7 @@ describe('the user', () => {
 describe('the session', () => {
   const ORDER = ['x-claude-code-session-id', 'session-id', 'session_id', 'x-session-id', 'flyball-session'];
 
-  it("comes from the highest-priority header, then the body field, then the pod", async () => {
+  it('comes from the highest-priority header, then the body field, then the pod', async () => {
     await start();
     const headers = Object.fromEntries(ORDER.map((name) => [name, `from-${name}`]));
     for (const name of ORDER) {

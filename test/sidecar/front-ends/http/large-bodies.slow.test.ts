@@ -42,7 +42,7 @@ function chatOf(fields: string, words: number): string {
   return `{"model":"gpt-5-mini","messages":[{"role":"user","content":"${content}"}]${fields}}`;
 }
 
-it("a multi-slice body is forwarded intact with the usage option appended", async () => {
+it('a multi-slice body is forwarded intact with the usage option appended', async () => {
   await connect(governed.sidecar.port).send(requestOf(CHAT, chatOf(',"stream":true', 200_000)));
   const asking = chatOf(',"stream":true,"stream_options":{"include_usage":true}', 200_000);
   expect((await (await upstream.next()).body).equals(Buffer.from(asking))).toBe(true);
@@ -51,7 +51,7 @@ it("a multi-slice body is forwarded intact with the usage option appended", asyn
 it.each([
   ['a model call', (messages: Messages, done: () => void) => readParsedBody(messages, READING, done)],
   ['a tool call', (messages: Messages, done: () => void) => readToolBody(messages, READING, done)],
-])("a fully received large body of %s yields to other requests", async (_, read) => {
+])('a fully received large body of %s yields to other requests', async (_, read) => {
   const bytes = Buffer.from(chatOf('', 1_000_000));
   const body = incoming(bytes.length);
   body.push(bytes, true);
@@ -93,7 +93,7 @@ it.each([
   expect(taken.equals(sent)).toBe(true);
 });
 
-it("a body marked for buffering can still be streamed", () => {
+it('a body marked for buffering can still be streamed', () => {
   const body = incoming(MIB);
   body.watch(() => undefined, MIB);
   body.push(Buffer.from('first'), false);
@@ -103,7 +103,7 @@ it("a body marked for buffering can still be streamed", () => {
   expect([...first, String(body.take())]).toEqual(['first', 'first', 'second']);
 });
 
-it("a denied body that is being discarded is not forwarded after a pause", () => {
+it('a denied body that is being discarded is not forwarded after a pause', () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const body = incoming('chunked');

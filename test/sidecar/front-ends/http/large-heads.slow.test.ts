@@ -97,7 +97,7 @@ describe.each<[string, (path: string, headers: Headers) => Promise<Answer>]>([
     [1, 66_000],
     [5_000, 70_000],
     [2, 100_000],
-  ])("a request with %i headers of %i bytes is rejected with the size", async (count, bytes) => {
+  ])('a request with %i headers of %i bytes is rejected with the size', async (count, bytes) => {
     const body = expect.stringContaining('larger than 65536 bytes');
     expect(await ask('/0/0', padding(count, bytes))).toMatchObject({ status: 400, body });
   });

@@ -35,7 +35,7 @@ async function reasonOf({ url }: Governed, [path, body]: [string, object]): Prom
 
 const words = (count: number): string => 'word '.repeat(count);
 
-describe("a prompt that clearly exceeds the entire budget", () => {
+describe('a prompt that clearly exceeds the entire budget', () => {
   it.each([
     TOKENS,
     DOLLARS,

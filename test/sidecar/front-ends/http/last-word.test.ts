@@ -47,7 +47,7 @@ const dataOf = (...events: readonly object[]): string =>
 
 const TEXT = 'The quick brown fox. '.repeat(100);
 
-describe("a caller that disconnects after the final event", () => {
+describe('a caller that disconnects after the final event', () => {
   it.each([
     [
       '/openai/v1/chat/completions',
@@ -81,7 +81,7 @@ describe("a caller that disconnects after the final event", () => {
       ),
       'STOP',
     ],
-  ])("of %s counts as complete and is charged the reported usage", async (path, events, lastWord) => {
+  ])('of %s counts as complete and is charged the reported usage', async (path, events, lastWord) => {
     const leave = new AbortController();
     const answered = post(path, leave.signal);
     const call = await upstream.next();
@@ -99,7 +99,7 @@ describe("a caller that disconnects after the final event", () => {
 });
 
 describe('an encoded response of several mebibytes', () => {
-  it("reaches its caller unchanged and is charged the reported usage", async () => {
+  it('reaches its caller unchanged and is charged the reported usage', async () => {
     const content = randomBytes(4_194_304).toString('base64');
     const usage = { prompt_tokens: 300, completion_tokens: 7 };
     const body = gzipSync(JSON.stringify({ choices: [{ message: { content } }], usage }), { level: 1 });

@@ -29,7 +29,7 @@ function reference(given: readonly Given[]): string[] {
   return [...new Set(names)].slice(0, 4);
 }
 
-describe("limit header generation", () => {
+describe('limit header generation', () => {
   it('adds nothing if no limit applies', () => {
     expect(headersOf([])).toEqual([]);
   });
@@ -65,7 +65,7 @@ describe("limit header generation", () => {
     ]);
   });
 
-  it("omits the reset time for concurrency limits", () => {
+  it('omits the reset time for concurrency limits', () => {
     expect(headersOf([{ limit: 'slots', usedPercent: 50, windowMs: 0 }])).toEqual([
       'ratelimit-policy',
       '"policy/slots";q=100;qu="requests"',
@@ -74,7 +74,7 @@ describe("limit header generation", () => {
     ]);
   });
 
-  it("lists the four tightest limits in order, each by its tightest window", () => {
+  it('lists the four tightest limits in order, each by its tightest window', () => {
     const given = fc.record({
       limit: fc.constantFrom('a', 'b', 'c', 'd', 'e', 'f'),
       usedPercent: fc.nat({ max: 12 }),

@@ -32,7 +32,7 @@ async function post(path: string, body: unknown): Promise<Response> {
 
 const messages = [{ role: 'user', content: 'hello' }];
 
-describe("a call whose output cap does not fit", () => {
+describe('a call whose output cap does not fit', () => {
   it.each([
     ['/openai/v1/chat/completions', { model: 'gpt-5-mini', messages, max_completion_tokens: 4_000 }],
     ['/openai/v1/chat/completions', { model: 'gpt-5-mini', messages }],
@@ -45,7 +45,7 @@ describe("a call whose output cap does not fit", () => {
     ['/openai/v1/responses', { model: 'gpt-5-mini', input: 'hello', max_output_tokens: 4_000 }],
     ['/openai/v1/responses', { model: 'gpt-5-mini', input: 'hello' }],
     ['/anthropic/v1/messages', { model: 'claude-haiku-4-5', messages, max_tokens: 64_000 }],
-  ])("is sent with the cap lowered to the available amount: %s %j", async (path, body) => {
+  ])('is sent with the cap lowered to the available amount: %s %j', async (path, body) => {
     await start();
     const answer = await post(path, body);
     await answer.text();
@@ -55,14 +55,14 @@ describe("a call whose output cap does not fit", () => {
     expect(await readUsed(governed)).toEqual({ output: 1_000 });
   });
 
-  it("splits the lowered cap among its choices", async () => {
+  it('splits the lowered cap among its choices', async () => {
     await start();
     const answer = await askChat(governed, chatBody({ n: 3, max_completion_tokens: 4_000 }));
     expect(answer.headers.get('flyball-output-cap')).toBe('333');
     expect(governed.provider.meter.total().outputTokens).toBe(999);
   });
 
-  it("is counted, logged and explained as truncated if its response reaches the cap", async () => {
+  it('is counted, logged and explained as truncated if its response reaches the cap', async () => {
     await start();
     const entry = await readRecord(
       governed,
@@ -73,7 +73,7 @@ describe("a call whose output cap does not fit", () => {
     expect(describeDecision(entry)).toMatch(/at most 1000 output tokens .*cut at that cap/s);
   });
 
-  it("is not marked truncated if its response is shorter, and refunds the rest", async () => {
+  it('is not marked truncated if its response is shorter, and refunds the rest', async () => {
     await start(OUTPUT, 24);
     for (const cap of ['1000', '976', '952']) {
       const answer = await askChat(governed, chatBody({ max_completion_tokens: 4_000 }));
@@ -96,13 +96,13 @@ describe("a call whose output cap does not fit", () => {
     expect(inputTokens + outputTokens).toBeLessThanOrEqual(900);
   });
 
-  it("is too large only if the minimum for such calls does not fit", async () => {
+  it('is too large only if the minimum for such calls does not fit', async () => {
     await start(OUTPUT.replace('1000', '300'));
     expect((await askChat(governed, chatBody({ max_completion_tokens: 4_000 }))).status).toBe(413);
     expect((await askChat(governed, chatBody({ max_completion_tokens: 300 }))).status).toBe(200);
   });
 
-  it("keeps a cap above its thinking budget", async () => {
+  it('keeps a cap above its thinking budget', async () => {
     await start();
     const thinking = (budget_tokens: number) => ({ type: 'enabled', budget_tokens });
     const body = { model: 'claude-haiku-4-5', messages, max_tokens: 64_000 };
@@ -116,7 +116,7 @@ describe("a call whose output cap does not fit", () => {
 });
 
 describe('a call without a cap to a model whose maximum is not known', () => {
-  it("gets a cap, which grows after responses reach it", async () => {
+  it('gets a cap, which grows after responses reach it', async () => {
     await start(OUTPUT.replace('1000', '100k'));
     const ask = async (): Promise<number> => {
       const answer = await askChat(governed, chatBody({ model: 'llama', max_completion_tokens: undefined }));
@@ -129,7 +129,7 @@ describe('a call without a cap to a model whose maximum is not known', () => {
 });
 
 describe('with --strict-caps keep', () => {
-  it("a cap that does not fit denies the call, but provider-side tools do not", async () => {
+  it('a cap that does not fit denies the call, but provider-side tools do not', async () => {
     await start(OUTPUT, 24, { settings: { strictCaps: 'keep' } });
     expect((await askChat(governed, chatBody({ max_completion_tokens: 4_000 }))).status).toBe(413);
     const tools = [{ type: 'web_search' }];
@@ -145,14 +145,14 @@ describe('with --strict-caps keep', () => {
 });
 
 describe('a call under a strict limit', () => {
-  it("is forwarded byte for byte if its cap fits", async () => {
+  it('is forwarded byte for byte if its cap fits', async () => {
     await start(OUTPUT, 24);
     const answer = await askChat(governed, chatBody({ max_completion_tokens: 40 }));
     expect(answer.headers.get('flyball-output-cap')).toBeNull();
     expect((await readRecord(governed, answer)).decision.outputCap).toBe(0);
   });
 
-  it("is denied with a fix if it uses provider-side tools", async () => {
+  it('is denied with a fix if it uses provider-side tools', async () => {
     await start();
     const search = [{ type: 'web_search_20250305', name: 'web_search' }];
     for (const [path, body] of [
@@ -166,7 +166,7 @@ describe('a call under a strict limit', () => {
     }
   });
 
-  it("may use provider-side tools if the limit is learned instead", async () => {
+  it('may use provider-side tools if the limit is learned instead', async () => {
     await start(OUTPUT.replace('Strict', 'Learned'), 24);
     const answer = await post('/openai/v1/responses', {
       model: 'gpt-5-mini',

@@ -71,7 +71,7 @@ describe('GET /v1/limits', () => {
     });
   });
 
-  it("never charges, creates a bucket or takes a slot", async () => {
+  it('never charges, creates a bucket or takes a slot', async () => {
     for (let i = 0; i < 20; i++) await readLimits(governed, { 'flyball-user': `user-${i}` }, `/@agent-${i}`);
     expect(await readMetric(governed, 'flyball_buckets')).toBe(0);
     expect(Object.values(await readUsed(governed)).every((used) => used === 0)).toBe(true);
@@ -115,7 +115,7 @@ describe('GET /v1/limits', () => {
     });
   });
 
-  it("responds to HEAD without a body and is not cacheable", async () => {
+  it('responds to HEAD without a body and is not cacheable', async () => {
     const response = await fetch(`${governed.url}/v1/limits`, { method: 'HEAD' });
     expect([response.status, await response.text()]).toEqual([200, '']);
     expect(response.headers.get('cache-control')).toBe('no-store');
@@ -177,7 +177,7 @@ describe('the views of several agents', () => {
     expect(JSON.parse(await read('/v1/usage'))).toMatchObject({ agent: 'agent', usage: [] });
   });
 
-  it("show an agent a denial that occurred before a call was created", async () => {
+  it('show an agent a denial that occurred before a call was created', async () => {
     const response = await fetch(`${governed.url}/@coder/upstream/nothing/x`);
     const id = response.headers.get('flyball-decision');
     expect(JSON.parse(await read(`/@coder/v1/decisions/${id}`))).toMatchObject({
@@ -185,7 +185,7 @@ describe('the views of several agents', () => {
     });
   });
 
-  it("show all agents and keys, most used first, when no agent is specified", async () => {
+  it('show all agents and keys, most used first, when no agent is specified', async () => {
     await call('coder', 'search', { 'flyball-user': 'ann' });
     for (let i = 0; i < 3; i++) await call('mailer', 'send', { 'flyball-user': 'bob' });
     const top: unknown = JSON.parse(await read('/v1/top'));
@@ -224,7 +224,7 @@ describe('the views of several agents', () => {
 });
 
 describe('unlisted agents', () => {
-  it("are governed up to a maximum, beyond which they are denied with a fix", async () => {
+  it('are governed up to a maximum, beyond which they are denied with a fix', async () => {
     const ask = (agent: string, path = '/upstream/tools/x'): Promise<Response> =>
       fetch(`${governed.url}/@${agent}${path}`, {
         headers: { 'flyball-user': agent, 'x-session-id': agent },
@@ -238,7 +238,7 @@ describe('unlisted agents', () => {
 });
 
 describe('GET /v1/decisions/ID', () => {
-  it("shows a decision and its outcome without any prompt text, key or path", async () => {
+  it('shows a decision and its outcome without any prompt text, key or path', async () => {
     const body = chatBody({ user: 'ann', messages: [{ role: 'user', content: 'secret words' }] });
     const answer = await askChat(governed, body, { authorization: 'Bearer secret-key' });
     const entry = await readRecord(governed, answer);
@@ -271,7 +271,7 @@ describe('GET /v1/decisions/ID', () => {
     '..x',
     'a'.repeat(4_000),
     '__proto__',
-  ])("does not find the id %j, and records no decision for the lookup", async (id) => {
+  ])('does not find the id %j, and records no decision for the lookup', async (id) => {
     const response = await fetch(`${governed.url}/v1/decisions/${id}`);
     expect(response.status).toBe(404);
     expect(await response.json()).toMatchObject({ status: 404, title: 'Not Found' });
@@ -280,7 +280,7 @@ describe('GET /v1/decisions/ID', () => {
   });
 });
 
-describe("an unknown sidecar route", () => {
+describe('an unknown sidecar route', () => {
   it.each([
     ['GET', '/'],
     ['GET', '/v1'],
@@ -293,7 +293,7 @@ describe("an unknown sidecar route", () => {
     ['POST', '/openai'],
     ['POST', '/openai/v2/models'],
     ['GET', '/@agent'],
-  ])("is rejected with a list of valid routes: %s %s", async (method, path) => {
+  ])('is rejected with a list of valid routes: %s %s', async (method, path) => {
     const response = await fetch(`${governed.url}${path}`, { method });
     expect(response.status).toBe(400);
     expect(response.headers.get('flyball-reason')).toBe('UNKNOWN_ROUTE');
@@ -308,7 +308,7 @@ describe('the health port', () => {
   const ask = async (path: string): Promise<Response> =>
     fetch(`http://127.0.0.1:${governed.sidecar.healthPort}${path}`);
 
-  it("reports liveness and readiness", async () => {
+  it('reports liveness and readiness', async () => {
     expect([(await ask('/healthz')).status, await (await ask('/healthz')).text()]).toEqual([200, 'ok\n']);
     const ready = await ask('/readyz');
     expect(ready.status).toBe(200);
@@ -323,7 +323,7 @@ describe('the health port', () => {
     ]);
   });
 
-  it("serves metrics that a strict parser accepts, without users, sessions or keys", async () => {
+  it('serves metrics that a strict parser accepts, without users, sessions or keys', async () => {
     await askChat(governed, chatBody({ user: 'ann-the-user' }), {
       authorization: 'Bearer secret-key',
       'x-session-id': 'the-session',
@@ -337,7 +337,7 @@ describe('the health port', () => {
     expect(text).not.toMatch(/ann-the-user|the-session|secret-key/);
   });
 
-  it("serves no other routes", async () => {
+  it('serves no other routes', async () => {
     for (const path of ['/', '/v1/limits', '/openai/v1/models', '/debug']) {
       expect((await ask(path)).status).toBe(404);
     }

@@ -28,7 +28,7 @@ it.each([
   ['api.openai.com', false],
   ['eu.api.openai.com', true],
   ['eu.api.openai.com.example', false],
-])("the OpenAI host %s is regional: %s", (host, isRegional) => {
+])('the OpenAI host %s is regional: %s', (host, isRegional) => {
   expect(PROVIDERS.find(({ name }) => name === 'openai')?.regionalHosts?.test(host)).toBe(isRegional);
 });
 

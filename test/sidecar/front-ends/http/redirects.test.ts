@@ -52,14 +52,14 @@ describe('a redirect', () => {
     );
   });
 
-  it("is matched even when many concurrent calls are redirected to the same location", () => {
+  it('is matched even when many concurrent calls are redirected to the same location', () => {
     const { redirects } = createRedirects();
     const first = redirects.rewrite('/x', UPSTREAM, TARGET);
     for (let call = 0; call < 2_000; call++) redirects.rewrite('/x', UPSTREAM, { ...TARGET, agent: 'other' });
     expect(redirects.find(first)).toMatchObject({ agent: 'bot', pathAndQuery: '/x' });
   });
 
-  it("is evicted after a thousand redirects to other locations", () => {
+  it('is evicted after a thousand redirects to other locations', () => {
     const { redirects } = createRedirects();
     const paths = Array.from({ length: 1_001 }, (_, at) => redirects.rewrite(`/${at}`, UPSTREAM, TARGET));
     expect(paths.map((path) => redirects.find(path) !== undefined).indexOf(true)).toBe(1);

@@ -59,8 +59,8 @@ async function untilChanged(count: number): Promise<PolicyLoad | undefined> {
   return changes.at(-1)?.load;
 }
 
-describe("a changed policy directory", () => {
-  it("updates limits and preserves usage", async () => {
+describe('a changed policy directory', () => {
+  it('updates limits and preserves usage', async () => {
     await write('a.yaml', limitOf(2));
     await start();
     expect([await ask(), await ask(), await ask()]).toEqual([200, 200, 429]);
@@ -78,7 +78,7 @@ describe("a changed policy directory", () => {
     expect(governed.provider.meter.total().calls).toBe(5);
   });
 
-  it("re-evaluates held calls under the new limits", async () => {
+  it('re-evaluates held calls under the new limits', async () => {
     const slots = (max: number): string =>
       policyOf([`{name: slots, unit: Concurrency, max: ${max}, onLimit: {action: Hold, maxWait: 60s}}`]);
     await write('a.yaml', slots(1));
@@ -98,7 +98,7 @@ describe("a changed policy directory", () => {
     await stalled;
   });
 
-  it("picks up added and removed files", async () => {
+  it('picks up added and removed files', async () => {
     await write('a.yaml', limitOf(100));
     await start();
     await write(
@@ -127,7 +127,7 @@ describe("a changed policy directory", () => {
     expect(await readUsed(governed)).toEqual({ r: 2 });
   });
 
-  it("with thousands of policies is activated atomically and preserves usage", async () => {
+  it('with thousands of policies is activated atomically and preserves usage', async () => {
     await write('a.yaml', limitOf(1));
     await start();
     expect([await ask(), await ask()]).toEqual([200, 429]);
@@ -201,7 +201,7 @@ describe('a broken file', () => {
     expect([await ask(), await ask()]).toEqual([200, 429]);
   });
 
-  it("blocks the valid files from loading too", async () => {
+  it('blocks the valid files from loading too', async () => {
     await write('a.yaml', limitOf(2));
     await start();
     await write('b.yaml', 'kind: 1');
@@ -223,7 +223,7 @@ describe('a broken file', () => {
     expect(await ask()).toBe(429);
   });
 
-  it("prevents startup", async () => {
+  it('prevents startup', async () => {
     await write('a.yaml', 'spec: [');
     await expect(start()).rejects.toThrow('policies');
     await write('a.yaml', limitOf(1));

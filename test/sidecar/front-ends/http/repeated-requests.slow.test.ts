@@ -176,7 +176,7 @@ describe('a conversation that is recognized', () => {
     'anthropic',
     'responses',
     'chat',
-  ] as const)("gets the same decisions, estimates and forwarded bytes in %s as an unrecognized one", async (api) => {
+  ] as const)('gets the same decisions, estimates and forwarded bytes in %s as an unrecognized one', async (api) => {
     const cache = watchCache();
     const all: Awaited<ReturnType<typeof play>> = [];
     const property = fc.asyncProperty(fc.array(turn, { minLength: 10, maxLength: 12 }), async (turns) => {
@@ -194,7 +194,7 @@ describe('a conversation that is recognized', () => {
     expect(all.some(({ runaway }) => runaway !== null)).toBe(true);
   });
 
-  it("is scoped to agent, user, session, API and revision; a name in the body changes only who pays", async () => {
+  it('is scoped to agent, user, session, API and revision; a name in the body changes only who pays', async () => {
     const cache = watchCache();
     const limits = ['{name: each, per: [user], unit: Requests, budget: {limit: 100, period: Total}}'];
     const governed = await start({ policies: policyOf(limits) });

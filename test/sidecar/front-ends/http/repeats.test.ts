@@ -41,7 +41,7 @@ describe('a denied call that is retried too early', () => {
     expect(Math.max(...waits)).toBeLessThanOrEqual(206);
   });
 
-  it("is distinguished from identical concurrent calls", async () => {
+  it('is distinguished from identical concurrent calls', async () => {
     await startUsedUp();
     const agent = new Agent({ keepAlive: true });
     const waits = await Promise.all([1, 2, 3].map(() => ask('together', agent)));

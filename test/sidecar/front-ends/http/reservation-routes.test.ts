@@ -31,7 +31,7 @@ it('a reservation is charged while it is open, and only its first valid report e
   expect((await readRecord(governed, reserved)).settle).toMatchObject({ outcome: 'ok' });
 });
 
-it("a reservation is dropped when its connection closes, even if its body was too large to read", async () => {
+it('a reservation is dropped when its connection closes, even if its body was too large to read', async () => {
   const governed = await start({ policies, settings: { maxBody: 1_024 } });
   const reserved = await post(`${governed.url}/v1/reservations?tool=work`, `"${'x'.repeat(500_000)}"`);
   await reserved.body?.cancel();

@@ -63,7 +63,7 @@ const provider = (settings: Readonly<Record<string, string>>): { headers: Record
   headers: Object.fromEntries(Object.entries(settings).map(([name, value]) => [`x-provider-${name}`, value])),
 });
 
-describe("a Responses API call", () => {
+describe('a Responses API call', () => {
   it.each([
     ['plain', false, {}, 'completed'],
     ['streamed', true, {}, 'completed'],
@@ -87,7 +87,7 @@ describe("a Responses API call", () => {
     expect(settle).toMatchObject({ outcome: 'ok', estimated: false });
   });
 
-  it("reaches the provider byte for byte", async () => {
+  it('reaches the provider byte for byte', async () => {
     const bodies: string[] = [];
     governed = await startGoverned({
       policies: policyOf(LIMITS),
@@ -159,8 +159,8 @@ async function readStream(call: APIPromise<Stream<ResponseStreamEvent>>) {
   return { last, response };
 }
 
-describe("a background response", () => {
-  it("stays charged as reserved until a poll returns its usage", async () => {
+describe('a background response', () => {
+  it('stays charged as reserved until a poll returns its usage', async () => {
     const client = await start();
     const { data: queued, response } = await client.responses
       .create(asked({ background: true }))
@@ -240,7 +240,7 @@ describe("a background response", () => {
     ]);
   });
 
-  it("continues after its caller disconnects, and is settled by the resumed stream", async () => {
+  it('continues after its caller disconnects, and is settled by the resumed stream', async () => {
     const client = await start();
     const stream = await client.responses.create(
       { ...asked(), background: true, stream: true },
@@ -260,7 +260,7 @@ describe("a background response", () => {
     expect(await readUsed(governed)).toMatchObject({ requests: 2, output: 24, slots: 0 });
   });
 
-  it("occupies a slot while it runs, but polling needs none", async () => {
+  it('occupies a slot while it runs, but polling needs none', async () => {
     const client = await start(['{name: slots, unit: Concurrency, max: 1, onLimit: {action: Deny}}']);
     const { id } = await client.responses.create(asked({ background: true }));
     await expect(client.responses.create(asked())).rejects.toBeInstanceOf(OpenAI.RateLimitError);
@@ -289,7 +289,7 @@ describe("a background response", () => {
     expect((await recordOf(response)).settle).toMatchObject({ outcome: 'ok', estimated: true });
   });
 
-  it("that the provider rejects is charged only as a request", async () => {
+  it('that the provider rejects is charged only as a request', async () => {
     const client = await start();
     await client.responses.create(asked({ background: true }), provider({ status: '400' })).catch(() => '');
     await untilClear(governed);
@@ -337,7 +337,7 @@ describe('embeddings', () => {
 describe('a route that is paid and not metered', () => {
   const store = (client: OpenAI) => client.vectorStores.create({ name: 'notes' });
 
-  it("is denied with an explanation under a limit that cannot be enforced", async () => {
+  it('is denied with an explanation under a limit that cannot be enforced', async () => {
     const client = await start();
     const error: unknown = await store(client).catch((refused: unknown) => refused);
     expect(error).toBeInstanceOf(OpenAI.PermissionDeniedError);

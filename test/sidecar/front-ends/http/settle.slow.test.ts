@@ -130,7 +130,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
 
   it.each([
     400, 404, 429, 500, 503, 529,
-  ])("that gets %s from the upstream is charged only as a request", async (status) => {
+  ])('that gets %s from the upstream is charged only as a request', async (status) => {
     await start();
     const headers = JSON.stringify({ 'retry-after': '7', 'x-ratelimit-reset-tokens': '6m0s' });
     const response = await send(api, { status: String(status), headers });
@@ -154,7 +154,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
   it.each([
     'abort',
     'reset',
-  ])("that the upstream drops before the headers (%s) is charged only as a request", async (fault) => {
+  ])('that the upstream drops before the headers (%s) is charged only as a request', async (fault) => {
     await start();
     const response = await send(api, { fault });
     expect(response.status).toBe(502);
@@ -174,7 +174,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
     expect(await readUsed(governed)).toEqual(NOTHING);
   });
 
-  it("that reports zero usage is charged only as a request", async () => {
+  it('that reports zero usage is charged only as a request', async () => {
     await start();
     const response = await send(api, { usage: 'zero' });
     await readAll(response);
@@ -191,7 +191,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
     ['broken in mid-stream', true, { fault: 'abort:9' }, 'failed'],
     ['reset in mid-stream', true, { fault: 'reset:9' }, 'failed'],
     ['broken in the middle of its body', false, { fault: 'abort:1' }, 'failed'],
-  ])("without usage is charged the estimate and marked as estimated: %s", async (_name, stream, faults, outcome) => {
+  ])('without usage is charged the estimate and marked as estimated: %s', async (_name, stream, faults, outcome) => {
     await start();
     const response = await send(api, { usage: 'none', ...faults }, { stream });
     const { broke } = await readAll(response);
@@ -211,7 +211,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
     expect(used.tokens).toBe((used.input ?? 0) + (used.output ?? 0));
   });
 
-  it("that is aborted during upload is not counted", async () => {
+  it('that is aborted during upload is not counted', async () => {
     await start();
     const client = open();
     const request = requestOf(`POST ${pathOf(api, false)}`, bodyOf(api, false));
@@ -225,8 +225,8 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
   });
 });
 
-describe.each<Api>(['openai', 'anthropic'])("a call to %s, which is not known to keep generating,", (api) => {
-  it("is aborted upstream on a mid-stream disconnect and charged the observed usage", async () => {
+describe.each<Api>(['openai', 'anthropic'])('a call to %s, which is not known to keep generating,', (api) => {
+  it('is aborted upstream on a mid-stream disconnect and charged the observed usage', async () => {
     await start();
     const leave = new AbortController();
     const response = await send(api, { 'event-delay-ms': '600000' }, { stream: true, signal: leave.signal });
@@ -244,7 +244,7 @@ describe.each<Api>(['openai', 'anthropic'])("a call to %s, which is not known to
     expect(used.output).toBeLessThanOrEqual(2);
   });
 
-  it("is aborted upstream on a disconnect before the headers, and charged input plus expected output", async () => {
+  it('is aborted upstream on a disconnect before the headers, and charged input plus expected output', async () => {
     await start();
     const leave = new AbortController();
     const left = send(api, { 'think-ms': '600000' }, { signal: leave.signal }).catch(() => 'left');
@@ -265,7 +265,7 @@ describe.each<Api>(['openai', 'anthropic'])("a call to %s, which is not known to
 it.each([
   [true, { 'event-delay-ms': '20' }],
   [false, { 'think-ms': '200' }],
-])("an abandoned Gemini call is charged in full, streamed: %s", async (stream, settings) => {
+])('an abandoned Gemini call is charged in full, streamed: %s', async (stream, settings) => {
   await start();
   const leave = new AbortController();
   const left = send('gemini', settings, { stream, signal: leave.signal }).catch(() => undefined);
@@ -286,7 +286,7 @@ describe('a call that is only counted', () => {
     ['an answer', {}, 200],
     ['an error', { 'x-provider-status': '500' }, 500],
     ['a broken connection', { 'x-provider-fault': 'reset' }, 502],
-  ])("is charged one request and releases its slot: %s", async (_name, headers, status) => {
+  ])('is charged one request and releases its slot: %s', async (_name, headers, status) => {
     await start(UNMETERED);
     const response = await post('/search', { headers, body: 'x'.repeat(100_000) });
     expect(response.status).toBe(status);
@@ -298,7 +298,7 @@ describe('a call that is only counted', () => {
   it.each([
     ['a body in one piece', `${chunk('body')}0\r\n\r\n`],
     ['a body that is still coming', chunk('body')],
-  ])("gets a response and is not charged if its upstream is down: %s", async (_name, body) => {
+  ])('gets a response and is not charged if its upstream is down: %s', async (_name, body) => {
     await start(UNMETERED, { upstreams: new Map([['tools', DEAD_UPSTREAM]]) });
     const client = open();
     await client.send(requestHead('POST /upstream/tools/search', ['Transfer-Encoding: chunked']) + body);
@@ -312,7 +312,7 @@ describe('a call that is only counted', () => {
   it.each<[string, (call: ScriptedCall) => void, number]>([
     ['answers', (call) => void call.write('HTTP/1.1 201 Created\r\ncontent-length: 2\r\n\r\nok'), 201],
     ['breaks off', (call) => call.socket.resetAndDestroy(), 502],
-  ])("is charged one request if its upstream %s before receiving the full body", async (_how, act, status) => {
+  ])('is charged one request if its upstream %s before receiving the full body', async (_how, act, status) => {
     const upstream = await createScriptedUpstream();
     onTestFinished(upstream.close);
     await start(UNMETERED, { upstreams: everyUpstream(upstream) });
@@ -324,7 +324,7 @@ describe('a call that is only counted', () => {
     expect(await readUsed(governed)).toEqual({ requests: 1, slots: 0 });
   });
 
-  it("is aborted upstream and charged one request if its caller disconnects during upload", async () => {
+  it('is aborted upstream and charged one request if its caller disconnects during upload', async () => {
     await start(UNMETERED);
     const client = open();
     await client.send(`${requestHead('POST /upstream/tools/search', ['Content-Length: 100'])}half`);
@@ -342,7 +342,7 @@ describe('slots', () => {
     '{name: slots, unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 30s}}',
   ];
 
-  it("pass to a held call when the previous call ends", async () => {
+  it('pass to a held call when the previous call ends', async () => {
     // This must happen immediately, not at the next periodic check. With fake timers, no check runs during the 30 s
     // wait.
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
@@ -405,8 +405,8 @@ describe('slots', () => {
   });
 });
 
-describe("a successful response", () => {
-  it("reports the status of its limits and warns when they are nearly exhausted", async () => {
+describe('a successful response', () => {
+  it('reports the status of its limits and warns when they are nearly exhausted', async () => {
     await start(['{name: r, unit: Requests, rates: [{limit: 5, window: 744h}], warnAt: [80]}']);
     for (const used of [20, 40, 60, 80, 100]) {
       const response = await send('openai', {});

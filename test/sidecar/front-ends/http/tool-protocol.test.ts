@@ -21,7 +21,7 @@ const runs: ToolProtocol = {
   },
 };
 
-it("one table entry adds a tool protocol with its own denials, and other traffic stays plain HTTP", async () => {
+it('one table entry adds a tool protocol with its own denials, and other traffic stays plain HTTP', async () => {
   const server = await startRecorder((response) => response.end('done'));
   const { port, governor, close } = await startProxy('tools', server.url, [runs]);
   onTestFinished(close);

@@ -107,7 +107,7 @@ describe('MCP over HTTP', () => {
     }
   });
 
-  it("removes only the restricted tool from a list, even on a resumed stream", async () => {
+  it('removes only the restricted tool from a list, even on a resumed stream', async () => {
     await start();
     const whole = list(`{"name":"delete_file"},${kept}`);
     respond = (response) => response.end(whole);
@@ -123,7 +123,7 @@ describe('MCP over HTTP', () => {
     expect(received[0]?.request.url).toBe(`${path}?a=1`);
   });
 
-  it("does not count discovery, and counts other methods as requests", async () => {
+  it('does not count discovery, and counts other methods as requests', async () => {
     await start(policyOf([REQUESTS.replace('100', '1')], '  allowedTools: [search]\n'));
     expect(reasonOf(await send('/mcp', rpc('prompts/get')))).toBe('allowed');
     for (const method of ['initialize', 'server/discover', 'tools/list', 'ping'])
@@ -147,7 +147,7 @@ describe('MCP over HTTP', () => {
     expect(await readUsed(governed)).toMatchObject({ mails: 2, calls: 2 });
   });
 
-  it("echoes each id exactly in its own responses", async () => {
+  it('echoes each id exactly in its own responses', async () => {
     await start();
     const idsOf = ({ body }: RawAnswer): unknown[] =>
       Array.from(String(body).matchAll(/"id":(.+?),"(?:result|error)"/g), ([, id]) => id);
@@ -158,7 +158,7 @@ describe('MCP over HTTP', () => {
     expect(idsOf(await send('/mcp', `[${DONE},${batch}]`))).toEqual(ODD_IDS);
   });
 
-  it("denies a task request with an error that includes the message for the model", async () => {
+  it('denies a task request with an error that includes the message for the model', async () => {
     await start();
     expect(jsonOf(await send('/mcp', rpc('tools/call', { name: 'delete_file', task: {} })))).toMatchObject({
       error: { code: 42_901, message: expect.stringMatching(/^\[FORBIDDEN /), data: { executed: false } },
@@ -202,7 +202,7 @@ describe('MCP over HTTP', () => {
   it.each([
     policyOf([REQUESTS]),
     `${MAIL_POLICY}  mode: Shadow\n`,
-  ])("forwards unreadable requests if no tool rule is enforced (%#)", async (policy) => {
+  ])('forwards unreadable requests if no tool rule is enforced (%#)', async (policy) => {
     await start(policy);
     await send('/mcp', DELETE + PADDING);
     expect(received[0]?.body.toString()).toBe(DELETE + PADDING);
@@ -221,7 +221,7 @@ describe('MCP over HTTP', () => {
     expect((await answers).map(reasonOf)).toEqual(['allowed', 'allowed']);
   });
 
-  it("reports that a call may have run if the server failed", async () => {
+  it('reports that a call may have run if the server failed', async () => {
     await start();
     respond = (response) => response.destroy();
     expect(String((await send('/mcp', toolCall('search'))).body)).toContain('executed=unknown');
@@ -249,7 +249,7 @@ describe('MCP over HTTP', () => {
   });
 });
 
-describe("an MCP request cancelled on an open connection", () => {
+describe('an MCP request cancelled on an open connection', () => {
   const ONE_SLOT = policyOf(['{name: slots, unit: Concurrency, max: 1}']);
   const SESSION = ['Mcp-Session-Id: s'];
   const cancel = (requestId: number): string =>
@@ -281,7 +281,7 @@ describe("an MCP request cancelled on an open connection", () => {
     expect(received.map(({ body }) => String(body))).toEqual([toolCall('first'), both]);
   });
 
-  it("is distinguished from a request whose large id rounds to the same number", async () => {
+  it('is distinguished from a request whose large id rounds to the same number', async () => {
     await startCall();
     const [kept, cancelled] = ['9007199254740992', '9007199254740993'];
     const first = send('/mcp', withId(toolCall('kept'), kept), SESSION);
@@ -316,7 +316,7 @@ describe("an MCP request cancelled on an open connection", () => {
     expect(String((await client.answer()).body)).toBe(': hi\n\n');
   });
 
-  it("still receives the full response if it is already in flight", async () => {
+  it('still receives the full response if it is already in flight', async () => {
     const { client, response } = await startCall();
     response.writeHead(200, { 'content-length': DONE.length }).write(DONE.slice(0, 10));
     await client.until('jsonrpc');
@@ -329,7 +329,7 @@ describe("an MCP request cancelled on an open connection", () => {
     ['another id', SESSION, 2, SESSION],
     ['another session', SESSION, 1, ['Mcp-Session-Id: t']],
     ['no session, where ids say nothing', [], 1, []],
-  ])("does not match a cancellation with %s", async (_, ofCall, id, ofCancel) => {
+  ])('does not match a cancellation with %s', async (_, ofCall, id, ofCancel) => {
     await startCall(ofCall);
     await send('/mcp', cancel(id), ofCancel);
     expect(await readGauges(governed)).toEqual([1, 0, 1]);
@@ -339,7 +339,7 @@ describe("an MCP request cancelled on an open connection", () => {
 it.each([
   ['GET', ''],
   ['POST', rpc('subscriptions/listen')],
-])("closes a listen-only MCP stream (%s) as soon as the sidecar stops", async (method, body) => {
+])('closes a listen-only MCP stream (%s) as soon as the sidecar stops', async (method, body) => {
   await start();
   await handshake();
   respond = (response) => response.writeHead(200, EVENTS).write(': hi\n\n');
@@ -353,7 +353,7 @@ it.each([
 it.each([
   ['over MCP', '/mcp', toolCall('send_email', OURS)],
   ['over plain HTTP', '/send_email', JSON.stringify(OURS)],
-])("counts a model-requested call once when it arrives %s", async (_, path, body) => {
+])('counts a model-requested call once when it arrives %s', async (_, path, body) => {
   await start();
   await ask(governed, STREAMED.anthropic);
   for (const mails of [1, 2]) {
@@ -391,7 +391,7 @@ describe('an MCP call that its server did not run', () => {
       answer: `[${rpcError(-32_602, '1')},${DONE}]`,
       ran: 1,
     },
-  ])("counts only as a request if the server reports that: $name", async ({
+  ])('counts only as a request if the server reports that: $name', async ({
     body = pay(),
     status = 200,
     answer = '',
@@ -414,7 +414,7 @@ describe('an MCP call that its server did not run', () => {
     expect(await readUsed(governed)).toMatchObject({ mails: 1 });
   });
 
-  it("counts as a call to its path if the server is not known to use MCP", async () => {
+  it('counts as a call to its path if the server is not known to use MCP', async () => {
     await start(POLICY);
     respond = (response) => response.writeHead(404).end();
     await send('/search', toolCall('search'));
@@ -422,7 +422,7 @@ describe('an MCP call that its server did not run', () => {
   });
 });
 
-describe("name matching for MCP calls", () => {
+describe('name matching for MCP calls', () => {
   it.each([
     ['allowedTools: [mcp]', 'allowed', 'allowed'],
     ['restrictedTools: [mcp]', 'TOOL_RESTRICTED', 'TOOL_RESTRICTED'],
@@ -456,7 +456,7 @@ describe("name matching for MCP calls", () => {
     ['Shadow', 'match: {tools: [mcp]}'],
     ['Enforce', 'match: {tools: [mcp]}'],
     ['Enforce', `match: {when: 'call.tool == "mcp"'}`],
-  ])("lets a client connect under allowedTools alongside a limit in %s with %s", async (mode, match) => {
+  ])('lets a client connect under allowedTools alongside a limit in %s with %s', async (mode, match) => {
     const limit = REQUESTS.replace('unit', `mode: ${mode}, ${match}, unit`);
     await start(policyOf([limit], '  allowedTools: [search]\n'));
     for (const body of [rpc('initialize'), rpc('tools/list'), toolCall('search')])
@@ -464,27 +464,27 @@ describe("name matching for MCP calls", () => {
     expect(await readUsed(governed)).toEqual({ requests: 1 });
   });
 
-  it("keeps a path blocked by a limit of 0 despite allowedTools", async () => {
+  it('keeps a path blocked by a limit of 0 despite allowedTools', async () => {
     const limit = REQUESTS.replace('100', '0').replace('unit', 'match: {tools: [mcp]}, unit');
     await start(policyOf([limit], '  allowedTools: [search]\n'));
     expect(reasonOf(await send('/mcp', rpc('prompts/get')))).not.toBe('allowed');
   });
 
-  it("does not charge discovery to an enforced limit because of a Shadow limit on the path", async () => {
+  it('does not charge discovery to an enforced limit because of a Shadow limit on the path', async () => {
     const shadow = REQUESTS.replace('requests', 'shadow, mode: Shadow, match: {tools: [mcp]}');
     await start(policyOf([REQUESTS, shadow]));
     await send('/mcp', rpc('initialize'));
     expect(await readUsed(governed)).toMatchObject({ requests: 0 });
   });
 
-  it("lets a limit on the path count every request to it", async () => {
+  it('lets a limit on the path count every request to it', async () => {
     await start(policyOf([REQUESTS.replace('unit', 'match: {tools: [mcp]}, unit')]));
     for (const body of [rpc('initialize'), DELETE]) await send('/mcp', body);
     expect(await readUsed(governed)).toEqual({ requests: 2 });
   });
 });
 
-describe("before the server is known to use MCP", () => {
+describe('before the server is known to use MCP', () => {
   const SESSION = ['Mcp-Session-Id: s', 'Accept: application/json, text/event-stream'];
   const ONLY_SEARCH = '  allowedTools: [search]\n';
   const ONE_SLOT = '{name: slots, match: {upstreams: [office]}, unit: Concurrency, max: 1}';
@@ -532,7 +532,7 @@ describe("before the server is known to use MCP", () => {
     expect(await readUsed(governed)).toEqual({ requests: 1 });
   });
 
-  it("discovery is free after the first MCP response", async () => {
+  it('discovery is free after the first MCP response', async () => {
     await start(policyOf([ONE_CALL]));
     for (const method of ['initialize', 'ping']) await send('/mcp', rpc(method));
     await send('/mcp', '', SESSION, 'DELETE');
@@ -544,19 +544,19 @@ describe("before the server is known to use MCP", () => {
     ['a slot, without a tool', [ONE_SLOT], rpc('prompts/get')],
     ['a burst of 1', [ONE_CALL], toolCall('search')],
     ['a burst of 1, beside Shadow', [ONE_CALL, EACH_TOOL.replace('per', 'mode: Shadow, per')], DELETE],
-  ])("a call does not block itself under %s", async (_, limits, body) => {
+  ])('a call does not block itself under %s', async (_, limits, body) => {
     await start(policyOf(limits), '/rpc');
     expect(reasonOf(await send('', body, SESSION))).toBe('allowed');
   });
 
-  it("made-up tool names do not give a plain tool new buckets", async () => {
+  it('made-up tool names do not give a plain tool new buckets', async () => {
     await start(policyOf([ONE_SLOT, EACH_TOOL]));
     respond = (response) => response.end('deployed');
     for (const name of ['a', 'b']) expect(reasonOf(await send('/deploy', toolCall(name)))).toBe('allowed');
     expect(reasonOf(await send('/deploy', toolCall('c')))).toBe('TOOL_RATE_EXCEEDED');
   });
 
-  it("a call that counts twice under a limit of 1 is denied with a fix", async () => {
+  it('a call that counts twice under a limit of 1 is denied with a fix', async () => {
     await start(policyOf([ONE_CALL, EACH_TOOL]), '/rpc');
     expect(String((await send('', DELETE, SESSION)).body)).toMatch(/TOO_LARGE.*connect again/);
   });
@@ -565,7 +565,7 @@ describe("before the server is known to use MCP", () => {
     ['', policyOf([ONE_SLOT]), 'GET', ''],
     ['/mcp', policyOf([ONE_SLOT]), 'POST', rpc('subscriptions/listen')],
     ['/mcp', policyOf([REQUESTS], ONLY_SEARCH), 'GET', ''],
-  ])("a listen-only stream at \"%s\" is deferred and takes no slot (%#)", async (path, policy, method, body) => {
+  ])('a listen-only stream at "%s" is deferred and takes no slot (%#)', async (path, policy, method, body) => {
     await start(policy);
     const putOff = await send(path, body, SESSION, method);
     expect([putOff.status, String(putOff.body), received]).toEqual([200, 'retry: 1000\n\n', []]);
@@ -573,14 +573,14 @@ describe("before the server is known to use MCP", () => {
     expect(String((await send(path, body, SESSION, method)).body)).toBe(DONE);
   });
 
-  it("a batch that can never fit is denied immediately with a fix", async () => {
+  it('a batch that can never fit is denied immediately with a fix', async () => {
     await start(policyOf([ONE_SLOT]), '/rpc');
     const denied = await send('', `[${DELETE},${toolCall('search', {}, 2)}]`, SESSION);
     expect(reasonOf(denied)).toBe('REQUEST_EXCEEDS_LIMIT');
     expect(String(denied.body)).toMatch(/at most 1 fit in one call, requested 2.*one at a time/);
   });
 
-  it("a batch whose estimated time exceeds the burst is denied, but a single call is allowed", async () => {
+  it('a batch whose estimated time exceeds the burst is denied, but a single call is allowed', async () => {
     const time =
       '{name: time, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}], onLimit: {action: Deny}}';
     await start(policyOf([time]), '/rpc');
@@ -598,7 +598,7 @@ describe('a plain HTTP tool', () => {
     ['JSON', ` ${ours}\n`],
     ['compressed JSON', gzipSync(ours), GZIP],
     ['JSON that is called a form', ours, form],
-  ])("receives %s unchanged if its arguments are allowed", async (_, body, lines = []) => {
+  ])('receives %s unchanged if its arguments are allowed', async (_, body, lines = []) => {
     await start();
     await send('/send_email', body, lines);
     expect(received[0]?.body).toEqual(Buffer.from(body));
@@ -617,14 +617,14 @@ describe('a plain HTTP tool', () => {
     ['a form', 'to=eve@example.org', form],
     ['a form inside of JSON', '{"a":"&to=eve@example.org&"}', form],
     ['a body that looks like MCP', rpc('tools/list').replace('{', '{"to":"eve@example.org",')],
-  ])("is subject to its argument rule with %s, while other tools are unaffected", async (_, body, lines = []) => {
+  ])('is subject to its argument rule with %s, while other tools are unaffected', async (_, body, lines = []) => {
     await start();
     expect(reasonOf(await send('/send_email', body, lines))).toBe('LIMIT_IS_ZERO');
     await send('/upload', body, lines);
     expect(received.map((each) => each.body)).toEqual([Buffer.from(body)]);
   });
 
-  it("is subject to its argument rule even if the body arrives late", async () => {
+  it('is subject to its argument rule even if the body arrives late', async () => {
     await start();
     const client = connect(governed.sidecar.port);
     await client.send(requestHead('POST /upstream/office/send_email', ['Transfer-Encoding: chunked']));
@@ -642,7 +642,7 @@ describe('a plain HTTP tool', () => {
     expect(await readUsed(governed)).toEqual({ requests: 2 });
   });
 
-  it("receives a PUT of a file with mcp in its name", async () => {
+  it('receives a PUT of a file with mcp in its name', async () => {
     await start();
     expect(reasonOf(await send('/files/mcp.json', '{ // ours\n}', [], 'PUT'))).toBe('allowed');
   });
@@ -650,7 +650,7 @@ describe('a plain HTTP tool', () => {
   it.each([
     ['delete_file', 10],
     ['send_email', MAX_BODY + 1],
-  ])("is denied without requesting a body that cannot change the decision: %s", async (tool, bytes) => {
+  ])('is denied without requesting a body that cannot change the decision: %s', async (tool, bytes) => {
     await start();
     const client = connect(governed.sidecar.port);
     await client.send(
@@ -664,7 +664,7 @@ describe('a plain HTTP tool', () => {
     ['application/json', '{}\n'],
     ['application/octet-stream', 'PK'],
     ['application/x-ndjson', '{}\n'],
-  ])("receives a stream of %s that starts with %j before the stream ends", async (type, first) => {
+  ])('receives a stream of %s that starts with %j before the stream ends', async (type, first) => {
     const arrived = once(await start(), 'request');
     const head = requestHead('POST /upstream/office/upload', [
       'Transfer-Encoding: chunked',

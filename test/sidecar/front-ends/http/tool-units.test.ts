@@ -41,7 +41,7 @@ function createStopwatch(): () => number {
 }
 
 describe('the smallest useful policy', () => {
-  it("allows five mails an hour and no deletions, and denies with problem details", async () => {
+  it('allows five mails an hour and no deletions, and denies with problem details', async () => {
     await start(
       [
         '{name: tokens-per-user, per: [user], unit: TotalTokens, rates: [{limit: 10k, window: 1h}]}',
@@ -82,7 +82,7 @@ describe('a limit on tool calls', () => {
     expect(await readUsed(governed)).toEqual({ tools: 2, kind: 2, http: 3 });
   });
 
-  it("counts a call that returned an error, and refunds one that never reached the tool", async () => {
+  it('counts a call that returned an error, and refunds one that never reached the tool', async () => {
     await start([ALL_TOOLS]);
     expect(await statusOf('search', { 'x-provider-status': '500' })).toBe(500);
     expect(await readUsed(governed)).toEqual({ tools: 1 });
@@ -94,7 +94,7 @@ describe('a limit on tool calls', () => {
     expect(await readUsed(governed)).toEqual({ tools: 1 });
   });
 
-  it("is exact when configured as strict", async () => {
+  it('is exact when configured as strict', async () => {
     await start([
       '{name: mail, unit: ToolCalls, rates: [{limit: 20, window: 1h, strict: true}], onLimit: {action: Deny}}',
     ]);
@@ -118,7 +118,7 @@ describe('a limit on tool calls', () => {
     ]);
   });
 
-  it("reports the full strict limit in RateLimit fields, with the bucket level as remaining", async () => {
+  it('reports the full strict limit in RateLimit fields, with the bucket level as remaining', async () => {
     await start(['{name: calls, unit: Requests, rates: [{limit: 1k, window: 744h, strict: true}]}']);
     const response = await callTool('search');
     await response.arrayBuffer();
@@ -130,7 +130,7 @@ describe('a limit on tool calls', () => {
 describe('a limit on compute time', () => {
   const TIME = '{name: time, unit: ComputeSeconds, rates: [{limit: 600, window: 744h}]}';
 
-  it("charges a running tool every second, and its elapsed time when the caller disconnects", async () => {
+  it('charges a running tool every second, and its elapsed time when the caller disconnects', async () => {
     await start([TIME]);
     const leave = new AbortController();
     const seconds = createStopwatch();
@@ -182,7 +182,7 @@ describe('a limit on compute time', () => {
 });
 
 describe('a limit on sessions', () => {
-  it("allows active sessions and denies new ones with a retry time", async () => {
+  it('allows active sessions and denies new ones with a retry time', async () => {
     await start([
       '{name: sessions, unit: Sessions, rates: [{limit: 2, window: 10m}], onLimit: {action: Deny}}',
     ]);

@@ -79,14 +79,14 @@ describe('a restricted tool', () => {
     '/@../upstream/tools/delete_file',
     `/upstream/tools/${'a/'.repeat(65)}delete_file`,
     `/upstream/tools/${'a'.repeat(8_192)}/delete_file`,
-  ])("cannot be hidden by an ambiguous path: %s", async (path) => {
+  ])('cannot be hidden by an ambiguous path: %s', async (path) => {
     await start([REQUESTS], NO_DELETION);
     expect(reasonOf(await askRaw(path))).toEqual([400, 'MALFORMED_REQUEST']);
     expect(governed.provider.meter.total().calls).toBe(0);
     expect(await readUsed(governed)).toEqual({ requests: 0 });
   });
 
-  it("does not affect other tools", async () => {
+  it('does not affect other tools', async () => {
     await start([REQUESTS], NO_DELETION);
     expect((await askRaw('/upstream/tools/search;v=1/undelete_file')).status).toBe(200);
   });
@@ -102,7 +102,7 @@ describe('allowed tools', () => {
     ['/upstream/tools/other/search', 403],
     ['/upstream/tools', 403],
     ['/upstream/tools/', 403],
-  ])("are matched by the first path segment: %s returns %s", async (path, status) => {
+  ])('are matched by the first path segment: %s returns %s', async (path, status) => {
     await start([REQUESTS], '  allowedTools: ["search"]\n');
     expect((await askRaw(path)).status).toBe(status);
     expect(governed.provider.meter.total().calls).toBe(status === 200 ? 1 : 0);
@@ -119,7 +119,7 @@ describe('a limit that matches tools', () => {
     expect(governed.provider.meter.total({ path: '/tools/v2' }).calls).toBe(0);
   });
 
-  it("counts all spellings of a tool together and denies with problem details", async () => {
+  it('counts all spellings of a tool together and denies with problem details', async () => {
     await start([
       '{name: mail, match: {tools: [send]}, per: [tool], unit: Requests, rates: [{limit: 2, window: 744h}], onLimit: {action: Deny}}',
     ]);
@@ -138,7 +138,7 @@ describe('a limit that matches tools', () => {
   });
 });
 
-describe("a paid route that cannot be metered", () => {
+describe('a paid route that cannot be metered', () => {
   const PAID = [
     '/openai/v1/videos/edits',
     '/openai/v1/vector_stores',
@@ -169,7 +169,7 @@ describe("a paid route that cannot be metered", () => {
     await start([REQUESTS]);
   });
 
-  it.each(PAID)("is counted if only requests are limited: %s", async (path) => {
+  it.each(PAID)('is counted if only requests are limited: %s', async (path) => {
     await start([REQUESTS]);
     expect((await askRaw(path)).status).not.toBe(403);
     expect(governed.provider.meter.total().calls).toBe(1);
@@ -181,7 +181,7 @@ describe("a paid route that cannot be metered", () => {
     ['GET', '/openai/v1/files/file-AbC%3A1'],
     ['GET', '/anthropic/v1/models'],
     ['POST', '/anthropic/v1/messages/count_tokens'],
-  ])("is distinguished from a free route: %s %s", async (method, path) => {
+  ])('is distinguished from a free route: %s %s', async (method, path) => {
     await start([REQUESTS, DOLLARS]);
     expect((await askRaw(path, method)).status).not.toBe(403);
     expect(governed.provider.meter.total().calls).toBe(1);
@@ -198,7 +198,7 @@ describe("a paid route that cannot be metered", () => {
     '/anthropic/v1/messages/',
     '/anthropic/messages;v=1',
     '/anthropic/v1/MESSAGES',
-  ])("cannot disguise a model call: %s", async (path) => {
+  ])('cannot disguise a model call: %s', async (path) => {
     await start([REQUESTS]);
     expect(reasonOf(await askRaw(path))).toEqual([400, 'MALFORMED_REQUEST']);
     expect(governed.provider.meter.total().calls).toBe(0);
@@ -210,7 +210,7 @@ describe('a model call', () => {
     '/openai/v1/chat/completions',
     '/@other/openai/v1/chat/completions',
     '/upstream/openai/chat/completions',
-  ])("is recognized in any form: %s", async (path) => {
+  ])('is recognized in any form: %s', async (path) => {
     await start([
       '{name: none, match: {models: [gpt-5-mini]}, unit: Requests, rates: [{limit: 0, window: 1h}]}',
     ]);
@@ -236,7 +236,7 @@ describe('a model without a price', () => {
   });
 });
 
-describe("Shadow mode", () => {
+describe('Shadow mode', () => {
   it.each([
     ['a rate', ['{name: r, unit: Requests, rates: [{limit: 1, window: 744h}]}'], '', 'DEFERRED'],
     ['a limit of 0', ['{name: r, unit: Requests, rates: [{limit: 0, window: 1h}]}'], '', 'FORBIDDEN'],
@@ -282,7 +282,11 @@ describe('a tool that a policy forbids', () => {
   it.each([
     { mode: 'Enforce', status: 403, outcome: 'deny' },
     { mode: 'Shadow', status: 200, outcome: 'shadow' },
-  ])("is attributed to that policy in the decision log, metrics and response: $mode", async ({ mode, status, outcome }) => {
+  ])('is attributed to that policy in the decision log, metrics and response: $mode', async ({
+    mode,
+    status,
+    outcome,
+  }) => {
     await start([REQUESTS], `  restrictedTools: [search]\n  mode: ${mode}\n`);
     const answer = await askRaw('/upstream/tools/search');
     expect(answer.status).toBe(status);
@@ -301,7 +305,7 @@ describe('a tool that a policy forbids', () => {
     });
   });
 
-  it("has its policy listed in the active revisions even without a limit", async () => {
+  it('has its policy listed in the active revisions even without a limit', async () => {
     await start([REQUESTS]);
     governed.change(policyOf([], '  restrictedTools: [search]\n').replace('  limits:\n', ''));
     expect(await readMetric(governed, 'flyball_policy_revision', { policy: 'default/test' })).toBe(2);

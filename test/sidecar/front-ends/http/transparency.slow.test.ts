@@ -91,7 +91,7 @@ describe('the usage of a stream', () => {
     };
     const codingOf = ({ headers }: Seen) => headers['content-encoding'];
 
-    it("is requested in the decoded body if a limit counts tokens", async () => {
+    it('is requested in the decoded body if a limit counts tokens', async () => {
       const { governed, seen } = await startWith([TOKENS], (call, response) =>
         sendEvents(response, DELTA + (asksForUsage(call) ? USAGE : '') + DONE),
       );
@@ -102,13 +102,13 @@ describe('the usage of a stream', () => {
       ]);
     });
 
-    it("is not requested if nothing needs it", async () => {
+    it('is not requested if nothing needs it', async () => {
       const { governed, seen } = await startWith([REQUESTS], (_call, response) => sendEvents(response, DONE));
       await ask(governed);
       expect(seen.map((call) => [codingOf(call), call.body])).toEqual([['gzip', body]]);
     });
 
-    it("is not requested once the upstream has rejected the option", async () => {
+    it('is not requested once the upstream has rejected the option', async () => {
       const { governed, seen } = await startWith([TOKENS], (call, response) => {
         if (asksForUsage(call)) sendJson(response, 400, { error: { message: 'unknown field' } });
         else sendEvents(response, DONE);
@@ -118,7 +118,9 @@ describe('the usage of a stream', () => {
     });
   });
 
-  it.each([400, 422])("is not requested again after the upstream rejects the option with %s", async (status) => {
+  it.each([
+    400, 422,
+  ])('is not requested again after the upstream rejects the option with %s', async (status) => {
     const { governed, seen } = await startWith([TOKENS], (call, response) => {
       if (asksForUsage(call)) sendJson(response, status, { error: { message: 'unknown field' } });
       else sendEvents(response, DELTA + DONE);
@@ -130,7 +132,7 @@ describe('the usage of a stream', () => {
     expect(await readUsed(governed)).toMatchObject({ tokens: expect.any(Number) });
   });
 
-  it("is still requested after an unrelated rejection, which the caller sees", async () => {
+  it('is still requested after an unrelated rejection, which the caller sees', async () => {
     const { governed, seen } = await startWith([TOKENS], (_call, response) =>
       sendJson(response, 400, { error: { message: 'no such model' } }),
     );
@@ -141,7 +143,7 @@ describe('the usage of a stream', () => {
     expect(seen.map(asksForUsage)).toEqual([true, false, true, false]);
   });
 
-  it("is forwarded intact if its event carries other data", async () => {
+  it('is forwarded intact if its event carries other data', async () => {
     const sources =
       'data: {"choices":[],"usage":{"prompt_tokens":5,"completion_tokens":2},"citations":["a"]}\n\n';
     const { governed } = await startWith([TOKENS], (_call, response) =>
@@ -152,8 +154,8 @@ describe('the usage of a stream', () => {
   });
 });
 
-describe("concurrent calls", () => {
-  it("can exceed a thousand", { timeout: 240_000 }, async () => {
+describe('concurrent calls', () => {
+  it('can exceed a thousand', { timeout: 240_000 }, async () => {
     const waiting: ServerResponse[] = [];
     const { governed } = await startWith([ROOMY], (_call, response) => waiting.push(response));
     const asks: Promise<Response>[] = [];
@@ -198,7 +200,7 @@ describe('an upstream that is idle for long', () => {
   });
 });
 
-describe("a text completion", () => {
+describe('a text completion', () => {
   it.each([false, true])('has its tokens counted like a chat (stream: %s)', async (stream) => {
     const usage = { prompt_tokens: 900, completion_tokens: 30 };
     const answer = { choices: [{ index: 0, text: 'return a + b' }], usage };
@@ -220,7 +222,7 @@ describe('a response that names a stored prompt in place of a model', () => {
   const ask = (governed: Governed): Promise<Response> =>
     fetch(`${governed.openaiBaseUrl}/responses`, { method: 'POST', body: '{"prompt":{"id":"pmpt_1"}}' });
 
-  it("is priced by the model that the provider reports", async () => {
+  it('is priced by the model that the provider reports', async () => {
     const spend = '{name: spend, unit: USD, budget: {limit: "100.00", period: Month}}';
     const usage = { input_tokens: 8_000, output_tokens: 1_000 };
     const { governed } = await startWith([spend], (_call, response) =>
@@ -233,7 +235,7 @@ describe('a response that names a stored prompt in place of a model', () => {
     );
   });
 
-  it("cannot bypass a model-specific limit", async () => {
+  it('cannot bypass a model-specific limit', async () => {
     const limit =
       '{name: none, match: {models: ["gpt-5*"]}, unit: Requests, rates: [{limit: 0, window: 1h}]}';
     const { governed, seen } = await startWith([limit], () => undefined);
@@ -249,7 +251,7 @@ describe('a redirect', () => {
     [307, (): string => '/v2/chat/completions'],
     [308, (origin: string): string => `${origin}/elsewhere?a=b`],
     [307, (): string => 'completions/'],
-  ])("within the upstream (%s) goes through the sidecar with the key and counts as one call", async (status, locationAt) => {
+  ])('within the upstream (%s) goes through the sidecar with the key and counts as one call', async (status, locationAt) => {
     const { governed, seen, origin } = await startWith([REQUESTS, TOKENS], ({ line }, response) => {
       if (line !== 'POST /v1/chat/completions') sendJson(response, 200, { choices: [], usage });
       else response.writeHead(status, { location: locationAt(origin) }).end();
@@ -273,7 +275,7 @@ describe('a redirect', () => {
     [301, '/chat/completions', { choices: [], usage }],
     [302, '/embeddings', { data: [], usage }],
     [303, '/responses', { output: [], usage: { input_tokens: 8, output_tokens: 2 } }],
-  ])("that is followed with GET (%s) continues the original model call: %s", async (status, path, answer) => {
+  ])('that is followed with GET (%s) continues the original model call: %s', async (status, path, answer) => {
     const { governed, seen } = await startWith(
       [REQUESTS, TOKENS.replace('unit', 'match: {models: [local]}, unit')],
       answerElsewhere(status, (response) => sendJson(response, 200, answer)),
@@ -288,7 +290,7 @@ describe('a redirect', () => {
     expect(await readUsed(governed)).toEqual({ requests: 1, tokens: 10 });
   });
 
-  it("to a stream over two hops still hides the usage event that the sidecar requested", async () => {
+  it('to a stream over two hops still hides the usage event that the sidecar requested', async () => {
     const { governed } = await startWith([TOKENS], ({ line }, response) => {
       if (line === 'GET /second') sendEvents(response, DELTA + USAGE + DONE);
       else response.writeHead(303, { location: line === 'GET /first' ? '/second' : '/first' }).end();
@@ -306,7 +308,7 @@ describe('a redirect', () => {
     expect(await readUsed(governed)).toEqual({ output: 2 });
   });
 
-  it("does not bypass tool rules", async () => {
+  it('does not bypass tool rules', async () => {
     const tool_calls = [{ id: 'c', type: 'function', function: { name: 'delete_file', arguments: '{}' } }];
     const choices = [{ index: 0, message: { role: 'assistant', tool_calls }, finish_reason: 'tool_calls' }];
     const { governed } = await startWith(
@@ -335,7 +337,7 @@ describe('a redirect', () => {
     expect(await readUsed(governed)).toEqual({ requests: 0, tokens: 0 });
   });
 
-  it("returned by a tool after it ran is charged", async () => {
+  it('returned by a tool after it ran is charged', async () => {
     const { governed } = await startWith([REQUESTS], ({ line }, response) =>
       response.writeHead(line.startsWith('POST') ? 303 : 200, { location: '/tools/result' }).end(),
     );
@@ -345,7 +347,7 @@ describe('a redirect', () => {
   });
 });
 
-describe("a body above the read limit", () => {
+describe('a body above the read limit', () => {
   const BYTES = 200_000;
   const body = JSON.stringify({ ...STREAMED, messages: [{ role: 'user', content: 'x'.repeat(BYTES) }] });
   const inPieces = (): ReadableStream<Uint8Array> =>
@@ -360,7 +362,7 @@ describe("a body above the read limit", () => {
   it.each([
     ['with a length', (): string => body],
     ['in chunks', inPieces],
-  ])("is forwarded in full if no limit depends on its content: %s", async (_how, given) => {
+  ])('is forwarded in full if no limit depends on its content: %s', async (_how, given) => {
     const slots = '{name: slots, unit: Concurrency, max: 4}';
     const { governed, seen } = await startWith(
       [REQUESTS, slots],
@@ -372,7 +374,7 @@ describe("a body above the read limit", () => {
     expect(await readUsed(governed)).toEqual({ requests: 1, slots: 0 });
   });
 
-  it("is denied under a token limit, with the setting to change", async () => {
+  it('is denied under a token limit, with the setting to change', async () => {
     const { governed, seen } = await startWith([REQUESTS, TOKENS], () => undefined, { maxBody: 65_536 });
     const answer = await send(governed, body);
     expect([answer.status, await answer.text()]).toEqual([413, expect.stringContaining('--max-body')]);
@@ -387,13 +389,13 @@ describe('the id of a model', () => {
     '/models/x%252fy',
     '/%6dodels/x',
     '/x%2fresponses',
-  ])("is not recognized if servers could parse it as another path: %s", async (path) => {
+  ])('is not recognized if servers could parse it as another path: %s', async (path) => {
     const { governed, seen } = await startWith([REQUESTS], (_call, response) => sendJson(response, 200, {}));
     expect((await fetch(governed.openaiBaseUrl + path)).status).toBe(400);
     expect(seen).toEqual([]);
   });
 
-  it("cannot hide the path of a POST to a model or tool", async () => {
+  it('cannot hide the path of a POST to a model or tool', async () => {
     const { governed, seen } = await startWith([REQUESTS], (_call, response) => sendJson(response, 200, {}));
     for (const path of ['/openai/v1/chat%2fcompletions', '/upstream/mail/a%2fb'])
       expect((await fetch(governed.url + path, { method: 'POST', body: '{}' })).status).toBe(400);

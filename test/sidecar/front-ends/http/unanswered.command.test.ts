@@ -39,7 +39,7 @@ async function ask(): Promise<RawClient> {
 }
 
 describe('a held call whose caller disconnects', () => {
-  it("is recorded once as aborted, in the decision log and the metrics", async () => {
+  it('is recorded once as aborted, in the decision log and the metrics', async () => {
     const folder = createFolder();
     const decisionLog = folder.pathOf('decisions.jsonl');
     await start({ decisionLog });

@@ -65,7 +65,9 @@ async function flood(from: number): Promise<Map<number, number>> {
 }
 
 describe(`${2 * FLOOD} unverified users, sessions and tools`, () => {
-  it("neither exhaust a sidecar's memory nor affect verified users", { timeout: 240_000 }, async ({ annotate }) => {
+  it("neither exhaust a sidecar's memory nor affect verified users", { timeout: 240_000 }, async ({
+    annotate,
+  }) => {
     const issuer = createIssuer('one');
     folder = createFolder({ 'keys.json': JSON.stringify({ keys: [issuer.jwk] }) });
     provider = await createProvider();

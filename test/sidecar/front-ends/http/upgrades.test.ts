@@ -39,7 +39,7 @@ describe('a WebSocket', () => {
     '/openai/v1/realtime?model=gpt-realtime',
     '/openai/v1/responses',
     '/@crew/openai/v1/responses',
-  ])("to OpenAI is denied in its error format, with an alternative: %s", async (path) => {
+  ])('to OpenAI is denied in its error format, with an alternative: %s', async (path) => {
     const answer = await upgrade(path);
     expect([answer.status, headerOf(answer, 'upgrade')]).toEqual([426, 'HTTP/1.1']);
     expect(headerOf(answer, 'flyball-reason')).toBe('UPGRADE_NOT_FORWARDED');
@@ -70,7 +70,7 @@ describe('a WebSocket', () => {
     expect(governed.provider.meter.total().calls).toBe(0);
   });
 
-  it("from the official SDK fails immediately", async () => {
+  it('from the official SDK fails immediately', async () => {
     const client = new OpenAI({ apiKey: 'key', baseURL: governed.openaiBaseUrl });
     const socket = new OpenAIRealtimeWebSocket({ model: 'gpt-realtime' }, client);
     const ended = await new Promise((resolve) => {
@@ -83,7 +83,7 @@ describe('a WebSocket', () => {
 });
 
 describe('any other upgrade', () => {
-  it("is rejected with a hint to send a regular request", async () => {
+  it('is rejected with a hint to send a regular request', async () => {
     const answer = await upgrade('/openai/v1/chat/completions', 'TLS/1.2');
     const { error } = JSON.parse(answer.body.toString());
     expect(error.message).toContain('over HTTP/1.1 to a base URL of this sidecar');

@@ -35,7 +35,7 @@ async function start(options: Partial<GovernedOptions> = {}): Promise<void> {
 const ask = (headers: Record<string, string>, fields = {}) => askChat(governed, chatBody(fields), headers);
 
 describe('a verified user', () => {
-  it("overrides the user in the request and is marked as verified in the decision log", async () => {
+  it('overrides the user in the request and is marked as verified in the decision log', async () => {
     await start();
     const token = await issuer.sign();
     const proven = await ask({ 'flyball-user-token': token }, { user: 'bob' });
@@ -118,7 +118,7 @@ describe('a user token', () => {
     await upstream.close();
   });
 
-  it("leaks nothing if its caller disconnects during verification", async () => {
+  it('leaks nothing if its caller disconnects during verification', async () => {
     await start();
     const gone = Array.from({ length: 20 }, async (_, n) => {
       const token = await issuer.sign({ sub: `u${n}` });
@@ -145,8 +145,8 @@ describe('a user token', () => {
   });
 });
 
-describe("the user configured for a process", () => {
-  it("is the verified default, and is distinct from an unverified user with the same name", async () => {
+describe('the user configured for a process', () => {
+  it('is the verified default, and is distinct from an unverified user with the same name', async () => {
     // The test workload has no user by default. In `flyball run`, it comes from the process's settings.
     await start({ workload: { user: 'alice' } });
     const own = await ask({});

@@ -98,7 +98,7 @@ it('the official SDK streams, and its abort reaches the provider', async () => {
   );
 });
 
-it("a truncated response does not look complete", async () => {
+it('a truncated response does not look complete', async () => {
   const { base } = await team.relay({ token });
   const [answer, [, response]] = [fetch(`${base}/upstream/own/cut`), await arrival()];
   response.write('half');
@@ -111,7 +111,7 @@ it.each([
   ['GET', undefined, undefined],
   ['POST', '', '0'],
   ['POST', 'x'.repeat(3_000_000), '3000000'],
-])("a %s arrives unchanged, without Flyball headers", async (method, body, length) => {
+])('a %s arrives unchanged, without Flyball headers', async (method, body, length) => {
   const { base } = await team.relay({ token });
   const answer = fetch(`${base}/upstream/own/echo?a=1`, { method, body: body ?? null });
   const [sent, response] = await arrival();

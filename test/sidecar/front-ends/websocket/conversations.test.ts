@@ -67,7 +67,7 @@ describe('on a socket', () => {
   it.each([
     [true, 'function_call'],
     [false, 'message'],
-  ])("a tool call waits for approval and follows the verdict: %s", async (isYes, type) => {
+  ])('a tool call waits for approval and follows the verdict: %s', async (isYes, type) => {
     const script = inTurn([call('make_payment', { amount: 500 })], [say('Done.')]);
     const world = await startWorld({ policies: payments(), provider: { script }, parts: PERSON });
     const agent = await connect(world, undefined, { 'x-stainless-timeout': '600' });
@@ -100,7 +100,7 @@ describe('on a socket', () => {
     expect(world.runaways.join()).toContain('learned nothing new in 8 calls');
   });
 
-  it("the mock, like the provider, retains only the latest unstored response", async () => {
+  it('the mock, like the provider, retains only the latest unstored response', async () => {
     const world = await startWorld();
     const agent = await connect(world.provider, '/v1/responses');
     const first = await agent.ask(UNSTORED);
@@ -109,8 +109,8 @@ describe('on a socket', () => {
   });
 });
 
-describe("retained conversations", () => {
-  it("stay within bounds by evicting the largest", async () => {
+describe('retained conversations', () => {
+  it('stay within bounds by evicting the largest', async () => {
     const conversations = new Conversations(60, new BodyMemory(100));
     const lanes = [{}, {}, {}, {}];
     for (const [at, bytes] of [50, 40, 40, 61].entries())

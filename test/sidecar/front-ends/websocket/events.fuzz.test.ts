@@ -23,7 +23,7 @@ const toBytes = (data: unknown, space?: number | string): Buffer =>
   Buffer.from(JSON.stringify(data, null, space));
 const plain = (data: unknown): unknown => JSON.parse(JSON.stringify(data));
 
-it("event fields match JSON.parse, and corrupt input never throws", () => {
+it('event fields match JSON.parse, and corrupt input never throws', () => {
   const event = fc.dictionary(
     fc.constantFrom('type', 'stream_id', 'input', 'a"b'),
     fc.oneof(value, fc.string()),
@@ -41,7 +41,7 @@ it("event fields match JSON.parse, and corrupt input never throws", () => {
   );
 });
 
-it("messages round-trip through frames", () => {
+it('messages round-trip through frames', () => {
   const message = fc.string({ unit: fc.constantFrom(...'data: \n{}ü'), minLength: 1 });
   fc.assert(
     fc.property(fc.array(message, { minLength: 1, maxLength: 4 }), (messages) => {
@@ -65,7 +65,7 @@ it('a batch has the frames that ws writes', () => {
   );
 });
 
-it("a create event is expanded with its full history, which is stripped again after an edit", () => {
+it('a create event is expanded with its full history, which is stripped again after an edit', () => {
   const items = fc.array(fc.record({ content: value }), { maxLength: 3 });
   const input = fc.option(fc.oneof(items, fc.string()), { nil: undefined });
   fc.assert(
@@ -86,7 +86,7 @@ it("a create event is expanded with its full history, which is stripped again af
   );
 });
 
-it("any realtime usage yields non-negative integer counts or none", () => {
+it('any realtime usage yields non-negative integer counts or none', () => {
   const count = fc.oneof(value, fc.double());
   const details = fc.record({ audio_tokens: count, cached_tokens: count, cached_tokens_details: value });
   const total = fc.oneof(count, fc.nat(), fc.nat());

@@ -156,7 +156,7 @@ it.each([
 it.each([
   ['', '?model='],
   ['?model=gpt-5-mini', 'price for audio'],
-])("a session at /realtime%s that cannot be metered gets an error with a fix", async (query, fix) => {
+])('a session at /realtime%s that cannot be metered gets an error with a fix', async (query, fix) => {
   expect((await refusalOf(await startWorld(), `/openai/v1/realtime${query}`)).body).toContain(fix);
 });
 

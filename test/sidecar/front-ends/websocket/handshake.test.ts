@@ -16,8 +16,8 @@ import { connect, RESPONSES, refusalOf, startWorld, TOKENS } from './world.ts';
 
 const USE_HTTP = { status: 426, reason: 'UPGRADE_NOT_FORWARDED' };
 
-describe("a Responses WebSocket gets 426", () => {
-  it("if its upstream does not support WebSockets, and the result is cached", async () => {
+describe('a Responses WebSocket gets 426', () => {
+  it('if its upstream does not support WebSockets, and the result is cached', async () => {
     const governed = await startGoverned({ policies: '' });
     onTestFinished(() => governed.close());
     for (let count = 0; count < 3; count++)

@@ -39,7 +39,7 @@ async function play(path: string, ...turns: Event[][]) {
   return { agent, turn, tokens };
 }
 
-describe("on a Responses WebSocket", () => {
+describe('on a Responses WebSocket', () => {
   it.each([
     last('a', 'done'),
     done('a'),
@@ -110,7 +110,7 @@ describe('in a realtime session', () => {
     { type: 'response.function_call_arguments.delta', response_id: 'a', item_id: 'fc', delta: 'secret' },
     { type: 'response.output_item.done', response_id: 'a', item: CALL },
     { type: 'conversation.item.done', item: CALL },
-  ])("a late $type of a denied call is dropped without blocking anything", async (late) => {
+  ])('a late $type of a denied call is dropped without blocking anything', async (late) => {
     const { agent, turn, tokens } = await play(
       REALTIME,
       [created('a'), done('a', { output: [CALL] })],

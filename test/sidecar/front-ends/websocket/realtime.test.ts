@@ -50,7 +50,7 @@ describe('a realtime response', () => {
     expect(world.sockets.realtime.responses).toBe(1);
   });
 
-  it("started by voice detection over budget ends the session and blocks new ones", async () => {
+  it('started by voice detection over budget ends the session and blocks new ones', async () => {
     const world = await startWorld({ policies: policyOf([ONCE, TOKENS]) });
     const agent = await connect(world, REALTIME);
     await agent.ask(SPEAK);
@@ -127,7 +127,7 @@ describe('a tool call in a realtime response', () => {
     expect(world.sockets.realtime.responses).toBe(1);
   });
 
-  it("waits for approval, and leaks nothing if the agent disconnects", async () => {
+  it('waits for approval, and leaks nothing if the agent disconnects', async () => {
     const world = await startWorld({ policies: payments(), parts: PERSON });
     const patient = { 'x-stainless-timeout': '600' };
     const agent = await connect(world, REALTIME, patient);

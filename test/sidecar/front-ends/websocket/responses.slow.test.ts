@@ -55,7 +55,7 @@ describe('a response.create', () => {
     expect(row?.guessedMicros).toBe(row?.spendMicros);
   });
 
-  it("is attributed to the agent in the path and the user in the handshake or event", async () => {
+  it('is attributed to the agent in the path and the user in the handshake or event', async () => {
     const limit = '{name: once, per: [agent, user], unit: Requests, budget: {limit: 1, period: Total}}';
     const world = await startWorld({ policies: policyOf([limit]) });
     const ann = await connect(world, `/@coder${RESPONSES}`, { 'flyball-user': 'ann' });
@@ -135,7 +135,7 @@ describe('a response.create', () => {
     expect(types).toEqual([...Array(3).fill('response.completed'), 'error']);
   });
 
-  it("runs concurrently with other lanes and sequentially within its own", async () => {
+  it('runs concurrently with other lanes and sequentially within its own', async () => {
     const world = await startWorld({ provider: { behaviour: { eventDelayMs: 1 } } });
     const agent = await connect(world);
     for (const [stream_id, max_output_tokens] of [
@@ -187,7 +187,7 @@ describe('a denial', () => {
     expect(world.sockets.received).toHaveLength(2);
   });
 
-  it("uses the formats that make Codex wait or stop immediately", async () => {
+  it('uses the formats that make Codex wait or stop immediately', async () => {
     const limits = [
       '{name: calls, unit: Requests, rates: [{limit: 1, window: 50s}], onLimit: {action: Deny}}',
       '{name: never, unit: Requests, match: {models: [gpt-5]}, rates: [{limit: 0, window: 1h}]}',
@@ -202,7 +202,7 @@ describe('a denial', () => {
     expect(await agent.ask({ ...CREATE, model: 'gpt-5' })).toMatchObject({ status: 400 });
   });
 
-  it("from the provider is forwarded unchanged and costs no tokens", async () => {
+  it('from the provider is forwarded unchanged and costs no tokens', async () => {
     const world = await startWorld({ provider: { behaviour: { status: 429 } } });
     const agent = await connect(world);
     expect((await agent.ask()).status).toBe(429);
@@ -216,7 +216,7 @@ describe('a denial', () => {
     '{"type":"response.interrupt","type":"response.create","model":"gpt-5"}',
     '{"type":"response.interrupt","Type":"response.create","model":"gpt-5"}',
     '{"type":"response.append"}',
-  ])("is returned for an event that cannot be governed: %s", async (text) => {
+  ])('is returned for an event that cannot be governed: %s', async (text) => {
     const world = await startWorld();
     const agent = await connect(world);
     agent.socket.send(text);
@@ -248,7 +248,7 @@ describe('a socket ends', () => {
     expect(world.provider.meter.total().cut).toBe(1);
   });
 
-  it("when its upstream disconnects, and the call is charged the observed usage", async () => {
+  it('when its upstream disconnects, and the call is charged the observed usage', async () => {
     const world = await startWorld();
     const agent = await connect(world, RESPONSES, { 'x-provider-fault': 'abort:8' });
     agent.send(CREATE);
@@ -273,7 +273,7 @@ describe('a socket ends', () => {
   it.each([
     '{"type":"response.output_item.done","item":{}}',
     '{"item":{},"item":{},"type":"response.output_item.done"}',
-  ])("before unsolicited output reaches the agent: %s", async (event) => {
+  ])('before unsolicited output reaches the agent: %s', async (event) => {
     const world = await startWorld();
     world.sockets.serve = (socket) => socket.send(event);
     const agent = await connect(world);
@@ -302,7 +302,7 @@ describe('a socket ends', () => {
 });
 
 describe('an agent that does not read', () => {
-  it("pauses its upstream and receives everything later", async () => {
+  it('pauses its upstream and receives everything later', async () => {
     const world = await startWorld();
     const delta = JSON.stringify({ type: 'response.output_text.delta', delta: 'a'.repeat(2 ** 20) });
     const total = 96;

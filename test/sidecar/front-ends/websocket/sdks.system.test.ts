@@ -52,7 +52,7 @@ function summaryOf({ type, status, error }: Event): string {
 }
 
 describe('the Node SDK', () => {
-  it("receives responses as events and denials as errors on one Responses WebSocket", async () => {
+  it('receives responses as events and denials as errors on one Responses WebSocket', async () => {
     const world = await startWorld({ policies: POLICIES });
     const socket = new ResponsesWS(new OpenAI({ apiKey: 'key', baseURL: world.openaiBaseUrl }));
     onTestFinished(() => socket.close());
@@ -88,7 +88,7 @@ describe('the Node SDK', () => {
 });
 
 describe('the Python SDK', () => {
-  it("receives responses and denials as events in the Responses and Realtime APIs", async () => {
+  it('receives responses and denials as events in the Responses and Realtime APIs', async () => {
     const world = await startWorld({ policies: POLICIES });
     const words = [pathOf('sdks.py'), world.openaiBaseUrl, ...MODELS];
     const { stdout } = await promisify(execFile)(PYTHON, words, { env: {} });

@@ -215,7 +215,7 @@ it.each([
   await transport.terminateSession();
 });
 
-describe("a policy is enforced", () => {
+describe('a policy is enforced', () => {
   const visitor = (mode: string): string[] => [pathOf('visit.py'), mode, JSON.stringify(CALLS)];
 
   it('for the Python SDK over HTTP, with a session and without', async () => {

@@ -91,7 +91,7 @@ describe('the stdio relay', () => {
     expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBe(0);
   });
 
-  it("frees a slot if the server echoes the id as a string, which clients accept", async () => {
+  it('frees a slot if the server echoes the id as a string, which clients accept', async () => {
     const { governed, client, server } = await start(ONE_SLOT);
     client.say(toolCall('first'));
     await server.until('first');
@@ -108,7 +108,7 @@ describe('the stdio relay', () => {
     expect(await readGauges(governed)).toEqual([1, 0, 1]);
   });
 
-  it("does not let a series of held calls block later messages", async () => {
+  it('does not let a series of held calls block later messages', async () => {
     const { governed, client, server } = await start(ONE_SLOT.replace('max: 1', 'max: 20'));
     client.say(...Array.from({ length: 90 }, (_, id) => toolCall('search', {}, id)), rpc('ping'));
     await server.until('ping');
@@ -116,7 +116,7 @@ describe('the stdio relay', () => {
     await untilHeld(governed, 70);
   });
 
-  it("does not let a call be smuggled inside another line", async () => {
+  it('does not let a call be smuggled inside another line', async () => {
     const { client, server } = await start(MAIL_POLICY);
     const hidden = `{"method":"ping","params":\r${toolCall('delete_file')}\r}`;
     client.say(toolCall('delete_file').replace('"params"', '"method":"ping","params"'), hidden);
@@ -141,7 +141,7 @@ describe('the stdio relay', () => {
     expect(Array.from(ids, ([, id]) => id)).toEqual([...ODD_IDS, ...ODD_IDS]);
   });
 
-  it("distinguishes large ids, and frees a slot if the server rounds one", async () => {
+  it('distinguishes large ids, and frees a slot if the server rounds one', async () => {
     const { governed, client, server } = await start(ONE_SLOT);
     const [kept, cancelled] = ['9007199254740995', '9007199254740997'];
     client.say(toolCall('first'), withId(toolCall('kept'), kept), withId(toolCall('cancelled'), cancelled));
@@ -159,7 +159,7 @@ describe('the stdio relay', () => {
     expect(await server.until('ping')).not.toContain('search');
   });
 
-  it("denies a task request with an error once the sidecar is gone", async () => {
+  it('denies a task request with an error once the sidecar is gone', async () => {
     const { governed, client } = await start(MAIL_POLICY);
     await governed.sidecar.close();
     client.say(rpc('tools/call', { name: 'search', task: {} }));
@@ -189,7 +189,7 @@ describe('the stdio relay', () => {
     expect(await readUsed(governed)).toMatchObject({ mails: 0 });
   });
 
-  it("counts a model-requested call once", async () => {
+  it('counts a model-requested call once', async () => {
     const script = inTurn([call('mcp__office__send_email', OURS)]);
     const { governed, client, server } = await start(MAIL_POLICY, { provider: { script } });
     await ask(governed, STREAMED.anthropic);

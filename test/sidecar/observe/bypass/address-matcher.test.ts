@@ -100,7 +100,7 @@ describe('a connection', () => {
     expect(await openBook(configured).judge(address, port)).toBe(judged);
   });
 
-  it("to an HTTP proxy is not evidence of a bypass, even if the proxy is also the upstream", async () => {
+  it('to an HTTP proxy is not evidence of a bypass, even if the proxy is also the upstream', async () => {
     const { judge } = openBook({ openai: 'http://llm:3128/v1' }, {}, 'llm:3128');
     expect(await judge(SERVICE, 3_128)).toBe('');
   });
@@ -128,7 +128,7 @@ describe('DNS', () => {
     expect(asked).toEqual(['llm']);
   });
 
-  it("that hangs blocks one lookup but does not block matching", async () => {
+  it('that hangs blocks one lookup but does not block matching', async () => {
     let lookups = 0;
     const { judge } = openBook({}, { addressesOf: () => new Promise(() => lookups++) });
     const judged = await Promise.all([judge('160.79.104.10', 443), judge(CDN, 443)]);

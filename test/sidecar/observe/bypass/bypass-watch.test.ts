@@ -106,7 +106,7 @@ it("a known client's provider connection is only a hint, but one to the pod's up
   expect((await scan())?.past).toEqual(PAST);
 });
 
-it("starts fresh if the saved file is corrupt", async () => {
+it('starts fresh if the saved file is corrupt', async () => {
   const pod = createPod({ 'pod-traffic.json': '{"format":1,"sightings":7' });
   pod.list(LISTENER);
   expect(await (await pod.startSidecar()).scan()).toEqual({ changedAtMs: 1_000, unusedSinceMs: 1_000 });
@@ -115,7 +115,7 @@ it("starts fresh if the saved file is corrupt", async () => {
 it.each([
   ['there is no table', undefined],
   ['the table lacks the sockets of the sidecar itself', [AGENT]],
-])("logs once that detection is unavailable when %s", async (_, rows) => {
+])('logs once that detection is unavailable when %s', async (_, rows) => {
   const pod = createPod();
   if (rows !== undefined) pod.list(...rows);
   const { scan, metrics } = await pod.startSidecar();
@@ -144,7 +144,7 @@ it("attributes a previous sidecar's closed connection to it only while it is lis
   expect((await scan())?.past).toEqual(PAST);
 });
 
-it("finds one connection among 50,000 without blocking the event loop", async () => {
+it('finds one connection among 50,000 without blocking the event loop', async () => {
   const pod = createPod();
   const others = Array.from({ length: 50_000 }, (_, at) => row(1_024 + at, OTHER, '01', 1_000));
   pod.list(LISTENER, others.join(''), AGENT);

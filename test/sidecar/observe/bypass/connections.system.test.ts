@@ -54,7 +54,7 @@ function countClosed(machine: Machine, port = PORT): number {
   return runOn(machine, 'cat', '/proc/net/tcp').match(toProvider)?.length ?? 0;
 }
 
-describe("detects an agent that bypasses its sidecar", () => {
+describe('detects an agent that bypasses its sidecar', () => {
   it.each([
     ['with a connection that is open', AGENT, 'hold', ''],
     ['with a call that was over before the sidecar looked', AGENT, 'visit', ''],
@@ -79,7 +79,7 @@ describe("detects an agent that bypasses its sidecar", () => {
   });
 });
 
-describe("bypass detection ignores", () => {
+describe('bypass detection ignores', () => {
   it("the sidecar's own connections, open or closed", async () => {
     const { sidecar, machine } = await startPod();
     await sidecar.do('hold', outside.address, PORT);
@@ -88,7 +88,7 @@ describe("bypass detection ignores", () => {
     expect(countClosed(machine)).toBeGreaterThan(0);
   });
 
-  it("a connection that the sidecar aborted while connecting", async () => {
+  it('a connection that the sidecar aborted while connecting', async () => {
     const { sidecar, machine } = await startPod(`http://${outside.address}:${QUIET_PORT}/v1`);
     const abandon = () =>
       sidecar.do('abandon', outside.address, QUIET_PORT).then(() => countClosed(machine, QUIET_PORT));
@@ -124,7 +124,7 @@ describe('in a mesh', () => {
     ['of Istio', 15_001, 'visit'],
     ['of Linkerd', 4_140, 'visit'],
     ['of unknown make', 7_777, 'hold'],
-  ] as const)("ignores the proxy %s but detects the agent", async (_, port, act) => {
+  ] as const)('ignores the proxy %s but detects the agent', async (_, port, act) => {
     const { sidecar, start, machine } = await startPod();
     const proxy = await start(PROXY);
     await proxy.do('relay', port, outside.address, PORT);
@@ -137,7 +137,7 @@ describe('in a mesh', () => {
     expect(await sidecar.do('scan')).toEqual(sure());
   });
 
-  it("ignores connections left by a proxy that has exited", async () => {
+  it('ignores connections left by a proxy that has exited', async () => {
     const { sidecar, start } = await startPod();
     const proxy = await start(PROXY);
     await proxy.do('listen', 15_001);

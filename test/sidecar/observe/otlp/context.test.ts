@@ -26,13 +26,13 @@ async function pass(lines: readonly string[], settings: Partial<SidecarSettings>
   return { spans, sent: headers.map((pair) => pair.join(': ')).filter((line) => /^trace/i.test(line)) };
 }
 
-describe("trace headers", () => {
+describe('trace headers', () => {
   it.each<[string, string, Partial<SidecarSettings>]>([
     ['without an endpoint', TRACEPARENT, { otlpEndpoint: undefined }],
     ['where only metrics are exported', TRACEPARENT, { otlpSignals: 'metrics' }],
     ['where the caller does not sample', `00-${TRACE_ID}-${CALLER_ID}-00`, {}],
     ['where the ratio leaves the request out', 'nonsense', { traceRatio: 0 }],
-  ])("pass through unchanged %s", async (_, parent, settings) => {
+  ])('pass through unchanged %s', async (_, parent, settings) => {
     const lines = [`TraceParent: ${parent}`, ...STATE];
     expect(await pass(lines, settings)).toEqual({ sent: lines, spans: [] });
   });
@@ -50,7 +50,7 @@ describe("trace headers", () => {
     ['is missing', []],
     ['has an id of zeros', [`traceparent: 00-${'0'.repeat(32)}-${CALLER_ID}-01`]],
     ['comes twice', [`traceparent: ${TRACEPARENT}`, `traceparent: ${TRACEPARENT}`]],
-  ])("start a new trace without tracestate if the parent %s", async (_, lines) => {
+  ])('start a new trace without tracestate if the parent %s', async (_, lines) => {
     const { sent, spans } = await pass([...lines, ...STATE]);
     expect(spans).toMatchObject([{ parentId: undefined, state: undefined }]);
     expect(spans[0]?.traceId).not.toBe(TRACE_ID);
@@ -101,7 +101,7 @@ it.each([
   ['localhost:4318', 'is not a URL'],
   ['http://localhost:4318/v1/traces', 'leave out /v1/traces'],
   ['http://localhost:4318/?key=a', 'OTEL_EXPORTER_OTLP_HEADERS'],
-])("rejects the endpoint %s with a fix", (text, fix) => {
+])('rejects the endpoint %s with a fix', (text, fix) => {
   const read = readSettings(SIDECAR_SETTINGS, { flag: new Map([['--otlp-endpoint', text]]), env: new Map() });
   expect(read).toMatchObject({ problems: [expect.stringContaining(fix)] });
 });

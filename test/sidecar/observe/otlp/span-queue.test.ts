@@ -29,7 +29,7 @@ function createQueue() {
   return { queue, sent, dropped, add, answer };
 }
 
-it("exports spans after a second, or immediately for a full batch, but never within a call", async () => {
+it('exports spans after a second, or immediately for a full batch, but never within a call', async () => {
   const { sent, add, answer } = createQueue();
   add(2);
   await vi.advanceTimersByTimeAsync(999);
@@ -42,7 +42,7 @@ it("exports spans after a second, or immediately for a full batch, but never wit
   expect(sent[1]).toHaveLength(BATCH);
 });
 
-it("bounds the queue while the collector is unresponsive, and sends or counts every span", async () => {
+it('bounds the queue while the collector is unresponsive, and sends or counts every span', async () => {
   const { sent, dropped, add, answer } = createQueue();
   add(BATCH);
   await vi.advanceTimersByTimeAsync(0);
@@ -55,7 +55,7 @@ it("bounds the queue while the collector is unresponsive, and sends or counts ev
   expect(dropped).toEqual({ queue_full: 7, export_failed: BATCH });
 });
 
-it("a flush sends remaining spans immediately and drops the rest after a failure", async () => {
+it('a flush sends remaining spans immediately and drops the rest after a failure', async () => {
   const { queue, sent, dropped, add, answer } = createQueue();
   add(2 * BATCH + 1);
   const flushed = queue.flush();

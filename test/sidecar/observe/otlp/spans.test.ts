@@ -223,7 +223,7 @@ it('the span of a held call covers its hold, and one whose caller leaves has a s
   expect(attributes?.['flyball.held_ms']).toBeLessThan(endMs - startMs + 1);
 });
 
-it("a tool call in a response is a child of its model call, and a follow-up gets a second span", async () => {
+it('a tool call in a response is a child of its model call, and a follow-up gets a second span', async () => {
   const { received, behaviour } = recording();
   const script = inTurn([call('delete_file', { path: 'a' })], [call('read_file', { path: 'a' })]);
   const traced = await startTraced({ policies: noDeletes(), provider: { script, behaviour } });
@@ -314,7 +314,7 @@ it('a reservation is a span from Reserve to Settle, a child of the context in it
   ]);
 });
 
-it("exports contain no prompts, responses, arguments, keys, paths, users or sessions", async () => {
+it('exports contain no prompts, responses, arguments, keys, paths, users or sessions', async () => {
   const { settings } = await startMcpServer();
   const script = inTurn([
     say('CANARY answer'),

@@ -57,8 +57,8 @@ function record(): { recorder: CallRecorder; lines: string[] } {
   return { recorder, lines };
 }
 
-describe("call events", () => {
-  it("are recorded in order at the end of the event loop turn", async () => {
+describe('call events', () => {
+  it('are recorded in order at the end of the event loop turn', async () => {
     const { recorder, lines } = record();
     recorder.decided({ id: 'a', waited: { heldMs: 0, askedMs: 0 }, ...DECIDED });
     recorder.abandoned({ id: 'b', waited: { heldMs: 2, askedMs: 0 }, call: CALL, revision: 1 });
@@ -71,7 +71,7 @@ describe("call events", () => {
     expect(lines.slice(3)).toEqual(['hold c']);
   });
 
-  it("are flushed early when read, and recorded only once", async () => {
+  it('are flushed early when read, and recorded only once', async () => {
     const { recorder, lines } = record();
     recorder.decided({ id: 'a', waited: { heldMs: 0, askedMs: 0 }, ...DECIDED });
     recorder.flush();

@@ -60,7 +60,7 @@ describe('the decision log', () => {
     });
   });
 
-  it("returns the same lines with and without a log file, matching the file", () => {
+  it('returns the same lines with and without a log file, matching the file', () => {
     const [logged, silent] = [createTestDecisionLogger(), createTestDecisionLogger({ write: undefined })];
     const ids = createDecisionIds(0, 1);
     const usage = { inputTokens: 1, cacheReadTokens: 2, cacheWriteTokens: 3, outputTokens: 2 ** 50 };
@@ -84,7 +84,7 @@ describe('the decision log', () => {
       );
   });
 
-  it("returns nothing for an unknown id", () => {
+  it('returns nothing for an unknown id', () => {
     const { decisionLogger } = createTestDecisionLogger();
     const mine = createDecisionIds(0, 1).next();
     decisionLogger.decide(decisionOf(mine));
@@ -94,7 +94,7 @@ describe('the decision log', () => {
     expect(decisionLogger.find('not an id')).toBeUndefined();
   });
 
-  it("retains decisions up to its capacity, with settlements in any order", () => {
+  it('retains decisions up to its capacity, with settlements in any order', () => {
     const { decisionLogger } = createTestDecisionLogger({ capacity: 10_000 });
     const ids = createDecisionIds(0, 1);
     const made = Array.from({ length: 25_000 }, () => ids.next());
@@ -108,7 +108,7 @@ describe('the decision log', () => {
     expect(settled).toHaveLength(5_000 - 4);
   });
 
-  it("stays within its memory limit with maximum-length lines", () => {
+  it('stays within its memory limit with maximum-length lines', () => {
     const { decisionLogger } = createTestDecisionLogger({ capacity: 1_000, write: () => true });
     const ids = createDecisionIds(0, 1);
     const wide = '東'.repeat(200);
@@ -127,7 +127,7 @@ describe('the decision log', () => {
     expect(found).toEqual(made.slice(-found.length));
   });
 
-  it("flushes lines in order, in one batch, after the flush interval", () => {
+  it('flushes lines in order, in one batch, after the flush interval', () => {
     const { decisionLogger, written, events } = createTestDecisionLogger();
     const id = createDecisionIds(0, 1).next();
     decisionLogger.decide(decisionOf(id));
@@ -142,7 +142,7 @@ describe('the decision log', () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
-  it("flushes early under load, writing each complete line once", () => {
+  it('flushes early under load, writing each complete line once', () => {
     const { decisionLogger, written, events } = createTestDecisionLogger();
     const ids = createDecisionIds(0, 1);
     for (let n = 0; n < 1_000; n += 1) decisionLogger.decide(decisionOf(ids.next()));
@@ -167,7 +167,7 @@ describe('the decision log', () => {
     expect(decisionLogger.find(id)?.settle?.id).toBe(id);
   });
 
-  it("writes lines immediately after it is closed", () => {
+  it('writes lines immediately after it is closed', () => {
     const { decisionLogger, events } = createTestDecisionLogger();
     const id = createDecisionIds(0, 1).next();
     decisionLogger.decide(decisionOf(id));

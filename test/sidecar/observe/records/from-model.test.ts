@@ -14,7 +14,7 @@ const line = new LogFormat().decision(decisionOf('01JD8ZK3Q6V7N2M5R8T0W4X1Y3', {
 const decision = parseLogLine(line) as DecisionLine;
 
 describe("a tool call in a model's response", () => {
-  it("is explained as such, and logged without its arguments", () => {
+  it('is explained as such, and logged without its arguments', () => {
     expect(describeDecision({ decision, settle: undefined })).toContain('tool Bash, asked for by openai m');
     expect(line).not.toContain('secret');
   });
@@ -25,11 +25,11 @@ describe("a tool call in a model's response", () => {
     ).toContain('policy default/mail does not allow this call');
   });
 
-  it("is not used to suggest limits", async () => {
+  it('is not used to suggest limits', async () => {
     expect((await observeLog(Readable.from([decision]))).profiles.size).toBe(0);
   });
 
-  it("has a summary row but is excluded from the call total, with a note", () => {
+  it('has a summary row but is excluded from the call total, with a note', () => {
     const totals = new UsageTotals();
     for (const each of [CALL, call, call]) totals.decided(each, undefined, 0);
     expect(renderUsageTable(totals.rows())).toMatch(

@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LineIndex, LineRing } from '../../../../sidecar/observe/records/decision-log.ts';
 
-describe("the line ring buffer", () => {
-  it("evicts the oldest lines beyond its line count", () => {
+describe('the line ring buffer', () => {
+  it('evicts the oldest lines beyond its line count', () => {
     const ring = new LineRing(10_000);
     const places = new LineIndex(3);
     for (let sequence = 0; sequence < 5; sequence += 1) ring.put(`line ${sequence}`, sequence, places);

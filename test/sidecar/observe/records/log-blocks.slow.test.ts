@@ -63,7 +63,7 @@ describe('a decision log', () => {
     expect(await read(rewrite(LOG))).toEqual(CLEAN);
   });
 
-  it("deduplicates lines in overlapping parts", async () => {
+  it('deduplicates lines in overlapping parts', async () => {
     const parts = [RECORDS.slice(500), RECORDS.slice(0, 700)].map((part) => linesOf(JSON.stringify, part));
     expect(await read(...parts)).toEqual(CLEAN);
   });
@@ -71,7 +71,7 @@ describe('a decision log', () => {
   it.each([
     [gzipSync(LOG).subarray(0, 500), /compressed with gzip, and damaged or cut off/],
     [Buffer.from('fd377a585a00', 'hex'), /compressed with xz: unpack it/],
-  ])("that cannot be decompressed is not silently skipped", async (content, message) => {
+  ])('that cannot be decompressed is not silently skipped', async (content, message) => {
     await expect(read(LOG, content)).rejects.toThrow(message);
   });
 });

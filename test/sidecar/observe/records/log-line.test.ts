@@ -7,8 +7,8 @@ import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from './log-samples
 
 const ID = createDecisionIds(1_764_000_000_000, 7).next();
 
-describe("a decision log line", () => {
-  it("contains the caller, the call, and the limit with its amounts", () => {
+describe('a decision log line', () => {
+  it('contains the caller, the call, and the limit with its amounts', () => {
     const line = new LogFormat().decision(
       decisionOf(ID, {
         outcome: 'deny',
@@ -77,12 +77,12 @@ describe("a decision log line", () => {
       change: { denial: { ...DENIAL, violations: Array(50).fill(VIOLATION) } },
       limits: 8,
     },
-  ])("contains $what", ({ change, limits }) => {
+  ])('contains $what', ({ change, limits }) => {
     const line = parseLogLine(new LogFormat().decision(decisionOf(ID, change)));
     expect(line?.event === 'decision' && line.limits).toHaveLength(limits);
   });
 
-  it("truncates caller-supplied values and keeps them on one line", () => {
+  it('truncates caller-supplied values and keeps them on one line', () => {
     const call = {
       ...CALL,
       user: `a"\\\n\u001b[2J${'u'.repeat(500)}`,
@@ -122,7 +122,7 @@ describe("a decision log line", () => {
     expect(parseLogLine(line)?.id).toBe(ID);
   });
 
-  it("encodes a string consistently, even after thousands of others", () => {
+  it('encodes a string consistently, even after thousands of others', () => {
     const format = new LogFormat();
     const first = format.decision(decisionOf(ID));
     for (let n = 0; n < 3_000; n += 1)
@@ -131,8 +131,8 @@ describe("a decision log line", () => {
   });
 });
 
-describe("a settlement log line", () => {
-  it("contains the used and charged amounts", () => {
+describe('a settlement log line', () => {
+  it('contains the used and charged amounts', () => {
     expect(JSON.parse(new LogFormat().settlement(settlementOf(ID, { estimated: true })))).toEqual({
       event: 'settle',
       id: ID,
@@ -152,7 +152,7 @@ describe("a settlement log line", () => {
     });
   });
 
-  it("stays parsable even if a number is invalid", () => {
+  it('stays parsable even if a number is invalid', () => {
     const line = new LogFormat().settlement(settlementOf(ID, { costMicros: Number.NaN, durationMs: 1 / 0 }));
     expect(parseLogLine(line)).toMatchObject({ costMicros: -1, durationMs: -1 });
   });
@@ -162,7 +162,7 @@ describe('reading a line', () => {
   const decision = new LogFormat().decision(decisionOf(ID));
   const settlement = new LogFormat().settlement(settlementOf(ID));
 
-  it("round-trips any strings", () => {
+  it('round-trips any strings', () => {
     const anyText = fc
       .array(fc.integer({ min: 0, max: 0xffff }))
       .map((units) => String.fromCharCode(...units));
@@ -197,7 +197,7 @@ describe('reading a line', () => {
     expect(parseLogLine(line)).toBeUndefined();
   });
 
-  it("drops unknown fields and control characters", () => {
+  it('drops unknown fields and control characters', () => {
     const edited = decision.replace('"reviewer"', '"\\u001b[2Jreviewer","prompt":"my prompt"');
     expect(parseLogLine(edited)).toEqual({ ...JSON.parse(decision), agent: '[2Jreviewer' });
   });

@@ -19,7 +19,7 @@ async function merged(paths: readonly string[]): Promise<string[]> {
 }
 
 describe('several decision log files', () => {
-  it("are merged by timestamp, with ties ordered by file name", async () => {
+  it('are merged by timestamp, with ties ordered by file name', async () => {
     const format = new LogFormat();
     const ids = createDecisionIds(0, 1);
     await fc.assert(
@@ -46,7 +46,7 @@ describe('several decision log files', () => {
     expect(await merged([folder.pathOf('twice'), folder.pathOf('twice')])).toHaveLength(1);
   });
 
-  it("fail with the path of an unreadable file", async () => {
+  it('fail with the path of an unreadable file', async () => {
     folder.write('there', '');
     await expect(merged([folder.pathOf('there'), folder.pathOf('gone')])).rejects.toThrow(
       `cannot read the decision log ${folder.pathOf('gone')}`,

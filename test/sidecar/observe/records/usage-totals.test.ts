@@ -30,13 +30,13 @@ describe('the usage totals', () => {
     ]);
   });
 
-  it("use the tool name when there is no model", () => {
+  it('use the tool name when there is no model', () => {
     const totals = new UsageTotals();
     totals.decided(createCall({ kind: 'HTTP', tool: 'search', model: 'unknown' }), undefined, 0);
     expect(totals.rows()).toMatchObject([{ subject: 'search' }]);
   });
 
-  it("stay bounded under arbitrary model names without losing counts", () => {
+  it('stay bounded under arbitrary model names without losing counts', () => {
     const totals = new UsageTotals();
     for (let i = 0; i < 3_000; i++) totals.decided(createCall({ model: `m${i}` }), undefined, 0);
     const rows = totals.rows();

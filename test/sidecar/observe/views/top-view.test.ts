@@ -16,7 +16,7 @@ function limitsOf(entries: readonly KeyStanding[]) {
   return toAllLimits({ revision: 1, rules: [RULE], standingsByKey: () => entries });
 }
 
-describe("the limits in the top view", () => {
+describe('the limits in the top view', () => {
   it('distinguish the key of a verified user from that of an unverified one', () => {
     const { limits } = limitsOf([entry('ann', 10), entry('ann', 40, 'ann')]);
     expect(limits.map(({ key, usedPercent, verifiedUser }) => [key.user, usedPercent, verifiedUser])).toEqual(
@@ -33,13 +33,13 @@ describe("the limits in the top view", () => {
     expect(limits.at(-1)?.usedPercent).toBeGreaterThan(10);
   });
 
-  it("list an unused limit once, as full and without a key", () => {
+  it('list an unused limit once, as full and without a key', () => {
     expect(limitsOf([]).limits).toMatchObject([{ limit: 'limit', key: {}, remaining: 10, usedPercent: 0 }]);
   });
 });
 
-describe("the agents in the top view", () => {
-  it("include past and active callers, with totals across models", () => {
+describe('the agents in the top view', () => {
+  it('include past and active callers, with totals across models', () => {
     const row = { upstream: 'openai', heldMs: 5, held: 1, refusals: {}, inputTokens: 10, outputTokens: 2 };
     const use = { ...row, admitted: 3, refused: 1, wouldRefuse: 0, spendMicros: 7 };
     const views = toAgentViews(

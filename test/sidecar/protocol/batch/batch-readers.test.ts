@@ -69,7 +69,7 @@ it.each([
   ['a success without usage', { result: { type: 'succeeded', message: {} } }],
   ['an unknown type of result', { result: { type: 'deferred' } }],
   ['a usage that cannot be true', { result: { message: { usage: { input_tokens: 2 ** 40 } } } }],
-])("treats a file with %s as unreadable", (_, line) => {
+])('treats a file with %s as unreadable', (_, line) => {
   expect(read(anthropicBatches, `${JSON.stringify(line)}\n${ANTHROPIC}`).results).toBeUndefined();
 });
 

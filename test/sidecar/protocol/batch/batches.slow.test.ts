@@ -20,7 +20,7 @@ const OPUS = { ...HAIKU, model: 'claude-opus-5' };
 const RESPONSE = { model: 'gpt-5', max_output_tokens: 4_000, input: 'Find the report.' };
 const WEB_SEARCH = { type: 'web_search_20250305', name: 'web_search' } as const;
 
-describe("an Anthropic batch", () => {
+describe('an Anthropic batch', () => {
   it('is settled once, by a later process that reads compressed results', async () => {
     const world = await BatchWorld.start([dollars(100, STRICT)]);
     const id = await world.createMessages(times(20, HAIKU));
@@ -154,7 +154,7 @@ describe('a batch with several models', () => {
     expect([world.provider.batchCount, await world.used()]).toEqual([0, 0]);
   });
 
-  it("is denied immediately if its models fit a budget individually but not together", async () => {
+  it('is denied immediately if its models fit a budget individually but not together', async () => {
     const world = await BatchWorld.start([dollars(1)]);
     const both = (share: number) => [...times(60 * share, HAIKU), ...times(12 * share, OPUS)];
     await expect(world.createMessages(both(1))).rejects.toThrow(/too large.*requested 1\.2.*split it/);
@@ -164,7 +164,7 @@ describe('a batch with several models', () => {
   });
 });
 
-describe("an OpenAI batch", () => {
+describe('an OpenAI batch', () => {
   it('is uploaded, created, polled and downloaded by four processes', async () => {
     const world = await BatchWorld.start([dollars(100, STRICT)]);
     world.provider.reportsUsage = false;
@@ -328,7 +328,9 @@ describe('a batch whose cost is unknown', () => {
     ],
   ];
 
-  it.each(CASES)("is denied only by limits that need the cost, if its input %s", async (_, create, reason) => {
+  it.each(
+    CASES,
+  )('is denied only by limits that need the cost, if its input %s', async (_, create, reason) => {
     const otherAgent = dollars(100, ', match: {agents: [other]}');
     const world = await BatchWorld.start([TOKENS], '', { maxBody: 65_536 });
     await expect(create(world)).rejects.toThrow(reason);
@@ -338,7 +340,7 @@ describe('a batch whose cost is unknown', () => {
     expect(world.provider.batchCount).toBe(1);
   });
 
-  it("is denied at the open job limit until another job is settled", async () => {
+  it('is denied at the open job limit until another job is settled', async () => {
     const world = await BatchWorld.start([dollars(100)]);
     const id = await world.createMessages([HAIKU]);
     await world.restart();

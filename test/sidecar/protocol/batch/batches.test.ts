@@ -4,7 +4,7 @@
 import { expect, it } from 'vitest';
 import { BatchWorld, dollars, GPT, HAIKU, TOKENS, times } from './batch-world.ts';
 
-it("an Anthropic batch reserves its maximum cost and is settled by its results", async () => {
+it('an Anthropic batch reserves its maximum cost and is settled by its results', async () => {
   const world = await BatchWorld.start([dollars(1), TOKENS]);
   const id = await world.createMessages(times(50, HAIKU));
   // 200,000 output tokens at the batch price of $2.50 per million, and a little input.

@@ -73,7 +73,7 @@ it('boto3 that has an endpoint and keys in its variables is metered without a fl
   expect(err).not.toContain('not governed');
 });
 
-describe("a run suggests the Bedrock flag on exit", () => {
+describe('a run suggests the Bedrock flag on exit', () => {
   const CALL = [process.execPath, '-e', 'fetch(process.env.FLYBALL_URL + "/upstream/s3/a")'];
   const NO_AWS = Object.fromEntries(Object.keys(awsEnvironment()).map((name) => [name, undefined]));
   const HINT =
@@ -125,7 +125,7 @@ it.each([
   ['ANTHROPIC_BEDROCK_BASE_URL', '/bedrock'],
   ['AWS_BEDROCK_BASE_URL', '/bedrock-openai/v1'],
   ['ANTHROPIC_BEDROCK_MANTLE_BASE_URL', '/bedrock-anthropic'],
-])("with an API key or AWS keys, overrides %s but no variable that other SDKs read", (variable, path) => {
+])('with an API key or AWS keys, overrides %s but no variable that other SDKs read', (variable, path) => {
   for (const keys of [KEYS, { AWS_BEARER_TOKEN_BEDROCK: 'key' }]) {
     const env = { [variable]: ENDPOINT, ...keys };
     expect(changed(env)).toEqual({ [variable]: BASE + path });
@@ -161,7 +161,7 @@ it('Claude Code is warned if only the variable of other SDKs is set', () => {
   );
 });
 
-it("AWS keys alone do not imply that a command uses Bedrock", () => {
+it('AWS keys alone do not imply that a command uses Bedrock', () => {
   expect(describeUnclearProviders({ ...KEYS, AWS_REGION: 'eu-west-1' })).toBe('');
 });
 
@@ -169,7 +169,7 @@ it('a command keeps its variables if bedrock is the name of a plain upstream', (
   expect(changed(OWN, overriddenProviders(OWN, new Map([['bedrock', new URL(ENDPOINT)]])))).toEqual({});
 });
 
-it("a joined command is redirected only with an API key, since the sidecar may lack its AWS keys", () => {
+it('a joined command is redirected only with an API key, since the sidecar may lack its AWS keys', () => {
   expect(changed(OWN, joinedProviders(OWN))).toEqual({ AWS_ENDPOINT_URL_BEDROCK_RUNTIME: `${BASE}/bedrock` });
   expect(changed({ ...AT, ...KEYS }, joinedProviders({ ...AT, ...KEYS }))).toEqual({});
   expect(describeUnclearProviders({ ...AT, ...KEYS }, undefined, 'joined')).toContain(
@@ -189,7 +189,7 @@ describe('a pod', () => {
     return [...spec.containers, ...(spec.initContainers ?? [])].map((each) => environmentOf(each, DATA));
   }
 
-  it("keeps its variables and does not share its keys if it may have an IAM role", () => {
+  it('keeps its variables and does not share its keys if it may have an IAM role', () => {
     const [agent, sidecar] = inject({});
     expect(agent).toMatchObject(AT);
     expect(Object.values(sidecar ?? { none: 'secret' })).not.toContain('secret');
@@ -205,7 +205,7 @@ describe('a pod', () => {
     });
   });
 
-  it("gets a warning if it appears to use Bedrock without being governed", () => {
+  it('gets a warning if it appears to use Bedrock without being governed', () => {
     const warningsOf = (own: Record<string, string>) => {
       const env = Object.entries(own).map(([name, value]) => ({ name, value }));
       const injection = injectSidecar(
@@ -221,7 +221,7 @@ describe('a pod', () => {
     expect([warningsOf(OWN), warningsOf(KEYS)]).toEqual([[], []]);
   });
 
-  it("that names Bedrock is routed to the sidecar, which gets its keys", () => {
+  it('that names Bedrock is routed to the sidecar, which gets its keys', () => {
     const [agent, sidecar] = inject({
       'flyball.dev/upstreams': `bedrock=bedrock+${ENDPOINT}`,
       'flyball.dev/aws-signing': 'any',

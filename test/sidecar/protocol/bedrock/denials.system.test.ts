@@ -86,7 +86,7 @@ const SDKS: Record<string, (endpoint: string) => Promise<Outcome[]>> = {
 
 it.each(
   Object.entries(SDKS),
-)("%s retries retryable denials, and otherwise stops with the message", async (_, ask) => {
+)('%s retries retryable denials, and otherwise stops with the message', async (_, ask) => {
   const expected = DENY_CLASSES.map((each) => ENDS_WITH[each]).map((error) =>
     error === undefined
       ? { attempts: 2, text: expect.any(String) }
@@ -154,7 +154,7 @@ it('a stop in the middle of a frame lets that frame end first', () => {
 it.each([
   [400, '{name: none, unit: Requests, rates: [{limit: 0, window: 1h}]}'],
   [429, '{name: once, unit: Requests, budget: {limit: 1, period: Total}}'],
-])("Claude Code gets %i, so that it shows the message, for %s", async (status, limit) => {
+])('Claude Code gets %i, so that it shows the message, for %s', async (status, limit) => {
   const { endpoint } = await governBedrock({ policies: policyOf([limit]) });
   const ask = () =>
     fetch(`${endpoint}/model/${CLAUDE}/invoke`, {

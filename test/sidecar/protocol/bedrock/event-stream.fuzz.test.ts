@@ -75,7 +75,7 @@ function decodeAll(bytes: Buffer): string {
 }
 
 describe('the usage of a stream', () => {
-  it("is the same for any chunking", () =>
+  it('is the same for any chunking', () =>
     fc.assert(
       fc.property(fc.constantFrom(...STREAMS), offsets, ({ endpoint, bytes }, cuts) => {
         const { outputBytes } = read(endpoint, [bytes]);
@@ -88,7 +88,7 @@ describe('the usage of a stream', () => {
       }),
     ));
 
-  it("is read from corrupt bytes without throwing, consistently for any chunking", () =>
+  it('is read from corrupt bytes without throwing, consistently for any chunking', () =>
     fc.assert(
       fc.property(fc.constantFrom(...STREAMS), damages, offsets, ({ endpoint, bytes }, changes, cuts) => {
         const wrong = damaged(bytes, changes);
@@ -136,10 +136,10 @@ describe('the usage of a stream', () => {
   });
 });
 
-describe("under tool rules, a stream", () => {
+describe('under tool rules, a stream', () => {
   const streams = fc.constantFrom(...WITH_TOOLS);
 
-  it("is unchanged except for forbidden calls, for any chunking", () =>
+  it('is unchanged except for forbidden calls, for any chunking', () =>
     fc.assert(
       fc.property(streams, offsets, ({ endpoint, bytes }, cuts) => {
         expect(filter(endpoint, cutAt(bytes, cuts), 'none').output.equals(bytes)).toBe(true);
@@ -149,7 +149,7 @@ describe("under tool rules, a stream", () => {
       }),
     ));
 
-  it("that is corrupt passes unchanged in Shadow mode, and otherwise fails only with a known reason", () =>
+  it('that is corrupt passes unchanged in Shadow mode, and otherwise fails only with a known reason', () =>
     fc.assert(
       fc.property(streams, damages, offsets, ({ endpoint, bytes }, changes, cuts) => {
         const wrong = damaged(bytes, changes);
@@ -208,7 +208,7 @@ it('a request of any shape is parsed, and a lowered cap is the cap that is read 
   );
 });
 
-it("never throws on an arbitrary path or signature", () =>
+it('never throws on an arbitrary path or signature', () =>
   fc.assert(
     fc.property(fc.string({ unit: 'binary-ascii' }), (text) => {
       expect(bedrock.route('POST', `/model/a${text}/converse`)?.kind).toBeOneOf([

@@ -16,7 +16,7 @@ const refusal = (words: string) => ({
 });
 
 describe('the mock', () => {
-  it("accepts SDK signatures, and rejects a wrong secret or an invalid conversation", async () => {
+  it('accepts SDK signatures, and rejects a wrong secret or an invalid conversation', async () => {
     const { mock } = await governBedrock();
     const ask = (awsSecretKey: string, body: object) =>
       new AnthropicBedrock({ baseURL: mock.url, awsAccessKey: AGENT_KEYS.accessKeyId, awsSecretKey }).post(
@@ -115,7 +115,7 @@ describe('with --aws-signing any', () => {
   });
 });
 
-it.each(['verified', 'any'] as const)("reports missing sidecar credentials (%s)", async (awsSigning) => {
+it.each(['verified', 'any'] as const)('reports missing sidecar credentials (%s)', async (awsSigning) => {
   const { client } = await governBedrock({ env: awsEnvironment({}), settings: { awsSigning } });
   await expect(converse(client(), HELLO, false)).rejects.toMatchObject(refusal('has no AWS credentials'));
 });

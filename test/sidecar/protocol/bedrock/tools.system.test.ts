@@ -62,7 +62,7 @@ describe.each([false, true])('a restricted call (stream: %s)', (isStream) => {
   it.each([
     ['beside an allowed call', [[DELETE, READ]], 3],
     ['before the model was asked again', [[DELETE], [READ]], 5],
-  ])("in Converse %s is restored in the next request", async (_, script, length) => {
+  ])('in Converse %s is restored in the next request', async (_, script, length) => {
     const { client, mock } = await governBedrock(RESTRICTED);
     mock.script.push(...script);
     const { content, stopReason } = toMessage(await converse(client(), ASKING, isStream));
@@ -109,7 +109,7 @@ describe.each([false, true])('a restricted call (stream: %s)', (isStream) => {
   });
 });
 
-it("boto3 reads rewritten streams and skips keep-alive frames", async () => {
+it('boto3 reads rewritten streams and skips keep-alive frames', async () => {
   const { endpoint, mock } = await governBedrock(RESTRICTED);
   mock.script.push([DELETE, READ], [DELETE, READ]);
   const actions = ['converse_stream', 'invoke_model_with_response_stream'].map(
@@ -123,7 +123,7 @@ it("boto3 reads rewritten streams and skips keep-alive frames", async () => {
   expect(await askBoto3(endpoint, actions)).toEqual([read, read]);
 });
 
-it("the JavaScript SDKs skip keep-alive frames", async () => {
+it('the JavaScript SDKs skip keep-alive frames', async () => {
   const { endpoint, mock, client } = await governBedrock();
   mock.firstBytes = Buffer.from(
     inFrames(converseTools, 'typed').createBinaryFraming?.().keepAlive ?? '',

@@ -112,7 +112,7 @@ it.each([
   'converse-stream',
   'invoke',
   'invoke-with-response-stream',
-])("%s passes byte for byte, even under a tool rule", async (action) => {
+])('%s passes byte for byte, even under a tool rule', async (action) => {
   const bedrock = await governBedrock({
     policies: policyOf(['{name: a, unit: ToolCalls, rates: [{limit: 9, window: 1h}]}']),
   });
@@ -134,7 +134,7 @@ it('a limit on a model also counts calls that name it by its ARN', async () => {
   expect(response.status).toBe(403);
 });
 
-it("under a token limit, token counting is free and routes not billed by token are denied", async () => {
+it('under a token limit, token counting is free and routes not billed by token are denied', async () => {
   const bedrock = await governBedrock();
   const input = { converse: { messages: HELLO.messages } };
   expect(await bedrock.client().send(new CountTokensCommand({ modelId: CLAUDE, input }))).toHaveProperty(

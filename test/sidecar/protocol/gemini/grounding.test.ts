@@ -113,7 +113,7 @@ describe('an interaction', () => {
     expect([usage, usage?.parts?.[0]].map((each) => each?.media?.image?.inputTokens)).toEqual([304, 4]);
   });
 
-  it("is not billed for an implausible million Maps searches", () => {
+  it('is not billed for an implausible million Maps searches', () => {
     expect(read({ google_maps: 1e6 }).map((usage) => usage && isPlausible(usage))).toEqual(
       Array(4).fill(false),
     );

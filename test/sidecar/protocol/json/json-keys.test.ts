@@ -31,7 +31,7 @@ describe('a key', () => {
     );
   });
 
-  it("matches only if its decoded form matches", () => {
+  it('matches only if its decoded form matches', () => {
     const near = fc
       .constantFrom(...NAMES)
       .chain((name) =>
@@ -67,7 +67,7 @@ describe('a key', () => {
     ['upper case of another length', 'MO'],
     ['other letters', 'módel'],
     ['a key that is longer than any name in escapes', 'M'.repeat(1_000)],
-  ])("matches none of the names: %s", (_name, written) => {
+  ])('matches none of the names: %s', (_name, written) => {
     expect(find(written)).toBe(NO_KEY);
   });
 });

@@ -58,8 +58,8 @@ function plain(parsed: ParsedRequest): unknown {
   return { ...facts, body: undefined, cap: [output?.answers, output?.least, output?.toSplices(7)] };
 }
 
-describe("incremental parsing with any step size", () => {
-  it("yields the same facts, turn or error as a single pass", () => {
+describe('incremental parsing with any step size', () => {
+  it('yields the same facts, turn or error as a single pass', () => {
     fc.assert(
       fc.property(fc.oneof(requests, damaged(requests)), stepBytes, (request, bytes) => {
         const body = Buffer.from(request);
@@ -82,7 +82,7 @@ describe("incremental parsing with any step size", () => {
     );
   });
 
-  it("ends at the same offset and value count as a single pass", () => {
+  it('ends at the same offset and value count as a single pass', () => {
     const examples: [string, number][] = [
       '[-0.125e+100,01]',
       '[1000.]',
@@ -102,7 +102,7 @@ describe("incremental parsing with any step size", () => {
     );
   });
 
-  it("parses a tool call body exactly as JSON.parse does", () => {
+  it('parses a tool call body exactly as JSON.parse does', () => {
     const units = fc.constantFrom(
       'a',
       'é',

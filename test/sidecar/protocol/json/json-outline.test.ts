@@ -10,7 +10,7 @@ const STEPS = 12;
 const many = (element: string): string => element.repeat(Math.ceil((STEPS * STEP_BYTES) / element.length));
 const pausesOf = (steps: Steps<unknown>): number => Array.from(steps).length;
 
-describe("reading a large body yields to the event loop", () => {
+describe('reading a large body yields to the event loop', () => {
   it.each([
     ['a text', `"${many('word ')}"`],
     ['escapes', `"${many('\\"\\\\')}"`],
@@ -18,7 +18,7 @@ describe("reading a large body yields to the event loop", () => {
     ['white space', `[${many(' ')}]`],
     ['a number', `0.${many('1')}`],
     ['small values', `[${many('{"a":[1]},')}0]`],
-  ])("when the outline skips %s", (_, document) => {
+  ])('when the outline skips %s', (_, document) => {
     expect(pausesOf(outlineOf(Buffer.from(document)))).toBeGreaterThanOrEqual(STEPS - 1);
   });
 
@@ -60,14 +60,14 @@ it.each([
   expect(parse.mock.calls.length).toBeLessThan(2 * STEPS);
 });
 
-it("the search for a hidden tool call yields, and finds a call split across steps", () => {
+it('the search for a hidden tool call yields, and finds a call split across steps', () => {
   expect(pausesOf(findToolCall(Buffer.from(many('x'))))).toBe(STEPS);
   const method = Array.from('"tools/call"', (letter) => `\\u00${letter.charCodeAt(0).toString(16)}`).join('');
   for (let before = 1; before < method.length; before += 1)
     expect(atOnce(findToolCall(Buffer.from('x'.repeat(STEP_BYTES - before) + method)))).toBe(true);
 });
 
-describe("scan limits are the same with and without an outline", () => {
+describe('scan limits are the same with and without an outline', () => {
   const values = (count: number): string => '1,'.repeat(count);
   it.each([
     ['the last value allowed', `{"messages":[${values(249_998)}1]}`, undefined],

@@ -21,7 +21,7 @@ function parses(text: string): boolean {
 
 const nested = (depth: number) => `${'['.repeat(depth)}${']'.repeat(depth)}`;
 
-describe("skipping a JSON document", () => {
+describe('skipping a JSON document', () => {
   it('accepts whatever JSON.parse accepts, however it is spaced', () => {
     fc.assert(
       fc.property(jsonText(), (text) => {
@@ -30,7 +30,7 @@ describe("skipping a JSON document", () => {
     );
   });
 
-  it("rejects whatever JSON.parse rejects, except for string contents", () => {
+  it('rejects whatever JSON.parse rejects, except for string contents', () => {
     const edit = fc.record({
       at: fc.nat(),
       removed: fc.nat(2),
@@ -63,7 +63,7 @@ describe("skipping a JSON document", () => {
     );
   });
 
-  it("ignores bytes outside the document", () => {
+  it('ignores bytes outside the document', () => {
     const around = fc.stringMatching(/^[[\]{}",:0-9tfn\\ -]{0,12}$/);
     fc.assert(
       fc.property(around, jsonText(), fc.nat(), around, (before, text, cut, behind) => {
@@ -77,7 +77,7 @@ describe("skipping a JSON document", () => {
     );
   });
 
-  it("never treats a quote after the document as the end of a string", () => {
+  it('never treats a quote after the document as the end of a string', () => {
     const bytes = Buffer.from(`{"a":"${'b'.repeat(200)}"}`);
     for (let end = 0; end < bytes.length; end += 1) expect(isWellFormed(bytes, 0, end)).toBe(false);
   });
@@ -207,11 +207,11 @@ describe('reading fields', () => {
     ['UTF-8 that is cut off', '{"text":"\xe2\x82"}', undefined],
     ['a string that is too long', `{"text":"${'a'.repeat(33)}"}`, undefined],
     ['a number in place of a string', '{"text":1}', undefined],
-  ])("decodes a string with %s", (_name, text, expected) => {
+  ])('decodes a string with %s', (_name, text, expected) => {
     expect(read(text).fields.text).toBe(expected);
   });
 
-  it("parses an integer of any length as Number does", () => {
+  it('parses an integer of any length as Number does', () => {
     fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: 10n ** 30n }), fc.nat(29), (number, digits) => {
         const text = BigInt(String(number).slice(0, digits + 1)).toString();
@@ -228,13 +228,13 @@ describe('reading fields', () => {
     ['more digits than anyone needs', '1'.repeat(65), undefined],
     ['a string', '"12"', undefined],
     ['null', 'null', undefined],
-  ])("parses a number: %s", (_name, text, expected) => {
+  ])('parses a number: %s', (_name, text, expected) => {
     expect(read(`{"count":${text}}`).fields.count).toBe(expected);
   });
 });
 
-describe("a visitor", () => {
-  it("receives every key, string and bracket once, in order", () => {
+describe('a visitor', () => {
+  it('receives every key, string and bracket once, in order', () => {
     const text = '{"a":["b",{"c":"d"},[]],"e":1,"f":{}}';
     const seen: string[] = [];
     const scan = new JsonScan(Buffer.from(text));

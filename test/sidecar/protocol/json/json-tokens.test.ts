@@ -27,7 +27,7 @@ describe('a string', () => {
     fc.assert(property, { numRuns: 20_000 });
   });
 
-  it("decodes correctly after other strings of the same length", () => {
+  it('decodes correctly after other strings of the same length', () => {
     const texts = ['gpt-4', 'gpt-4', 'gpt-5', 'xpt-5', 'gpt\\n', 'gpt\\n', 'gpt\u00e9', ''];
     const decoded = texts.map((text) =>
       decodeString(Buffer.from(`"${text}"`), 1, 1 + Buffer.byteLength(text)),

@@ -18,7 +18,7 @@ const eventText = fc
 describe('a search for a key', () => {
   const search = new KeySearch('usage');
 
-  it("finds the same first match as a naive search, and nothing past the end", () => {
+  it('finds the same first match as a naive search, and nothing past the end', () => {
     fc.assert(
       fc.property(eventText, eventText, eventText, (before, text, behind) => {
         const bytes = Buffer.from(before + text + behind);
@@ -30,7 +30,7 @@ describe('a search for a key', () => {
     );
   });
 
-  it("never matches a key that is truncated by the end", () => {
+  it('never matches a key that is truncated by the end', () => {
     const bytes = Buffer.from('{"usage":1}');
     for (let end = 0; end <= bytes.length; end += 1) {
       expect(search.valueOf(bytes, 1, end)).toBe(end < 8 ? -1 : Math.min(end, 9));
@@ -44,7 +44,7 @@ describe('a search for a key', () => {
     ['{"usage":', 9],
     ['{"usage", 1}', -1],
     ['{"usages":1}', -1],
-  ])("returns the position of the value: %s", (text, value) => {
+  ])('returns the position of the value: %s', (text, value) => {
     expect(search.valueOf(Buffer.from(text), 1, text.length)).toBe(value);
   });
 });

@@ -115,8 +115,8 @@ function read(body: Buffer, { parseInSteps, turns, tools }: Endpoint, known?: Kn
   };
 }
 
-describe("with cached byte ranges", () => {
-  it("a request yields the same facts, turn, edits or error as without the cache", () => {
+describe('with cached byte ranges', () => {
+  it('a request yields the same facts, turn, edits or error as without the cache', () => {
     let [bytes, foundBytes] = [0, 0];
     fc.assert(
       fc.property(conversations, (conversation) => {

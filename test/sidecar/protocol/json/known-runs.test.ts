@@ -26,8 +26,8 @@ function grown(length: number): KnownRuns {
   return known;
 }
 
-describe("cached byte ranges", () => {
-  it("cover all but the new item in a few ranges, even if fields after the history move", () => {
+describe('cached byte ranges', () => {
+  it('cover all but the new item in a few ranges, even if fields after the history move', () => {
     const known = new KnownRuns();
     const turns = history(60).map((_, at) =>
       read(known, { messages: history(at + 8), system: history(2, 's') }),
@@ -81,7 +81,7 @@ describe("cached byte ranges", () => {
     expect(read(grown(40), { messages: [said('summary'), ...history(40).slice(20)] }).newItems).toBe(1);
   });
 
-  it("are isolated per scope", () => {
+  it('are isolated per scope', () => {
     const known = grown(10);
     expect(read(known, { messages: history(10) }, 'b').foundBytes).toBe(0);
     expect(read(known, { messages: history(10) }, 'a').newItems).toBe(0);
@@ -97,7 +97,7 @@ describe("cached byte ranges", () => {
     expect(read(known, body, mine).foundBytes).toBe(40_002);
   });
 
-  it("do not match bytes that differ in any single bit", () => {
+  it('do not match bytes that differ in any single bit', () => {
     const body = Buffer.from(JSON.stringify({ system: ''.padEnd(40_000, 'words ') }));
     const known = new KnownRuns();
     for (let at = 11; at < body.length - 2; at += 397) {
@@ -109,7 +109,7 @@ describe("cached byte ranges", () => {
     }
   });
 
-  it("respect the limits on depth and value count", () => {
+  it('respect the limits on depth and value count', () => {
     const known = new KnownRuns();
     const deep = `{"a":${'['.repeat(62)}"${'x'.repeat(40_000)}"${']'.repeat(62)}}`;
     expect(read(known, Buffer.from(`{"system":${deep}}`)).parsed.kind).toBe('parsed');
@@ -124,14 +124,14 @@ describe("cached byte ranges", () => {
     expect(parsed).toEqual({ kind: 'invalid', problem: 'the body must not hold more than 250000 values' });
   });
 
-  it("evict the least recently used conversation", () => {
+  it('evict the least recently used conversation', () => {
     const known = new KnownRuns(undefined, 100);
     for (const name of 'abacadaeafag') read(known, { messages: history(10, name) });
     expect(read(known, { messages: history(10, 'a') }).newItems).toBe(0);
     expect(read(known, { messages: history(10, 'b') }).foundBytes).toBe(0);
   });
 
-  it("limit the number of listed items by the request size", () => {
+  it('limit the number of listed items by the request size', () => {
     const body = Buffer.from(JSON.stringify({ messages: Array.from({ length: 12_000 }, () => '') }));
     const scan = atOnce(scanOf(body, () => new KnownRuns().within(''), 0));
     expect(scan.outline?.items?.size).toBe(Math.ceil(body.length / 128));

@@ -114,7 +114,7 @@ function numbersIn(value: unknown): number[] {
   return typeof value === 'object' && value !== null ? Object.values(value).flatMap(numbersIn) : [];
 }
 
-it("any request or response yields integer amounts and is forwarded unchanged", () => {
+it('any request or response yields integer amounts and is forwarded unchanged', () => {
   fc.assert(
     fc.property(endpoints, bodies, fc.boolean(), fc.nat(), (endpoint, body, stream, cut) => {
       const parsed = endpoint.parseRequest(body);

@@ -202,7 +202,7 @@ describe("limits, metrics and usage match the provider's bill", () => {
     expect(usage.reduce((sum, row) => sum + row.spendMicros, 0)).toBe(micros);
   });
 
-  it("as does the decision log, which does not mark request-based prices as estimates", async () => {
+  it('as does the decision log, which does not mark request-based prices as estimates', async () => {
     await start([dollars('100')]);
     const { response } = await openai.videos.create({ prompt: 'otter' }).withResponse();
     const { decision, settle } = await readRecord(governed, response);
@@ -210,7 +210,7 @@ describe("limits, metrics and usage match the provider's bill", () => {
     expect(settle).toMatchObject({ costMicros: 400_000, estimated: false });
   });
 
-  it("which is zero for a rejected request", async () => {
+  it('which is zero for a rejected request', async () => {
     await start([dollars('100')]);
     await expect(openai.images.generate({ ...OTTER, n: 11 })).rejects.toMatchObject({ status: 400 });
     await expect(openai.videos.create({ prompt: 'otter', seconds: '5' as '4' })).rejects.toMatchObject({
@@ -224,7 +224,7 @@ describe("limits, metrics and usage match the provider's bill", () => {
 describe('a strict budget', () => {
   it.each(
     Object.entries(BOUNDED).filter(([name]) => !name.includes('Gemini')),
-  )("never forwards a call that costs more than it has left: %s", async (_name, call) => {
+  )('never forwards a call that costs more than it has left: %s', async (_name, call) => {
     await start([dollars('100', STRICT)]);
     await call();
     await untilNothingOpen(governed);
@@ -235,14 +235,14 @@ describe('a strict budget', () => {
     expect(provider.meter.bodies).toHaveLength(1);
   });
 
-  it.each(Object.entries(UNBOUNDED))("denies a call with an unbounded cost: %s", async (_name, call) => {
+  it.each(Object.entries(UNBOUNDED))('denies a call with an unbounded cost: %s', async (_name, call) => {
     await start([dollars('100', STRICT)]);
     await expect(call()).rejects.toThrow(/and the limit is strict: .*reserve: Learned/);
     expect(provider.meter.bodies).toEqual([]);
   });
 });
 
-it("a budget is enforced when many images are requested at once", async () => {
+it('a budget is enforced when many images are requested at once', async () => {
   await start([dollars('1', ', onLimit: {action: Deny}')]);
   const client = openai.withOptions({ maxRetries: 0 });
   const calls = await Promise.allSettled(

@@ -234,7 +234,7 @@ function asStream(endpoint: Endpoint, answer: Readonly<Record<string, unknown>>)
   return Buffer.from(events.map((event) => `data: ${JSON.stringify(event)}\n\n`).join(''));
 }
 
-describe.each(Object.entries(BILLS))("according to %s", (_source, bills) => {
+describe.each(Object.entries(BILLS))('according to %s', (_source, bills) => {
   test.each(bills)('$of', ({ endpoint, asked, answer, dollars }) => {
     const plain = Buffer.from(JSON.stringify(answer));
     expect(billOf(endpoint, asked, [plain])).toBe(dollars);
@@ -249,7 +249,7 @@ describe('a call priced according to developers.openai.com/api/docs/guides/data-
       responses.parseRequest(Buffer.from(JSON.stringify({ model: 'gpt-6.2-sol', input: 'hi', ...fields }))),
     );
 
-  test("costs 10 percent more at a regional host", () => {
+  test('costs 10 percent more at a regional host', () => {
     const usage = { inputTokens: 1_000, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 100 };
     const spent = [false, true].map((isRegional) => {
       const call = meter.open(facts({}), { ...facts({}), isRegional }, 'a');
@@ -259,7 +259,7 @@ describe('a call priced according to developers.openai.com/api/docs/guides/data-
   });
 });
 
-test("a stream that is truncated while reporting 0 input is charged the estimated input", () => {
+test('a stream that is truncated while reporting 0 input is charged the estimated input', () => {
   const body = { model: 'claude-sonnet-4-5', stream: true, messages: [{ role: 'user', content: 'hi' }] };
   const facts = factsOf(messages.parseRequest(Buffer.from(JSON.stringify(body))));
   const call = meter.open(facts, { ...facts, isRegional: false }, 'a');

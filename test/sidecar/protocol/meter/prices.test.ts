@@ -75,7 +75,7 @@ describe('a start date', () => {
     'gemini-flash-latest',
     'my-alias',
     'gemini-3.9-flash',
-  ])("changes the price of %s at that millisecond, and reverts if the clock is set back", (model) => {
+  ])('changes the price of %s at that millisecond, and reverts if the clock is set back', (model) => {
     const { prices, clock } = startPrices(bookOf({ 'my-alias': 'gemini-3.8-flash' }));
     const seen = [-1, 0, -1].map((ms) => {
       clock.setWall(NEW_YEAR_MS + ms);
@@ -84,7 +84,7 @@ describe('a start date', () => {
     expect(seen).toEqual([0.75, 1.5, 0.75]);
   });
 
-  test("does not change the price of a call that is already reserved", () => {
+  test('does not change the price of a call that is already reserved', () => {
     const { prices, clock } = startPrices();
     clock.setWall(NEW_YEAR_MS - 1);
     const before = open(prices, 'gemini-3.8-flash');
@@ -99,8 +99,8 @@ describe('a start date', () => {
   });
 });
 
-describe("a guessed price", () => {
-  test("is logged once per model, with a bound on caller-supplied names", () => {
+describe('a guessed price', () => {
+  test('is logged once per model, with a bound on caller-supplied names', () => {
     const { prices, warned } = logging();
     prices.of('gpt-5.2-mini');
     prices.of('gpt-5.2-mini');
@@ -119,7 +119,7 @@ describe("a guessed price", () => {
     ['a tier without one', 'openai', 'gpt-5', { tier: 'warp' }, true],
     ['a deployment whose model is not named', 'azure', 'prod', {}, true],
     ['an unknown model whose cost is reported', 'openrouter', 'acme/new', { reportedMicros: 7 }, false],
-  ])("marks the cost of %s only if it was guessed", (...[, provider, model, usage, isGuessed]) => {
+  ])('marks the cost of %s only if it was guessed', (...[, provider, model, usage, isGuessed]) => {
     expect(open(startPrices().prices, model, sellerOf(provider))(usage).isPriceGuessed).toBe(isGuessed);
   });
 
@@ -130,7 +130,7 @@ describe("a guessed price", () => {
     ]).toEqual([4, 15]);
   });
 
-  test("is not used if unknown models are configured to be denied", () => {
+  test('is not used if unknown models are configured to be denied', () => {
     const priceOf = lookUp(undefined, 'deny');
     const [openrouter, groq] = [sellerOf('openrouter'), sellerOf('groq')];
     expect(priceOf(openrouter, 'anthropic/claude-opus-4.6:nitro')).toBe(5);
@@ -143,7 +143,7 @@ describe("a guessed price", () => {
   });
 });
 
-test("an unpriced tier uses the standard price and is logged once", () => {
+test('an unpriced tier uses the standard price and is logged once', () => {
   const { prices, warned } = logging();
   const spent = ['warp', 'warp', 'flex'].map((tier) => open(prices, 'gpt-5')({ tier }).spendMicros);
   expect([spent, warned]).toEqual([[1_250, 1_250, 625], [{ name: 'gpt-5', value: 'warp' }]]);
@@ -161,13 +161,13 @@ describe('a seller', () => {
     expect(priceOf(undefined, model.replace('mistral-', 'mistralai/'))).toBeUndefined();
   });
 
-  test("Vertex AI does not map Gemini 2.5 Pro to a cheaper model, unlike the Gemini API", () => {
+  test('Vertex AI does not map Gemini 2.5 Pro to a cheaper model, unlike the Gemini API', () => {
     expect(['gemini', 'vertex'].map((name) => lookUp()(sellerOf(name), 'gemini-2.5-pro'))).toEqual([
       0.75, 1.25,
     ]);
   });
 
-  test("that is self-hosted is free unless a price file names the model or its server", () => {
+  test('that is self-hosted is free unless a price file names the model or its server', () => {
     const ollama = sellerOf('ollama');
     expect(lookUp()(ollama, 'gpt-oss-20b')).toBe(0);
     const priced = lookUp({
@@ -180,13 +180,13 @@ describe('a seller', () => {
     ]);
   });
 
-  test("is not free for Ollama cloud models, whatever name the response reports", () => {
+  test('is not free for Ollama cloud models, whatever name the response reports', () => {
     const [priceOf, ollama] = [lookUp(), sellerOf('ollama')];
     expect(priceOf(ollama, 'glm-5:cloud', 'glm-5')).toBeUndefined();
     expect(priceOf(ollama, 'gpt-oss:120b-cloud')).toBeGreaterThan(0);
   });
 
-  test("prices a deployment as an expensive model until a response from that upstream names its model", () => {
+  test('prices a deployment as an expensive model until a response from that upstream names its model', () => {
     const [one, other] = [sellerOf('azure'), sellerOf('azure')];
     const priceOf = lookUp();
     expect(priceOf(one, 'prod')).toBe(30);

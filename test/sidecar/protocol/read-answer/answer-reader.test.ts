@@ -43,7 +43,7 @@ describe.each([
     },
     'content',
   ],
-] as const)("a non-streamed response (%s)", (fixture, createReader, usage, textField) => {
+] as const)('a non-streamed response (%s)', (fixture, createReader, usage, textField) => {
   const bytes = readFixture(fixture);
   const expected = {
     out: bytes.toString('latin1'),
@@ -51,7 +51,7 @@ describe.each([
     outputBytes: stringBytes(JSON.parse(bytes.toString())[textField]),
   };
 
-  it("parses the same for any chunking and is forwarded unchanged", () => {
+  it('parses the same for any chunking and is forwarded unchanged', () => {
     for (const chunks of everyCut(bytes)) expect(readThrough(createReader(), chunks)).toEqual(expected);
   });
 
@@ -66,7 +66,7 @@ describe.each([
   });
 });
 
-describe("a non-streamed response", () => {
+describe('a non-streamed response', () => {
   const tokens = fc.oneof(fc.nat(1_000), fc.constant(null));
   const document = fc.tuple(
     fc.record({ prompt_tokens: tokens, completion_tokens: tokens }, { requiredKeys: [] }),
@@ -74,7 +74,7 @@ describe("a non-streamed response", () => {
     fc.nat(3),
   );
 
-  it("reports its top-level usage, for any content and chunking", () => {
+  it('reports its top-level usage, for any content and chunking', () => {
     const cutDocument = document.chain(([usage, members, at]) => {
       const written = members.map(([key, value]) => `${key}:${value}`);
       written.splice(at, 0, `"usage":${JSON.stringify(usage)}`);
@@ -194,7 +194,7 @@ describe("a non-streamed response", () => {
     }
   });
 
-  it("may contain arbitrary bytes", () => {
+  it('may contain arbitrary bytes', () => {
     const hostile = fc.array(
       fc.constantFrom('{', '}', '[', ']', '"', '\\', ':', ',', '"usage"', '"choices"', '1', '\xff', '\n'),
       { maxLength: 40 },

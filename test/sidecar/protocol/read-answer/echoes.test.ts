@@ -22,11 +22,11 @@ describe('a long value in the events of a stream', () => {
     expect(scanned(LONG, [LONG], LONG, [LONG])).toEqual([true, true, false, false]);
   });
 
-  it("is not mistaken for another value with the same prefix", () => {
+  it('is not mistaken for another value with the same prefix', () => {
     expect(scanned(LONG, `${LONG}"`, LONG.slice(0, -1), [LONG], [LONG, 1])).not.toContain(false);
   });
 
-  it("is cached only up to a total of 64 KiB", () => {
+  it('is cached only up to a total of 64 KiB', () => {
     const [first, second] = ['a', 'b'].map((letter) => letter.repeat(40_000));
     expect(scanned(first, second, first, second)).toEqual([true, true, false, true]);
   });

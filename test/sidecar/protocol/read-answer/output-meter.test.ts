@@ -31,7 +31,7 @@ describe('the output of a streamed response', () => {
     '{"choices":[{"index":0,"delta":{"content":"one two three"}}]}',
     '{"type":"response.output_text.delta","delta":"one two three"}',
     '{"type":"content_block_delta","delta":{"type":"text_delta","text":"one two three"}}',
-  ])("counts at most the received part of a truncated event: %s", (event) => {
+  ])('counts at most the received part of a truncated event: %s', (event) => {
     for (let end = 0; end <= event.length; end += 1) {
       expect(bytesIn(event.slice(0, end))).toBeLessThanOrEqual('one two three"}}]}'.length);
     }

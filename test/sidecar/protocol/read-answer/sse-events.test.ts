@@ -58,7 +58,7 @@ const streamText = fc
   .map((pieces) => Buffer.from(pieces.join('')));
 
 describe('the events of a stream', () => {
-  it("are the same for any chunking", () => {
+  it('are the same for any chunking', () => {
     const cutStream = streamText.chain((bytes) => cutsOf(bytes).map((chunks) => ({ bytes, chunks })));
     fc.assert(
       fc.property(cutStream, ({ bytes, chunks }) => {
@@ -76,7 +76,7 @@ describe('the events of a stream', () => {
     MAX_EVENT_BYTES,
     MAX_EVENT_BYTES + 1,
     1_048_576,
-  ])("with %i bytes are buffered up to 64 KiB, then streamed, without affecting other events", (length) => {
+  ])('with %i bytes are buffered up to 64 KiB, then streamed, without affecting other events', (length) => {
     const half = 'x'.repeat(length / 2);
     for (const data of ['x'.repeat(length), `${half}\ndata:${'x'.repeat(length - half.length - 1)}`]) {
       const bytes = Buffer.from(`data:before\n\ndata:${data}\r\n\r\ndata:after\n\n`);
@@ -95,7 +95,7 @@ describe('the events of a stream', () => {
     }
   });
 
-  it("buffer at most 64 KiB of an unterminated event", () => {
+  it('buffer at most 64 KiB of an unterminated event', () => {
     let passedBytes = 0;
     const events = new SseEvents((piece) => {
       passedBytes += piece.length;

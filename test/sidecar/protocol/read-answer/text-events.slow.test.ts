@@ -179,7 +179,7 @@ describe.each(APIS)('in a stream of $name', ({ endpoint, texts, forms, members }
   });
 
   // No pattern matches a single byte, so reading byte by byte bypasses the patterns.
-  it("counts, usage and output match a byte-by-byte read", () => {
+  it('counts, usage and output match a byte-by-byte read', () => {
     const valid = anyEvent.filter((data) => toEvent(data.replaceAll('\ndata:', '')) !== undefined);
     const chunks = fc
       .array(valid, { minLength: 2, maxLength: 6 })

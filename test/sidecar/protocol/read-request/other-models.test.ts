@@ -120,18 +120,18 @@ describe('the other models of a request', () => {
         messages: [{ content: [{ type: 'tool_use', input: ADDITION }, { text: JSON.stringify(ADDITION) }] }],
       },
     ],
-  ])("are empty in %s: %j", (api, fields) => {
+  ])('are empty in %s: %j', (api, fields) => {
     expect(othersIn(api, fields)).toEqual([]);
   });
 
-  it("are found despite escapes, and are unknown if a tool names its model twice", () => {
+  it('are found despite escapes, and are unknown if a tool names its model twice', () => {
     const escaped = JSON.stringify({ messages: [{ content: [ADDITION] }] }).replaceAll('_', '\\u005f');
     expect(othersIn('messages', escaped)).toEqual(['helper b']);
     const twice = '{"tools":[{"type":"advisor_20260301","model":"b","model":"c"}]}';
     expect(othersIn('messages', twice)).toContain(UNKNOWN_HELPER);
   });
 
-  it("are capped at 16 plus one unknown entry", () => {
+  it('are capped at 16 plus one unknown entry', () => {
     const others = othersIn('chat', { models: Array.from({ length: 1_000 }, (_, at) => `m${at}`) });
     expect([others.length, others.at(-1)]).toEqual([17, UNKNOWN]);
   });
@@ -147,7 +147,7 @@ describe('the name of a model in a response', () => {
     expect(findRequested(served, ['claude-opus-4', requested])).toBe(requested);
   });
 
-  it("does not match by prefix alone, and prefers an exact name", () => {
+  it('does not match by prefix alone, and prefers an exact name', () => {
     expect(findRequested('gpt-4o-mini', ['gpt-4o'])).toBeUndefined();
     expect(findRequested('x/y', ['x/y:free', 'x/y'])).toBe('x/y');
   });
@@ -166,7 +166,7 @@ describe('the types of the official SDKs', () => {
     '@anthropic-ai/sdk/resources/messages/messages.d.ts',
     'openai/resources/responses/responses.d.ts',
     'openai/resources/chat/completions/completions.d.ts',
-  ])("have no model field that the parser misses: %s", (file) => {
+  ])('have no model field that the parser misses: %s', (file) => {
     const source = readFileSync(new URL(`../../../../node_modules/${file}`, import.meta.url), 'utf8');
     const withModel = source
       .split(/^\s*(?:export )?interface /m)

@@ -24,7 +24,7 @@ function withCap(parse: (body: Buffer) => ParsedRequest, body: string, tokens = 
   return applySplices(Buffer.from(body), splices).toString();
 }
 
-describe("a lowered output cap", () => {
+describe('a lowered output cap', () => {
   it.each([
     ['{"max_tokens":4000,"model":"m"}', '{"max_tokens":77,"model":"m"}'],
     ['{"model":"m", "max_tokens" : "4000" }', '{"model":"m", "max_tokens" : 77 }'],
@@ -51,7 +51,7 @@ describe("a lowered output cap", () => {
       '{"model":"gpt-3.5-turbo-instruct","prompt":"a"}',
       '{"model":"gpt-3.5-turbo-instruct","prompt":"a","max_tokens":77}',
     ],
-  ])("is set in a chat or completion request: %s", (body, sent) => {
+  ])('is set in a chat or completion request: %s', (body, sent) => {
     expect(withCap(parseChat, body)).toBe(sent);
   });
 
@@ -60,17 +60,17 @@ describe("a lowered output cap", () => {
     ['{"generationConfig":{ }}', '{"generationConfig":{"maxOutputTokens":77 }}'],
     ['{"generationConfig":{"topK":1}}', '{"generationConfig":{"maxOutputTokens":77,"topK":1}}'],
     ['{"generation_config":{"max_output_tokens":99}}', '{"generation_config":{"max_output_tokens":77}}'],
-  ])("is set in a generateContent request: %s", (body, sent) => {
+  ])('is set in a generateContent request: %s', (body, sent) => {
     expect(withCap(parseGemini, body)).toBe(sent);
   });
 
-  it("stays above the generateContent thinking budget", () => {
+  it('stays above the generateContent thinking budget', () => {
     const body = '{"generationConfig":{"thinkingConfig":{"thinkingBudget":512},"candidateCount":2}}';
     const { output } = factsOf(parseGemini(Buffer.from(body)));
     expect([output?.least, output?.answers]).toEqual([513, 2]);
   });
 
-  it("can be combined with the usage option", () => {
+  it('can be combined with the usage option', () => {
     const sent = withCap(parseChat, '{"model":"gpt-5","stream":true}');
     expect(JSON.parse(sent)).toEqual({
       model: 'gpt-5',
@@ -80,7 +80,7 @@ describe("a lowered output cap", () => {
     });
   });
 
-  it("is set in Responses and Messages requests", () => {
+  it('is set in Responses and Messages requests', () => {
     expect(withCap(parseResponses, '{"model":"m"}')).toBe('{"model":"m","max_output_tokens":77}');
     expect(withCap(parseResponses, '{"max_output_tokens":99,"model":"m"}')).toBe(
       '{"max_output_tokens":77,"model":"m"}',
@@ -89,19 +89,19 @@ describe("a lowered output cap", () => {
   });
 });
 
-describe("the minimum cap", () => {
+describe('the minimum cap', () => {
   it.each([
     [parseChat, '{"model":"m"}', 1],
     [parseResponses, '{"model":"m"}', 16],
     [parseMessages, '{"model":"m"}', 1],
     [parseMessages, '{"model":"m","thinking":{"type":"enabled","budget_tokens":2048}}', 2_049],
     [parseMessages, '{"model":"m","thinking":{"type":"adaptive"}}', 1],
-  ])("is the lowest that the provider accepts: %#", (parse, body, least) => {
+  ])('is the lowest that the provider accepts: %#', (parse, body, least) => {
     expect(factsOf(parse(Buffer.from(body))).output?.least).toBe(least);
   });
 });
 
-describe("provider work that a cap does not bound", () => {
+describe('provider work that a cap does not bound', () => {
   it.each([
     [
       parseMessages,

@@ -21,7 +21,7 @@ function shares({ proseBytes, codeBytes, nonAsciiBytes }: TextTally): readonly n
 }
 
 describe('a string', () => {
-  it("has each byte counted once", () => {
+  it('has each byte counted once', () => {
     const text = fc.oneof(
       fc.string({ unit: fc.constantFrom(...'abc 1{"}é蒸🚂'), maxLength: 3_000 }),
       fc.tuple(fc.constantFrom(PROSE, CODE, CJK), fc.nat(300)).map(([unit, times]) => unit.repeat(times)),
@@ -61,7 +61,7 @@ describe('a string', () => {
     ['prose in short lines', PROSE.repeat(3).replaceAll(/(\w+) /g, '$1\\n'), [1, 0, 0]],
     ['half prose and half code', PROSE.repeat(40) + CODE.repeat(60), [0.48, 0.52, 0]],
     ['a third Chinese', PROSE.repeat(20) + CJK.repeat(30), [0.66, 0, 0.34]],
-  ])("is classified: %s", (_name, text, expected) => {
+  ])('is classified: %s', (_name, text, expected) => {
     const got = shares(tally(text));
     expected.forEach((share, place) => {
       expect(got[place]).toBeGreaterThan(share - 0.1);
@@ -76,7 +76,7 @@ describe('a string', () => {
   it.each([
     ['exactly when it is short', 1, 1],
     ['nearly when it is long', 200, 0.95],
-  ])("with escapes counts like the UTF-8 that they encode: %s", (_name, times, least) => {
+  ])('with escapes counts like the UTF-8 that they encode: %s', (_name, times, least) => {
     const text = CJK.repeat(times);
     const escapes = [...text].map((each) => `\\u${each.charCodeAt(0).toString(16)}`).join('');
     const { nonAsciiBytes } = tally(escapes);
@@ -88,7 +88,7 @@ describe('a string', () => {
     expect(shares(tally('\\u003cb\\u003e \\u0026 '.repeat(10)))[1]).toBe(1);
   });
 
-  it.each(['', '\\', '\\u', '\\u4e', '"'])("that is malformed (%j) is handled safely", (text) => {
+  it.each(['', '\\', '\\u', '\\u4e', '"'])('that is malformed (%j) is handled safely', (text) => {
     const { proseBytes, codeBytes, nonAsciiBytes } = tally(text);
     expect(proseBytes + codeBytes + nonAsciiBytes).toBeGreaterThanOrEqual(0);
     expect(proseBytes + codeBytes + nonAsciiBytes).toBeLessThanOrEqual(6);

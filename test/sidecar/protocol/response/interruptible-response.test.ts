@@ -64,7 +64,7 @@ it('a stream of JSON lines that is interrupted at any byte ends with complete li
   }
 });
 
-it("aborts a stream whose current event does not complete in time", async () => {
+it('aborts a stream whose current event does not complete in time', async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const { seen, write, interrupt } = open(EVENTS);
@@ -75,7 +75,7 @@ it("aborts a stream whose current event does not complete in time", async () => 
   expect(seen).toEqual({ text: '<200>data: {<broken>', ends: 1 });
 });
 
-it("replaces a response that has not begun, ignoring later upstream data", () => {
+it('replaces a response that has not begun, ignoring later upstream data', () => {
   const { response, seen, interrupt } = open();
   interrupt();
   response.begin(200, []);
@@ -87,7 +87,7 @@ it.each([
   [['content-type', 'application/json']],
   [[...EVENTS, 'content-encoding', 'gzip']],
   [[...EVENTS, 'content-length', '99']],
-])("aborts a response with %j instead of appending an event", (fields) => {
+])('aborts a response with %j instead of appending an event', (fields) => {
   const { seen, interrupt } = open(fields);
   interrupt();
   expect(seen).toEqual({ text: '<200><broken>', ends: 1 });

@@ -32,8 +32,8 @@ function restore(dialect: ToolDialect, given: object, part: JsonObject, partsAft
   );
 }
 
-describe("hiding a tool", () => {
-  it("moves its cache marker to the last preceding tool that is not deferred", () => {
+describe('hiding a tool', () => {
+  it('moves its cache marker to the last preceding tool that is not deferred', () => {
     const [read, deferred] = [
       { name: 'read', input_schema: 'EXACT' },
       { name: 'later', defer_loading: true },
@@ -52,7 +52,7 @@ describe("hiding a tool", () => {
     ).toEqual([{ name: 'read' }]);
   });
 
-  it("leaves no reference to it and no empty content", () => {
+  it('leaves no reference to it and no empty content', () => {
     const [read, gone] = ['read', 'delete'].map((tool_name) => ({ type: 'tool_reference', tool_name }));
     const call = { type: 'tool_use', input: { content: [gone] } };
     const toMessages = (found: unknown[], alone: object, added: object) => [
@@ -71,7 +71,7 @@ describe("hiding a tool", () => {
     );
   });
 
-  it("leaves no reference and no orphaned cache point in a Bedrock request", () => {
+  it('leaves no reference and no orphaned cache point in a Bedrock request', () => {
     const [read, gone] = ['read', 'delete'].map((name) => ({ toolSpec: { name, inputSchema: 'EXACT' } }));
     const content = [{ text: 'More.' }, { toolAddition: { tool: { name: 'delete' } } }];
     expect(
@@ -109,7 +109,7 @@ describe('a restored call', () => {
   const restoreBlocks = (content: object[]) =>
     restore(anthropic, { messages: [{ role: 'assistant', content }] }, call).messages[0].content;
 
-  it("inherits the cache marker of the text with its notice, and leaves other calls unchanged", () => {
+  it('inherits the cache marker of the text with its notice, and leaves other calls unchanged', () => {
     const other = { type: 'tool_use', input: 'EXACT' };
     const text = { type: 'text', text: 'So.', citations: [1] };
     expect(restoreBlocks([{ ...text, text: `So.${NOTICE}`, ...MARK }, other])).toEqual([
@@ -119,7 +119,7 @@ describe('a restored call', () => {
     ]);
   });
 
-  it("duplicates no field of the surrounding text", () => {
+  it('duplicates no field of the surrounding text', () => {
     const fields = { type: 'text', citations: [1], ...MARK };
     expect(restoreBlocks([{ ...fields, text: `a${NOTICE}b` }])).toEqual([
       { type: 'text', text: 'a' },
@@ -128,7 +128,7 @@ describe('a restored call', () => {
     ]);
   });
 
-  it("keeps all thinking in each response if its legacy record has no thinkingLengths", () => {
+  it('keeps all thinking in each response if its legacy record has no thinkingLengths', () => {
     const message = { role: 'assistant', reasoning_content: 'ab' };
     const part = { id: 'a', function: { name: 'delete' } };
     expect(restore(chat, { messages: [{ ...message, content: `${NOTICE}So.` }] }, part, 0).messages).toEqual([

@@ -37,7 +37,7 @@ const writer = fc.constantFrom(JSON.stringify, (args: unknown) =>
   inspect(args, { breakLength: Number.POSITIVE_INFINITY }),
 );
 
-it("finds all calls regardless of the code between them", () => {
+it('finds all calls regardless of the code between them', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(other, call), { maxLength: 4 }), writer, (steps, write) => {
       const source = steps.map(

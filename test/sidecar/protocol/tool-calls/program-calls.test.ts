@@ -38,7 +38,7 @@ it('finds a call among the arguments of another', () => {
   expect(callsOfProgram('tools.a(await tools.b())').map(({ name }) => name)).toEqual(['a', 'b']);
 });
 
-it("does not detect a tool whose name is computed", () => {
+it('does not detect a tool whose name is computed', () => {
   expect(callsOfProgram('tools[name]({})')).toEqual([]);
 });
 
@@ -50,6 +50,6 @@ it.each([
   '"\\',
   '(/[',
   'tools[',
-])("parses 100,000 repetitions of %s without a stack overflow", (piece) => {
+])('parses 100,000 repetitions of %s without a stack overflow', (piece) => {
   expect(callsOfProgram(`tools.run(${piece.repeat(100_000)}`)).toEqual([{ name: 'run', args: undefined }]);
 });

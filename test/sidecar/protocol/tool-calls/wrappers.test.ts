@@ -25,7 +25,7 @@ it.each([
   expect(unwrap({ names: ['tool_call'], args }).inner).toEqual(inner);
 });
 
-it("other tools are not treated as wrappers, regardless of their arguments", () => {
+it('other tools are not treated as wrappers, regardless of their arguments', () => {
   expect(unwrap({ names: ['cron'], args: { id: 'write' } }).inner).toEqual([]);
   expect(unwrap({ names: ['exec'], args: { command: 'tools.write()' } }).inner).toEqual([]);
 });
@@ -60,7 +60,7 @@ it.each([
   expect(callsOf({ code: ' ', command: code })).toEqual(calls);
 });
 
-it("a tool in code mode keeps all of its usual names", () => {
+it('a tool in code mode keeps all of its usual names', () => {
   const code = 'llm_task(); MCP.myFiles.deleteFile()';
   const [plugin, mcp] = unwrap({ names: ['exec'], args: { code } }, IN_CODE_MODE).inner ?? [];
   expect(plugin?.names).toContain('llm-task');
@@ -91,7 +91,7 @@ it.each([
   ['functions_write_3', 'write'],
   ['write" path="a', 'write'],
   ['files__delete_file', 'delete_file'],
-])("only OpenClaw treats %s as an alias of %s", (written, name) => {
+])('only OpenClaw treats %s as an alias of %s', (written, name) => {
   const call = { names: [written], args: {} };
   expect(unwrap(call, DIRECT).outer[0]?.names).toContain(name);
   expect(unwrap(call).outer[0]?.names).toEqual([written]);

@@ -44,7 +44,7 @@ async function unaccountedFields(api: UsageApi): Promise<string[]> {
 }
 
 describe.each(USAGE_APIS)('the usage of $name', (api) => {
-  it("has every field either parsed or explicitly exempt", async () => {
+  it('has every field either parsed or explicitly exempt', async () => {
     expect(await unaccountedFields(api)).toEqual([]);
   });
 

@@ -70,7 +70,7 @@ describe('a provider that sends Retry-After', () => {
     expect(governed.lines.map(([message]) => message)).toEqual(['a limit would shrink']);
   });
 
-  it("gets every call once `adaptive` is removed from the policy", async () => {
+  it('gets every call once `adaptive` is removed from the policy', async () => {
     const governed = await start(adaptiveOf(), PAUSING);
     await call(governed);
     governed.change(policyOf([LIMIT]));
@@ -80,11 +80,11 @@ describe('a provider that sends Retry-After', () => {
   });
 });
 
-describe("an exhausted API key", () => {
+describe('an exhausted API key', () => {
   it.each([
     'authorization',
     'x-api-key',
-  ])("in %s pauses no calls until the other key is denied too", async (header) => {
+  ])('in %s pauses no calls until the other key is denied too', async (header) => {
     const governed = await start(adaptiveOf(), {});
     const refused = { 'x-provider-status': '429', 'x-provider-headers': JSON.stringify(PAUSING.headers) };
     await call(governed, { [header]: 'good' });
@@ -105,7 +105,7 @@ describe('the limit of a model shrinks', () => {
     expect(await streamUntil(governed, 'slow')).toContain(`flyball_adaptations_total{${NAMES},cause="slow"}`);
   });
 
-  it("when it reports overload within a stream", async () => {
+  it('when it reports overload within a stream', async () => {
     const governed = await start(adaptiveOf(), { fault: { kind: 'error', afterEvents: 3 } });
     expect(await streamUntil(governed, 'failing')).toContain(`{${NAMES},cause="failing"}`);
   });

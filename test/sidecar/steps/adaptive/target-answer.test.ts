@@ -3,7 +3,7 @@ import { toTargetAnswer } from '../../../../sidecar/steps/adaptive/target-answer
 
 const WALL_MS = Date.parse('2026-01-01T00:00:00Z');
 
-describe("an upstream response", () => {
+describe('an upstream response', () => {
   it.each([
     [['Retry-After', '3'], 3_000],
     [['retry-after', '1', 'retry-after-ms', '250'], 250],

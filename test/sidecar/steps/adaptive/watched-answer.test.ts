@@ -4,7 +4,7 @@ import { AdaptiveProcess, planOf } from '../../../core/adaptive/adaptive-process
 import { createWorld, RATE, specOf } from '../../../core/adaptive/scenarios.ts';
 import { costOf, createCall } from '../../../core/sample-rules.ts';
 
-describe("event streams that start immediately and then stall", () => {
+describe('event streams that start immediately and then stall', () => {
   it.each([
     ['GET', 'only listens, are no trouble', []],
     ['POST', 'waits for a result, are slow', ['slow']],

@@ -26,7 +26,7 @@ async function startUsedUp(rest = '') {
 
 const messages = [{ role: 'user' as const, content: 'Go on.' }];
 
-it("the official SDKs wait on one approval request and continue once it is approved", async () => {
+it('the official SDKs wait on one approval request and continue once it is approved', async () => {
   const asking = await startUsedUp();
   const { openaiBaseUrl, anthropicBaseUrl, geminiBaseUrl: baseUrl, person } = asking;
   const apiKey = 'key';
@@ -50,7 +50,7 @@ it("the official SDKs wait on one approval request and continue once it is appro
   expect(await reasonOf(asking, HASTY)).toBe('APPROVAL_PENDING');
 });
 
-it("an SDK retries after its hold expires and is served after approval", async () => {
+it('an SDK retries after its hold expires and is served after approval', async () => {
   const asking = await startUsedUp();
   const statuses: number[] = [];
   const fetchAndAnswer: typeof fetch = async (...sent) => {
@@ -80,7 +80,7 @@ it('an approval adds a quarter of the limit to its own key', async () => {
   expect([await spend('eve'), await spend('ann')]).toEqual([0, 2]);
 });
 
-it("after a rejection, the budget denies calls without requesting approval again", async () => {
+it('after a rejection, the budget denies calls without requesting approval again', async () => {
   const asking = await startUsedUp();
   const waiting = call(asking, PATIENT);
   const { id } = await asking.person.answerNext(false);
@@ -88,7 +88,7 @@ it("after a rejection, the budget denies calls without requesting approval again
   expect([await reasonOf(asking), await asking.person.list()]).toMatchObject(['BUDGET_EXHAUSTED', [{ id }]]);
 });
 
-it("a call continues without a verdict if the limit is raised", async () => {
+it('a call continues without a verdict if the limit is raised', async () => {
   const asking = await startUsedUp();
   const waiting = reasonOf(asking);
   await asking.person.next();
@@ -112,7 +112,7 @@ it.each([
   expect([await reasonOf(asking), await asking.person.list()]).toEqual([reason, []]);
 });
 
-it("under a control plane, two sidecars share one approval request and its top-up", async () => {
+it('under a control plane, two sidecars share one approval request and its top-up', async () => {
   const { sidecars, person } = await startFleet(budget(1));
   const served = (sidecar: Governed) =>
     until(

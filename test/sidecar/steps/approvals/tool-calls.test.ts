@@ -17,7 +17,7 @@ const BIG = { amount: 500, to: 'secret-ann' };
 const NOW = { headers: HASTY };
 
 describe('over HTTP', () => {
-  it("a call waits for approval and is forwarded unchanged, and the next call needs its own", async () => {
+  it('a call waits for approval and is forwarded unchanged, and the next call needs its own', async () => {
     const asking = await startAsking();
     const { person, bank, told, sidecar, url } = asking;
     expect(await pay(asking, { amount: 100 })).toBe('paid');
@@ -37,7 +37,7 @@ describe('over HTTP', () => {
     expect(JSON.stringify([told, entry])).not.toContain('secret');
   });
 
-  it("an approval applies only to the retry of the call that gave up", async () => {
+  it('an approval applies only to the retry of the call that gave up', async () => {
     const asking = await startAsking();
     expect(await pay(asking, BIG, NOW)).toBe('APPROVAL_PENDING');
     await asking.person.answerNext(true);
@@ -50,14 +50,14 @@ describe('over HTTP', () => {
     expect(await pay(asking, BIG)).toBe('paid');
   });
 
-  it("an approval does not cover a call that differs only in a truncated part", async () => {
+  it('an approval does not cover a call that differs only in a truncated part', async () => {
     const asking = await startAsking();
     await pay(asking, { memo: `${'x'.repeat(2_000)}a` }, NOW);
     await asking.person.answerNext(true);
     expect(await pay(asking, { memo: `${'x'.repeat(2_000)}b` }, NOW)).toBe('APPROVAL_PENDING');
   });
 
-  it("a rejection denies the call and its retries until an approval replaces it", async () => {
+  it('a rejection denies the call and its retries until an approval replaces it', async () => {
     const asking = await startAsking();
     const paying = pay(asking, BIG);
     const { id } = await asking.person.answerNext(false);
@@ -66,7 +66,7 @@ describe('over HTTP', () => {
     expect(await pay(asking, BIG)).toBe('paid');
   });
 
-  it("a call that a limit denies keeps its approval for the retry", async () => {
+  it('a call that a limit denies keeps its approval for the retry', async () => {
     const asking = await startAsking({
       policies: payments(['{name: one, unit: Requests, budget: {limit: 1, period: Total}}']),
     });
@@ -78,7 +78,7 @@ describe('over HTTP', () => {
     expect(await pay(asking, BIG)).toBe('paid');
   });
 
-  it("a caller that disconnects does not consume an approval", async () => {
+  it('a caller that disconnects does not consume an approval', async () => {
     const asking = await startAsking();
     const left = new AbortController();
     const paying = pay(asking, BIG, { signal: left.signal }).catch(() => 'left');
@@ -143,7 +143,7 @@ describe('over HTTP', () => {
     expect(results.sort()).toEqual([...Array(16).fill('APPROVAL_PENDING'), 'APPROVAL_UNAVAILABLE']);
   });
 
-  it("an agent that retries while waiting is not treated as a runaway", async () => {
+  it('an agent that retries while waiting is not treated as a runaway', async () => {
     const asking = await startAsking({ policies: payments(undefined, '  anomaly: {action: Quarantine}\n') });
     const init = { method: 'POST', headers: { 'x-stainless-timeout': '0.001' }, body: JSON.stringify(BIG) };
     const steps = [];
@@ -201,7 +201,7 @@ describe('over other protocols', () => {
 describe("in a model's response", () => {
   const content = [{ type: 'tool_use', id: 't', name: 'make_payment', input: BIG }];
 
-  it("the SDK gets the call after approval, and the agent can run it once without a second approval", async () => {
+  it('the SDK gets the call after approval, and the agent can run it once without a second approval', async () => {
     const governed = await startScripted(payments(), PERSON);
     void governed.answer({ content });
     const client = new Anthropic({ baseURL: governed.anthropicBaseUrl, apiKey: 'key' });
@@ -228,7 +228,7 @@ describe("in a model's response", () => {
     ]).toEqual([429, 429, 200, 429]);
   });
 
-  it("an undecided call is withheld, and the model is told that it awaits approval", async () => {
+  it('an undecided call is withheld, and the model is told that it awaits approval', async () => {
     const governed = await startScripted(payments());
     const answering = ask(governed, PLAIN.anthropic, {}, NOW);
     await governed.answer({ content, stop_reason: 'tool_use' });
@@ -237,7 +237,7 @@ describe("in a model's response", () => {
     expect(await answering).not.toContain('tool_use"');
   });
 
-  it("a provider-side tool is removed from the request", async () => {
+  it('a provider-side tool is removed from the request', async () => {
     const governed = await startScripted(payments().replace('make_payment', 'web_search'));
     const request = governed.answer({});
     await ask(governed, PLAIN.anthropic, { tools: [{ type: 'web_search_20250305', name: 'web_search' }] });

@@ -88,7 +88,7 @@ it.each([
   expect([results, vi.getTimerCount()]).toEqual([[['APPROVAL_PENDING', seconds]], timers]);
 });
 
-it("after a late approval, limits can still hold a call until its deadline", async () => {
+it('after a late approval, limits can still hold a call until its deadline', async () => {
   const limits = [{ name: 'slow', unit: 'ToolCalls', rates: [{ limit: 1, window: '30s' }] }];
   const { send, pass, approve, results } = startGate({ ...PAYMENTS, limits });
   send();
@@ -107,7 +107,7 @@ it("after a late approval, limits can still hold a call until its deadline", asy
   ]);
 });
 
-it("two identical calls in one request pass after two approvals, without extra requests", async () => {
+it('two identical calls in one request pass after two approvals, without extra requests', async () => {
   const { submit, keeper, pass, approve } = startGate(PAYMENTS);
   const request = { ...requestOf(arriving('pay')), hold: MCP_HOLD, ...REPEATABLE };
   const results: string[] = [];
@@ -155,7 +155,7 @@ it.each([
   expect(kinds).toEqual(['allowed']);
 });
 
-it("three identical tool calls in a response do not pass with two approvals", async () => {
+it('three identical tool calls in a response do not pass with two approvals', async () => {
   const call = fromModel('pay');
   const { context, pass } = await afterDeniedBatch(call, 3, 2);
   const { connection } = REPEATABLE.toRepeatable();
@@ -168,7 +168,7 @@ it("three identical tool calls in a response do not pass with two approvals", as
   ]);
 });
 
-it("an identical call in another request cannot use an approval that a batch has claimed", async () => {
+it('an identical call in another request cannot use an approval that a batch has claimed', async () => {
   const { submit, send, pass, results } = await afterDeniedBatch(arriving('pay'), 3, 2);
   const request = { ...requestOf(arriving('pay')), hold: MCP_HOLD, ...REPEATABLE };
   const allowed: number[] = [];
@@ -203,7 +203,7 @@ function budgetOf(name: string, period: string, action: string) {
   return { name, unit: 'ToolCalls', budget: { limit: 1, period }, onLimit: { action } };
 }
 
-it("calls that do not fit a new period share one approval request for that period", async () => {
+it('calls that do not fit a new period share one approval request for that period', async () => {
   const { clock, keeper, send, pass, approve, opened, results } = startGate({
     limits: [budgetOf('day', 'Day', 'Ask')],
   });
@@ -231,7 +231,7 @@ it.each([
     1,
     'BUDGET_EXHAUSTED',
   ],
-])("a call that exceeds two budgets %s", async (_what, second, requests, result) => {
+])('a call that exceeds two budgets %s', async (_what, second, requests, result) => {
   const { send, pass, approve, opened, results } = startGate({
     limits: [budgetOf('first', 'Day', 'Ask'), second],
   });
@@ -258,7 +258,7 @@ it("one approval covers a call's shortfall in an argument sum without revealing 
   expect(results.map(([result]) => result)).toEqual(['allowed', 'allowed']);
 });
 
-it("a call keeps its tool approval while its budget approval is pending", async () => {
+it('a call keeps its tool approval while its budget approval is pending', async () => {
   const { send, pass, approve, opened, results } = startGate({
     ...PAYMENTS,
     limits: [budgetOf('day', 'Day', 'Ask')],
@@ -273,7 +273,7 @@ it("a call keeps its tool approval while its budget approval is pending", async 
   expect([opened.length, results[1]?.[0]]).toEqual([2, 'allowed']);
 });
 
-it("a call counted in a response is not counted again after an approval request for another budget", async () => {
+it('a call counted in a response is not counted again after an approval request for another budget', async () => {
   const { send, pass, approve, results } = startGate({
     limits: [
       { ...budgetOf('payments', 'Hour', 'Deny'), match: { tools: ['pay'] } },
@@ -289,7 +289,7 @@ it("a call counted in a response is not counted again after an approval request 
   expect(results.map(([result]) => result)).toEqual(Array(3).fill('allowed'));
 });
 
-it("a budget approval does not approve a tool call in a response under a later rule", async () => {
+it('a budget approval does not approve a tool call in a response under a later rule', async () => {
   const limits = [
     { ...budgetOf('payments', 'Day', 'Ask'), match: { tools: ['pay'] } },
     { name: 'slow', unit: 'ToolCalls', match: { tools: ['search'] }, rates: [{ limit: 1, window: '10s' }] },
@@ -310,7 +310,7 @@ it("a budget approval does not approve a tool call in a response under a later r
   expect([decided.mock.calls, await keeper.list()]).toMatchObject([[], [{ what: 'the tool pay' }]]);
 });
 
-it("calls awaiting their first status are updated as soon as an identical call claims the approval", async () => {
+it('calls awaiting their first status are updated as soon as an identical call claims the approval', async () => {
   const { send, pass, approve, results } = startGate(PAYMENTS);
   const impatient = { ...MCP_HOLD, maxHoldMs: 0, maxApprovalWaitMs: 0 };
   send(impatient);

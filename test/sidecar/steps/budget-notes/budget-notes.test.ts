@@ -44,7 +44,7 @@ async function change(governed: Governed, policies: string): Promise<void> {
 }
 
 describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('%s', (api) => {
-  it("tells the model the remaining budget once, and keeps the note at the same position", async () => {
+  it('tells the model the remaining budget once, and keeps the note at the same position', async () => {
     const governed = await startWith(budgetOf('Requests', 10, 30));
     const agent = new Agent(governed, api, api === 'anthropic' ? THINKING : {});
     expect(await agent.run()).toEqual({ state: 'finished', outcomes: [NONE, NONE, NONE, 'told', NONE] });
@@ -55,7 +55,7 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('%s', (api)
   });
 });
 
-describe("budget reserved for the final response", () => {
+describe('budget reserved for the final response', () => {
   it.each([
     ['Requests', 6, ''],
     ['USD', '0.05', ''],
@@ -95,7 +95,7 @@ describe("budget reserved for the final response", () => {
 });
 
 describe('conversations', () => {
-  it("each gets one note, even if they start with the same message", async () => {
+  it('each gets one note, even if they start with the same message', async () => {
     const governed = await startWith(budgetOf('Requests', 20, 10));
     const agents = [new Agent(governed), new Agent(governed)];
     for (let round = 0; round < 3; round++) for (const agent of agents) await agent.step();
@@ -115,7 +115,7 @@ describe('conversations', () => {
     expect(await parent.run()).toEqual({ state: 'finished', outcomes: ['told', NONE] });
   });
 
-  it("an agent that moves a context message to the end of each request gets one note", async () => {
+  it('an agent that moves a context message to the end of each request gets one note', async () => {
     const governed = await startWith(budgetOf('Requests', 20, 5));
     const agent = new Agent(governed, 'gemini');
     const outcomes = [];
@@ -208,7 +208,7 @@ describe('conversations', () => {
     ]);
   });
 
-  it("raising the budget withdraws the note, and a new one is sent near the new limit", async () => {
+  it('raising the budget withdraws the note, and a new one is sent near the new limit', async () => {
     const governed = await startWith(budgetOf('Requests', 6, 30));
     const agent = new Agent(governed, 'anthropic', THINKING);
     await agent.run();
@@ -218,7 +218,7 @@ describe('conversations', () => {
     expect(findCacheMisses(governed.provider.exchanges)).toEqual([]);
   });
 
-  it("a new period withdraws the note, and a new one is sent when the budget runs low again", async () => {
+  it('a new period withdraws the note, and a new one is sent when the budget runs low again', async () => {
     vi.useFakeTimers({ now: Date.UTC(2030, 0, 1, 12), toFake: ['Date'] });
     onTestFinished(() => void vi.useRealTimers());
     const governed = await startWith(budgetOf('Requests', 10, 60).replace('Total', 'Day'));
@@ -304,7 +304,7 @@ describe('forks', () => {
     expect(governed.provider.problems()).toEqual([]);
   });
 
-  it.each([200, 500])("retrying the annotated request with status %d keeps a signed note", async (status) => {
+  it.each([200, 500])('retrying the annotated request with status %d keeps a signed note', async (status) => {
     const governed = await startWith(budgetOf('Requests', 20, 5));
     const parent = new Agent(governed, 'anthropic', THINKING);
     await parent.step();
@@ -379,7 +379,7 @@ it('processes that share a state folder repeat the notes that the other has save
   expect(countNotes(first)).toEqual([0, 1, 2, 3]);
 });
 
-describe("an undelivered budget note is reported", () => {
+describe('an undelivered budget note is reported', () => {
   it('if the last turn is too long to read', async () => {
     const governed = await startWith(budgetOf('Requests', 20, 5), { provider: GREETER });
     const agent = new Agent(governed, 'chat');
@@ -405,7 +405,7 @@ describe("an undelivered budget note is reported", () => {
     expect((await agent.step()).decision.budgetNote?.outcome).toBe('not-accepted');
   });
 
-  it("if other calls have used the reserved budget", async () => {
+  it('if other calls have used the reserved budget', async () => {
     const governed = await startWith(budgetOf('Requests', 4, 90));
     const agent = new Agent(governed);
     await agent.step();

@@ -106,8 +106,8 @@ function piecesIn(body: string): number {
   return body.split(/partial_json"|functionCall"|arguments"|arguments\.delta"/).length;
 }
 
-describe("a response", () => {
-  it("loses only its restricted call, for any chunking and line endings", () => {
+describe('a response', () => {
+  it('loses only its restricted call, for any chunking and line endings', () => {
     fc.assert(
       fc.property(forms, cuts, fc.constantFrom('\n', '\r\n', '\r'), (form, sizes, lineEnd) => {
         const body = (bodies.get(form) ?? '').replaceAll(/\r?\n/g, lineEnd);
@@ -118,7 +118,7 @@ describe("a response", () => {
     );
   });
 
-  it("that is corrupt passes unchanged if nothing is withheld, or fails as invalid JSON", () => {
+  it('that is corrupt passes unchanged if nothing is withheld, or fails as invalid JSON', () => {
     fc.assert(
       fc.property(forms, cuts, edits, fc.boolean(), (form, sizes, damages, isRestricted) => {
         const body = damages.reduce(damage, bodies.get(form) ?? '');
@@ -145,7 +145,7 @@ describe('a request of any shape', () => {
   const requests = fc.dictionary(names, fc.oneof(value, history));
   const withheld = { part: { type: 'tool_use', function: {}, functionCall: {} }, result: {}, callsBefore: 1 };
 
-  it("stays valid JSON after any edit", () => {
+  it('stays valid JSON after any edit', () => {
     fc.assert(
       fc.property(
         fc.constantFrom(...Object.values(DIALECTS)),

@@ -36,13 +36,13 @@ it.each([
     STREAMED.chat,
     'data: {}\n\ndata: {"logprob":-Infinity,"tool_calls":[]}\n\ndata: [DONE]\n\n',
   ],
-])("forwards a response with %s unchanged in Shadow mode", async (_name, form, body) => {
+])('forwards a response with %s unchanged in Shadow mode', async (_name, form, body) => {
   const governed = await startScripted(noDeletes([], '  mode: Shadow\n'));
   void governed.answer(body);
   expect(await ask(governed, form)).toBe(body);
 });
 
-it("handles a request with 200,000 contents that may contain a notice", async () => {
+it('handles a request with 200,000 contents that may contain a notice', async () => {
   const governed = await start({});
   const contents = [{ parts: [{ text: 'flyball' }] }, ...Array(200_000).fill({})];
   expect((await post(governed, PLAIN.gemini, { contents })).status).toBeLessThan(500);

@@ -17,7 +17,7 @@ describe.each([
   ['/openai/v1/deployments/large', 'small'],
   ['/upstream/openai/openai/deployments/large', 'small'],
 ])('a chat completion below %s', (base, model) => {
-  it("is metered and has its forbidden call withheld, even without a model in its body", async () => {
+  it('is metered and has its forbidden call withheld, even without a model in its body', async () => {
     const governed = await startScripted(noDeletes([TOKENS]));
     void governed.answer({ choices: [{ message: { tool_calls: [DELETE] }, finish_reason: 'stop' }], usage });
     void governed.answer({ choices: [{ message: { content: 'Done.' }, finish_reason: 'stop' }], usage });

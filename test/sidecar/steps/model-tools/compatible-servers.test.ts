@@ -7,7 +7,7 @@ import { ask, type Form, noDeletes, PLAIN, STREAMED, startScripted } from './for
 
 const DELETE = { id: 'a', type: 'function', function: { name: 'delete_file', arguments: '{"path":"§"}' } };
 
-it("withholds a call in a non-streamed response that also has an empty delta", async () => {
+it('withholds a call in a non-streamed response that also has an empty delta', async () => {
   const governed = await startScripted();
   const choice = { message: { tool_calls: [DELETE] }, delta: { role: 'assistant', content: '' } };
   void governed.answer({ object: 'chat.completion', choices: [choice] });
@@ -16,7 +16,7 @@ it("withholds a call in a non-streamed response that also has an empty delta", a
   expect(JSON.parse(answer).choices[0].message.content).toContain('was not run');
 });
 
-it("withholds a call without an index or id that follows one without arguments", async () => {
+it('withholds a call without an index or id that follows one without arguments', async () => {
   const governed = await startScripted();
   const calls = [{ name: 'list', arguments: '' }, DELETE.function];
   void governed.answer([{ choices: [{ delta: { tool_calls: calls.map((each) => ({ function: each })) } }] }]);
@@ -61,7 +61,7 @@ const CHAT_HABITS: Readonly<Record<string, Habit>> = {
   ],
 };
 
-it("distinguishes interleaved calls when index 0 is omitted", async () => {
+it('distinguishes interleaved calls when index 0 is omitted', async () => {
   const governed = await startScripted(SHELLS);
   void governed.answer([
     toChunk({ ...BEGUN, index: undefined }),
@@ -99,8 +99,8 @@ describe.each<[string, Form, Habit]>([
     STREAMED.responses,
     habit,
   ]),
-])("when %s", (_name, form, habit) => {
-  it("an allowed call passes unchanged and counts once", async () => {
+])('when %s', (_name, form, habit) => {
+  it('an allowed call passes unchanged and counts once', async () => {
     const governed = await startScripted(SHELLS);
     const events = habit('{"command":"ls"}');
     const [answer] = await Promise.all([ask(governed, form), governed.answer(events)]);
@@ -123,7 +123,7 @@ describe.each<[string, Form, Habit]>([
   });
 });
 
-it("re-evaluates a call that reappears in the final event with a different id and arguments", async () => {
+it('re-evaluates a call that reappears in the final event with a different id and arguments', async () => {
   const governed = await startScripted(SHELLS);
   const output = [{ ...ITEM, call_id: 'b', arguments: '{"command":"rm §"}' }];
   const events = toItemEvents('{"command":"ls"}', {}, {}, {});

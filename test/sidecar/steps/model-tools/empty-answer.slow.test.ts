@@ -11,7 +11,7 @@ async function forbiddenAnswer(form: Form): Promise<string> {
   return String(governed.provider.exchanges[0]?.response);
 }
 
-it.each(FORMS)("an empty follow-up ends the response like an error status: $name", async (form) => {
+it.each(FORMS)('an empty follow-up ends the response like an error status: $name', async (form) => {
   const [first, governed] = await Promise.all([forbiddenAnswer(form), startScripted()]);
   const endedBy = async (body: string, status: number): Promise<string> => {
     void governed.answer(first).then(() => governed.answer(body, status));
@@ -22,7 +22,7 @@ it.each(FORMS)("an empty follow-up ends the response like an error status: $name
   for (const body of ['', '\n', '{}', 'data: [DONE]\n\n']) expect(await endedBy(body, 200)).toBe(afterError);
 });
 
-it("keeps the tool result that a stored response still needs", async () => {
+it('keeps the tool result that a stored response still needs', async () => {
   const [first, governed] = await Promise.all([forbiddenAnswer(STREAMED.responses), startScripted()]);
   void governed.answer(first).then(() => governed.answer(''));
   await ask(governed, STREAMED.responses);

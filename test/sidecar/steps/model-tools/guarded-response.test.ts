@@ -18,7 +18,7 @@ const START = toEvent({
 const STOP = toEvent({ type: 'content_block_stop', index: 1 });
 
 describe('a guarded response', () => {
-  it("forwards events without a tool call immediately, without copying", () => {
+  it('forwards events without a tool call immediately, without copying', () => {
     const { response, writes } = openGuarded(tools, () => expect.unreachable());
     const pieces = [Buffer.from(TEXT + TEXT), Buffer.from(TEXT)];
     for (const [at, piece] of pieces.entries()) {
@@ -31,7 +31,7 @@ describe('a guarded response', () => {
   it.each([
     START,
     START.replace('tool_use', 'tool_\\u0075se'),
-  ])("finds a call after text, for any chunking: %j", (start) => {
+  ])('finds a call after text, for any chunking: %j', (start) => {
     for (let cut = 0; cut < start.length; cut++) {
       const { response, writes } = openGuarded(tools, () => undefined);
       for (const piece of [TEXT, start.slice(0, cut), start.slice(cut), STOP, TEXT])
@@ -40,7 +40,7 @@ describe('a guarded response', () => {
     }
   });
 
-  it("writes text only once if parsing fails in observe-only mode", () => {
+  it('writes text only once if parsing fails in observe-only mode', () => {
     const { response, writes } = openGuarded(tools, () => expect.unreachable(), true);
     const pieces = [TEXT, TEXT, 'data: {"tool_use"\n\n', TEXT];
     for (const piece of pieces) response.write(Buffer.from(piece));
@@ -63,7 +63,7 @@ describe('a guarded response', () => {
     expect(writes.map(String)).toEqual([TEXT, tools.keepAlive, tools.keepAlive, START + STOP + TEXT]);
   });
 
-  it("pauses the provider while too much is buffered behind a call, then resumes it", async () => {
+  it('pauses the provider while too much is buffered behind a call, then resumes it', async () => {
     const held: (() => void)[] = [];
     const { response } = openGuarded(tools, (_call, decided) => held.push(decided));
     response.write(Buffer.from(START + STOP + TEXT.repeat(2_000)));
@@ -74,7 +74,7 @@ describe('a guarded response', () => {
     expect(response.isBehind).toBe(false);
   });
 
-  it("forwards an unterminated call and what follows in observe-only mode", () => {
+  it('forwards an unterminated call and what follows in observe-only mode', () => {
     const { response, writes, failures } = openGuarded(tools, () => expect.unreachable(), true);
     const pieces = [TEXT + START, TEXT.repeat(2_000), STOP.slice(0, 9)];
     for (const piece of pieces) response.write(Buffer.from(piece));
@@ -83,7 +83,7 @@ describe('a guarded response', () => {
     expect([writes.join(''), failures]).toEqual([pieces.join('') + STOP.slice(9), []]);
   });
 
-  it("fails on an unterminated call without writing any of it", () => {
+  it('fails on an unterminated call without writing any of it', () => {
     const { response, writes, failures } = openGuarded(tools, () => expect.unreachable());
     response.write(Buffer.from(START + TEXT.repeat(2_000)));
     expect([writes, failures]).toEqual([[], ['it is larger than --max-body (100000 bytes)']]);

@@ -36,7 +36,7 @@ function lastCounts(body: string): object {
 }
 
 describe.each(FORMS)('$name', (form) => {
-  it("forwards a request and response with allowed calls unchanged, and counts the calls", async () => {
+  it('forwards a request and response with allowed calls unchanged, and counts the calls', async () => {
     const script = inTurn([think('Hm.'), say('Grüße.'), MAIL, call('Read', {}), MAIL]);
     const governed = await start({ policies: mails('{limit: 5, window: 24h}'), provider: { script } });
     const answer = await ask(governed, form);
@@ -46,7 +46,7 @@ describe.each(FORMS)('$name', (form) => {
     expect(await readUsed(governed)).toEqual({ calls: 1, mails: 2 });
   });
 
-  it("sends the follow-up within the same slot and charges both responses", async () => {
+  it('sends the follow-up within the same slot and charges both responses', async () => {
     const policies = noDeletes([
       '{name: slot, unit: Concurrency, max: 1, onLimit: {action: Deny}}',
       '{name: tokens, unit: TotalTokens, budget: {limit: 1M, period: Total}}',
@@ -80,7 +80,7 @@ describe.each(FORMS)('$name', (form) => {
     expect(lastCounts(answer)).toEqual(last);
   });
 
-  it("ends the turn after three follow-ups if the model keeps making the call", async () => {
+  it('ends the turn after three follow-ups if the model keeps making the call', async () => {
     const governed = await start({ provider: { script: inTurn([think('Hm.'), DELETE]) } });
     expect(await ask(governed, form)).not.toMatch(/§|"tool_use"|"tool_calls"|function_call|functionCall/);
     expect(lastEntries(governed).filter(({ kind }) => kind === 'result')).toHaveLength(3);
@@ -115,7 +115,7 @@ describe.each(FORMS)('$name', (form) => {
     });
   });
 
-  it("reads an unexpectedly compressed response", async () => {
+  it('reads an unexpectedly compressed response', async () => {
     const governed = await start({ provider: { script: deleteThenSay() } });
     const answer = await ask(governed, form, {}, { headers: { 'x-provider-encoding': 'gzip' } });
     expect(answer).toMatch(/flyball.*Done/s);
@@ -132,7 +132,7 @@ describe('a withheld call', () => {
     ],
   });
 
-  it("leaves a Gemini array response as valid JSON", async () => {
+  it('leaves a Gemini array response as valid JSON', async () => {
     const governed = await start({ provider: { script: inTurn([DELETE], [say('Done.')]) } });
     expect(JSON.parse(await ask(governed, LIST))).toBeInstanceOf(Array);
   });
@@ -146,7 +146,7 @@ describe('a withheld call', () => {
     expect(sumUsage(governed.sidecar.usage()).wouldRefuse).toBe(1);
   });
 
-  it("is restored after its policy is removed, even in a compressed request, changing no other message", async () => {
+  it('is restored after its policy is removed, even in a compressed request, changing no other message', async () => {
     const governed = await start({ provider: { script: deleteThenSay() } });
     const { content } = JSON.parse(await ask(governed, PLAIN.anthropic));
     governed.change(policyOf(['{name: slots, unit: Concurrency, max: 9}']));
@@ -179,14 +179,14 @@ describe('a withheld call', () => {
     expect(JSON.stringify(logged) + readFileSync(decisionLog, 'utf8')).not.toMatch(/secret|was not run/);
   });
 
-  it("is not restored from user-written text", async () => {
+  it('is not restored from user-written text', async () => {
     const governed = await start({ provider: { script: deleteThenSay() } });
     const { content } = JSON.parse(await ask(governed, PLAIN.chat)).choices[0].message;
     await ask(governed, PLAIN.chat, { messages: [{ role: 'user', content }] });
     expect(lastEntries(governed)).toEqual([{ kind: 'user', text: content }]);
   });
 
-  it("is stored without its arguments unless a signature may cover them", async () => {
+  it('is stored without its arguments unless a signature may cover them', async () => {
     const state = temporaryFolder();
     const governed = await start({ settings: { state }, provider: { script: inTurn([DELETE, MAIL]) } });
     for (const form of [PLAIN.chat, PLAIN.responses, PLAIN.anthropic]) await ask(governed, form);
@@ -198,7 +198,7 @@ describe('a withheld call', () => {
     expect(stored).not.toContain('§');
   });
 
-  it("gets no notice in a JSON-mode message, and is restored after its thinking", async () => {
+  it('gets no notice in a JSON-mode message, and is restored after its thinking', async () => {
     const script = inTurn([think('Hm.'), DELETE, DELETE], [think('Oh.'), say('{}')]);
     const governed = await start({ provider: { script } });
     const { content } = JSON.parse(
@@ -209,7 +209,7 @@ describe('a withheld call', () => {
     expect(lastEntries(governed).filter(({ kind }) => kind === 'call')).toEqual([DELETE, DELETE]);
   });
 
-  it("leaves no gap in the numbering of a JSON-mode response, and is restored after its reasoning", async () => {
+  it('leaves no gap in the numbering of a JSON-mode response, and is restored after its reasoning', async () => {
     const governed = await start({ provider: { script: inTurn([think('Hm.'), DELETE], [say('{}')]) } });
     const answer = await ask(governed, STREAMED.responses, { text: { format: { type: 'json_object' } } });
     const events = Array.from(answer.matchAll(/^data: (.*)/gm), ([, data = '']) => JSON.parse(data));
@@ -225,14 +225,14 @@ describe('a withheld call', () => {
     PLAIN.chat,
     STREAMED.chat,
     STREAMED.responses,
-  ])("can be a custom tool call: $name", async (form) => {
+  ])('can be a custom tool call: $name', async (form) => {
     const custom = call('delete_all', '§');
     const governed = await start({ provider: { script: inTurn([custom], [say('Done.')]) } });
     expect(await ask(governed, form)).not.toContain('§');
     expect(lastEntries(governed)).toContainEqual(custom);
   });
 
-  it("covers an entire Codex program with one restricted call, and its other calls are not charged", async () => {
+  it('covers an entire Codex program with one restricted call, and its other calls are not charged', async () => {
     const program = call(
       'exec',
       'await tools.send_email({}); await tools.mcp__files__delete_file({ path: "§" })',
@@ -278,7 +278,7 @@ describe('a withheld call', () => {
     expect(answer).not.toContain('§');
   });
 
-  it("replaces a held call and the calls after it when the sidecar stops", async () => {
+  it('replaces a held call and the calls after it when the sidecar stops', async () => {
     const governed = await start({
       policies: mails('{limit: 1, window: 19s}'),
       provider: { script: inTurn([MAIL, MAIL, MAIL]) },

@@ -31,7 +31,7 @@ describe('a chat completion', () => {
       ['x', 'y'].map((data) => toDetail({ type: 'reasoning.encrypted', data })),
     ],
     ['content', ['', [toThinking('a')], [toThinking('b')], 'c', 'd'], [toThinking('ab'), toText('cd')]],
-  ])("is sent back to the model with its streamed %s concatenated: %#", async (field, pieces, whole) => {
+  ])('is sent back to the model with its streamed %s concatenated: %#', async (field, pieces, whole) => {
     const governed = await startScripted();
     void governed.answer([
       ...pieces.map((piece) => ({ choices: [{ delta: { [field]: piece } }] })),
@@ -42,7 +42,7 @@ describe('a chat completion', () => {
     expect((await asked).messages[1][field]).toEqual(whole);
   });
 
-  it("continues the reasoning_details indexes in the second response", async () => {
+  it('continues the reasoning_details indexes in the second response', async () => {
     const governed = await startScripted();
     const thinks = { choices: [{ delta: { reasoning_details: [toDetail({ text: 'a', signature: 's' })] } }] };
     void governed.answer([thinks, { choices: [{ delta: { tool_calls: [DELETE] }, finish_reason: 'stop' }] }]);
@@ -50,7 +50,7 @@ describe('a chat completion', () => {
     expect(await ask(governed, STREAMED.chat)).toMatch(/"f","index":0.*"f","index":1/s);
   });
 
-  it("merges the lists of two responses, and the next request splits them again", async () => {
+  it('merges the lists of two responses, and the next request splits them again', async () => {
     const governed = await startScripted();
     const [first, second] = ['a', 'b'].map((text) => ({
       content: [toThinking(text), toText(text)],
@@ -83,7 +83,7 @@ it("a withheld call's result keeps its position among the agent's results", asyn
   expect((await next).messages.slice(1)).toMatchObject([{ tool_call_id: 'b' }, { tool_call_id: 'a' }]);
 });
 
-it("the request after a merged response has the same prefix as the follow-up request", async () => {
+it('the request after a merged response has the same prefix as the follow-up request', async () => {
   const governed = await startScripted();
   const say = (id: string) => ({
     id,
@@ -101,7 +101,7 @@ it("the request after a merged response has the same prefix as the follow-up req
   expect((await next).input).toEqual([...input, say('two')]);
 });
 
-it("a non-streamed native Ollama chat keeps the thinking of both responses", () => {
+it('a non-streamed native Ollama chat keeps the thinking of both responses', () => {
   const rewriter = ollama.createRewriter('', 0);
   const toLine = (text: string) => ({
     message: { role: 'assistant', content: text, thinking: text },
@@ -113,7 +113,7 @@ it("a non-streamed native Ollama chat keeps the thinking of both responses", () 
   expect(rewriter.end(false)).toEqual([toLine('ab')]);
 });
 
-describe("a Responses API request", () => {
+describe('a Responses API request', () => {
   const SEARCH = { type: 'tool_search' };
   const [READ, WIPE] = ['read', 'wipe'].map((name) => ({ type: 'function', name }));
   const defer = (tool: object = {}) => ({ ...tool, defer_loading: true });
@@ -130,7 +130,7 @@ describe("a Responses API request", () => {
     ['wipe', [SEARCH, defer(READ), defer(WIPE)], [SEARCH, defer(READ)]],
     ['wipe', [{ ...SEARCH, execution: 'client' }, WIPE], [{ ...SEARCH, execution: 'client' }]],
     ['tool_search', [SEARCH, defer(WIPE), inSpace(defer(READ))], [WIPE, inSpace(READ)]],
-  ])("without %s keeps deferred tools and tool search only together: %#", (hidden, tools, left) => {
+  ])('without %s keeps deferred tools and tool search only together: %#', (hidden, tools, left) => {
     expect(without(hidden, { tools })).toEqual({ tools: left });
   });
 

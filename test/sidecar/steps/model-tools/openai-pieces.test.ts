@@ -37,7 +37,7 @@ describe.each([
     expect(filter(dialect, body, 'nothing')).toBe(body);
   });
 
-  it("leaks no token of a denied call", () => {
+  it('leaks no token of a denied call', () => {
     const output = filter(dialect, body, 'wipe');
     expect(output).toContain(NOTICE.text);
     expect(output).not.toMatch(/disk|"db"|ipe|"token"|arguments/);
@@ -126,7 +126,7 @@ describe('in a response', () => {
     expect(output.match(/"delta":"\[not run/g)).toHaveLength(1);
   });
 
-  it("a duplicate final event repeats the notice, not the call", () => {
+  it('a duplicate final event repeats the notice, not the call', () => {
     const ends = ['completed', 'done'].map((end) => ({
       type: `response.${end}`,
       response: { output: [a.item] },
@@ -175,7 +175,7 @@ describe('in a chat completion', () => {
   it.each([
     [['So', '.'], true],
     [['So', '.', '<call>', '§'], false],
-  ])("keeps the logprobs %j of a non-streamed response only if they match its text", (tokens, stays) => {
+  ])('keeps the logprobs %j of a non-streamed response only if they match its text', (tokens, stays) => {
     const logprobs = { content: tokens.map((token) => ({ token })) };
     const body = {
       choices: [{ message: { content: 'So.', ...whole }, logprobs, finish_reason: 'tool_calls' }],

@@ -51,7 +51,7 @@ describe.each(Object.values(PLAIN))('$name', (form) => {
   it.each([
     'rates: [{limit: 1, window: 1h}]',
     'budget: {limit: 1, period: Total}',
-  ])("a denial under %s uses wording that stops OpenClaw, and other clients get the default", async (rule) => {
+  ])('a denial under %s uses wording that stops OpenClaw, and other clients get the default', async (rule) => {
     const governed = await start({ policies: policyOf([`{name: calls, unit: Requests, ${rule}}`]) });
     await ask(governed, 'a');
     const { text } = await ask(governed, 'a');
@@ -95,7 +95,7 @@ describe('a wrapped call', () => {
     expect(await readUsed(governed)).toEqual({ tools: 1, wrapped: 1 });
   });
 
-  it("in code mode, a rule on exec applies to the shell, not the program", async () => {
+  it('in code mode, a rule on exec applies to the shell, not the program', async () => {
     const policies = policyOf([ALL], '  governAgentTools: All\n  restrictedTools: [exec]\n');
     const programs = ['await read({})', 'await exec({ command: "§" })'].map((code) => call('exec', { code }));
     const governed = await answering(policies, ...programs);
@@ -115,7 +115,7 @@ describe('a wrapped call', () => {
     expect((await post(governed, PLAIN.anthropic, { ...shell, system })).text).not.toContain('§');
   });
 
-  it("to the shell is classified as a restricted action by its command", async () => {
+  it('to the shell is classified as a restricted action by its command', async () => {
     const calls = ['cat ¶', 'rm §'].map((command) => call('tool_call', { id: 'exec', args: { command } }));
     const governed = await answering(policyOf([ALL], '  restrictedActions: [DeleteFiles]\n'), ...calls);
     const { text } = await post(governed, PLAIN.anthropic, offering({ name: 'tool_call', input_schema: {} }));

@@ -13,12 +13,12 @@ const NO_SEARCH = policyOf(
 );
 const SEARCH = { type: 'web_search_20250305', name: 'web_search' };
 
-describe("a provider-side tool", () => {
+describe('a provider-side tool', () => {
   it.each<[Form, object, object]>([
     [PLAIN.anthropic, SEARCH, { name: 'delete_file' }],
     [PLAIN.responses, { type: 'web_search_preview' }, { type: 'function', name: 'delete_file' }],
     [PLAIN.gemini, { googleSearch: {} }, { functionDeclarations: [{ name: 'delete_file' }] }],
-  ])("is removed from the request if restricted, and reported in a header: $name", async (form, search, own) => {
+  ])('is removed from the request if restricted, and reported in a header: $name', async (form, search, own) => {
     const governed = await startScripted(NO_SEARCH);
     const response = post(governed, form, { tools: [search, own] });
     expect((await governed.answer({})).tools).toEqual([own]);
@@ -42,7 +42,7 @@ describe("a provider-side tool", () => {
         tool_choice: { type: 'allowed_tools', mode: 'required', tools: [{ type: 'web_search' }] },
       },
     ],
-  ])("causes a denial if the request forces it: $name", async (form, more) => {
+  ])('causes a denial if the request forces it: $name', async (form, more) => {
     const governed = await startScripted(NO_SEARCH);
     void governed.answer({});
     const response = await post(governed, form, more);
@@ -70,14 +70,14 @@ describe("a provider-side tool", () => {
     expect(third.tools).toEqual([{ mcpServers: [{ name: 'files' }] }]);
   });
 
-  it("is removed if a restriction would need its arguments", async () => {
+  it('is removed if a restriction would need its arguments', async () => {
     const governed = await startScripted(noDeletes([], '  restrictedActions: [DeleteFiles]\n'));
     const tools = [{ type: 'shell', environment: { type: 'container_auto' } }, { type: 'shell' }];
     const [, sent] = await Promise.all([ask(governed, PLAIN.responses, { tools }), governed.answer({})]);
     expect(sent.tools).toEqual([{ type: 'shell' }]);
   });
 
-  it("counts once for each chat completion with search, which reports no count", async () => {
+  it('counts once for each chat completion with search, which reports no count', async () => {
     const governed = await startScripted(policyOf([SEARCHES]));
     for (const status of [200, 500, 200])
       await Promise.all([ask(governed, PLAIN.chat, { web_search_options: {} }), governed.answer({}, status)]);
@@ -124,7 +124,7 @@ describe('hideRestrictedTools', () => {
       ],
     ],
     [PLAIN.gemini, (names) => [{ function_declarations: names.map((name) => ({ name })) }]],
-  ])("removes restricted tools from the request: $name", async (form, toTools) => {
+  ])('removes restricted tools from the request: $name', async (form, toTools) => {
     const governed = await startScripted(noDeletes([], '  hideRestrictedTools: true\n'));
     const [, sent] = await Promise.all([
       ask(governed, form, { tools: toTools(['delete_file', 'read']) }),
@@ -164,7 +164,7 @@ const CALL = {
 const READ = { ...CALL, id: 'fc_2', call_id: 'call_2', name: 'read', arguments: '{}' };
 const MIXED = { id: 'resp_1', status: 'completed', output: [CALL, READ] };
 
-describe("provider-stored state", () => {
+describe('provider-stored state', () => {
   it("a thread continues from the last response when the agent uses the first one's id", async () => {
     const governed = await startScripted();
     const answer = ask(governed, PLAIN.anthropic, { thread: { type: 'create' } });
@@ -207,7 +207,7 @@ describe("provider-stored state", () => {
     ]);
   });
 
-  it("a call in a background response counts once when streamed and then fetched", async () => {
+  it('a call in a background response counts once when streamed and then fetched', async () => {
     const governed = await startScripted(noDeletes([SEARCHES.replace('web_search', 'read')]));
     await Promise.all([
       ask(governed, STREAMED.responses, { background: true }),
@@ -217,7 +217,7 @@ describe("provider-stored state", () => {
     expect(await readUsed(governed)).toMatchObject({ searches: 1 });
   });
 
-  it("the next request continues from the last response even if the first was fetched", async () => {
+  it('the next request continues from the last response even if the first was fetched', async () => {
     const governed = await startScripted();
     const first = { ...MIXED, output: [CALL] };
     const second = { ...MIXED, id: 'resp_2', output: [READ] };
@@ -230,7 +230,7 @@ describe("provider-stored state", () => {
     expect(next.previous_response_id).toBe('resp_2');
   });
 
-  it("a fetched response omits restricted calls, and its other calls count once", async () => {
+  it('a fetched response omits restricted calls, and its other calls count once', async () => {
     const governed = await startScripted(noDeletes([SEARCHES.replace('web_search', 'read')]));
     for (let poll = 0; poll < 2; poll++) {
       const [response] = await Promise.all([
@@ -295,7 +295,7 @@ describe('a restricted call is withheld', () => {
     expect(await ask(governed, PLAIN.anthropic)).not.toContain('§');
   });
 
-  it("without rounding a large number in another call", async () => {
+  it('without rounding a large number in another call', async () => {
     const governed = await startScripted();
     const other = '{"type":"tool_use","id":"toolu_2","name":"read","input":{"id":1234567890123456789}}';
     const [answer] = await Promise.all([
@@ -305,7 +305,7 @@ describe('a restricted call is withheld', () => {
     expect(answer).toContain(other);
   });
 
-  it("and the turn ends cleanly if the follow-up request fails", async () => {
+  it('and the turn ends cleanly if the follow-up request fails', async () => {
     const governed = await startScripted();
     const answer = ask(governed, PLAIN.anthropic);
     await governed.answer({ content: [USE], stop_reason: 'tool_use' });
@@ -313,7 +313,7 @@ describe('a restricted call is withheld', () => {
     expect(JSON.parse(await answer)).toMatchObject({ content: [{ type: 'text' }], stop_reason: 'end_turn' });
   });
 
-  it("along with the whole response if only a lenient parser accepts its JSON", async () => {
+  it('along with the whole response if only a lenient parser accepts its JSON', async () => {
     const governed = await startScripted();
     const [response] = await Promise.all([
       post(governed, PLAIN.anthropic),

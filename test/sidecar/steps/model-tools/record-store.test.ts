@@ -18,7 +18,7 @@ function filesOf(folder: string): string[] {
 }
 
 describe('a record', () => {
-  it("is kept in full in memory, and saved for other processes in an owner-only file", () => {
+  it('is kept in full in memory, and saved for other processes in an owner-only file', () => {
     const folder = temporaryFolder();
     const [first, other] = [open(folder), open(folder)];
     first.set('a', 'whole', 'stored');
@@ -26,7 +26,7 @@ describe('a record', () => {
     expect(filesOf(folder).map((file) => statSync(file).mode & 0o777)).toEqual([0o600]);
   });
 
-  it("from another process is detected by an empty store, which polls once a second", () => {
+  it('from another process is detected by an empty store, which polls once a second', () => {
     const folder = temporaryFolder();
     let wallMs = clock.wallMs();
     const store = new RecordStore(folder, { wallMs: () => wallMs }, SILENT);
@@ -54,7 +54,7 @@ describe('a record', () => {
     expect([29, 58, 89].map((days) => open(folder, days).get('a'))).toEqual([1, 1, undefined]);
   });
 
-  it("evicts other records at 16 MiB, in memory and on disk", () => {
+  it('evicts other records at 16 MiB, in memory and on disk', () => {
     const folder = temporaryFolder();
     const stores = [open(undefined), open(folder)];
     for (let key = 0; key < 40; key++)
@@ -64,7 +64,7 @@ describe('a record', () => {
       expect([typeof store.get('0'), typeof store.get('39')]).toEqual(['undefined', 'string']);
   });
 
-  it("is dropped if its file is corrupt", () => {
+  it('is dropped if its file is corrupt', () => {
     const folder = temporaryFolder();
     open(folder).set('a', 1);
     for (const file of filesOf(folder)) writeFileSync(file, '{"format":1,"rec');

@@ -23,7 +23,7 @@ async function startShared(tool: string, bound: string) {
   return { ...governed, untilUsedUp };
 }
 
-it.each(BOUNDS)("counts a model-requested call once when the agent sends it: %s", async (bound) => {
+it.each(BOUNDS)('counts a model-requested call once when the agent sends it: %s', async (bound) => {
   const governed = await startShared('send_email', bound);
   const input = { to: 'a' };
   void governed.answer({ content: Array(3).fill({ type: 'tool_use', name: 'send_email', input }) });
@@ -36,7 +36,7 @@ it.each(BOUNDS)("counts a model-requested call once when the agent sends it: %s"
   expect([await send(), await send(), await send(), await send()]).toEqual([true, true, true, false]);
 });
 
-it.each(BOUNDS)("removes a provider-side tool whose limit is exhausted: %s", async (bound) => {
+it.each(BOUNDS)('removes a provider-side tool whose limit is exhausted: %s', async (bound) => {
   const governed = await startShared('web_search', bound);
   const tools = [{ type: 'web_search_20250305', name: 'web_search' }];
   const search = async (web_search_requests: number): Promise<unknown> => {

@@ -77,7 +77,7 @@ describe.each(BLOCKS)('a stream of $dialect.name', ({ dialect, start, add, stop 
     expect(watched.output).toBe(watched.given);
   });
 
-  it("drops a fragment that could belong to either a denied or an allowed call", () => {
+  it('drops a fragment that could belong to either a denied or an allowed call', () => {
     const { output, judged } = filter(dialect, [
       start(0, 'delete'),
       start(0, 'read'),
@@ -122,7 +122,7 @@ it.each([
       choices: [{ delta: { tool_calls: [{ index, function: { name: 'read' } }] } }],
     }),
   },
-])("a $dialect.name response fails with more than $most unfinished calls", ({ dialect, most, start }) => {
+])('a $dialect.name response fails with more than $most unfinished calls', ({ dialect, most, start }) => {
   const starts = Array.from({ length: most + 1 }, (_, at) => start(at));
   expect(filter(dialect, starts).failures).toEqual([`it has more than ${most} of them unfinished`]);
 });

@@ -26,7 +26,7 @@ describe('a call that either side can run', () => {
     expect(JSON.parse((await exchange(PLAIN.responses, {}, response)).text)).toEqual(response);
   });
 
-  it("returns no tools if it is a denied tool search", async () => {
+  it('returns no tools if it is a denied tool search', async () => {
     const { exchange } = await startWith(['restrictedTools: [tool_search]']);
     const { sent } = await exchange(
       PLAIN.responses,

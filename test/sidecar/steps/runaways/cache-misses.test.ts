@@ -58,9 +58,7 @@ async function converse(governed: Governed, { api = 'anthropic', read, request }
 const lostOf = ({ sidecar }: Governed): number =>
   sidecar.usage().reduce((sum, row) => sum + (row.cacheLostMicros ?? 0), 0);
 
-it.each(
-  APIS,
-)("%s: the loss is the extra cost compared with cache hits", async (api) => {
+it.each(APIS)('%s: the loss is the extra cost compared with cache hits', async (api) => {
   const governed = await start({ policies: watching('Alert'), provider: { prices: PRICES } });
   const healthy = await converse(governed, { api, read: (tokens) => tokens });
   expect([lostOf(governed), governed.runaways]).toEqual([0, []]);
@@ -91,7 +89,7 @@ it.each<[string, Conversation]>([
     'the tools are reordered',
     { request: (turn) => ({ tools: (turn % 2 ? ['a', 'b'] : ['b', 'a']).map(tool) }) },
   ],
-])("under Quarantine, sends a notice and changes no call if %s", async (_, conversation) => {
+])('under Quarantine, sends a notice and changes no call if %s', async (_, conversation) => {
   const governed = await start({ policies: watching('Quarantine') });
   await converse(governed, conversation);
   expect(governed.runaways).toEqual([

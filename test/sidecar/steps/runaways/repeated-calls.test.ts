@@ -29,7 +29,7 @@ async function ask(
 
 const RATE = 'REQUEST_RATE_EXCEEDED';
 
-it("the fifth early retry of a denied call is LOOPING, and other calls are unaffected", async () => {
+it('the fifth early retry of a denied call is LOOPING, and other calls are unaffected', async () => {
   const governed = await start({ policies: watching('Throttle', LIMIT), workload: { agent: 'coder' } });
   expect(await ask(governed, 'aaaaaaaab')).toEqual([
     'allowed',
@@ -64,20 +64,20 @@ async function startHeld() {
   return { governed, leaving, response };
 }
 
-it("a held retry is denied when the sidecar shuts down", async () => {
+it('a held retry is denied when the sidecar shuts down', async () => {
   const { governed, response } = await startHeld();
   await governed.sidecar.close();
   expect((await response).status).toBe(503);
 });
 
-it("a held retry is recorded as aborted when its caller disconnects", async () => {
+it('a held retry is recorded as aborted when its caller disconnects', async () => {
   const { governed, leaving, response } = await startHeld();
   leaving.abort();
   await expect(response).rejects.toThrow();
   await until(governed.metrics, (text) => /flyball_decisions_total.*outcome="aborted".* 1$/m.test(text));
 });
 
-it("MCP retries are identified by their arguments, not their id", async () => {
+it('MCP retries are identified by their arguments, not their id', async () => {
   const governed = await start({ policies: watching('Throttle', LIMIT), upstreams: { tools: '/tools' } });
   const call = (id: number, page: number) =>
     fetch(`${governed.url}/upstream/tools/mcp`, {

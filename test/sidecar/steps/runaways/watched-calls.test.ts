@@ -47,7 +47,7 @@ describe('a loop', () => {
     'chat',
     'responses',
     'gemini',
-  ] as const)("in %s is warned, held and then stopped", async (api) => {
+  ] as const)('in %s is warned, held and then stopped', async (api) => {
     const governed = await startWatched(watching('Quarantine'));
     const answers = await loop(governed, 18, { api });
     expect(answers.map(({ status }) => status)).toEqual([...Array(16).fill(200), 403, 403]);
@@ -58,7 +58,7 @@ describe('a loop', () => {
     expect((await poll(governed, 1, { api, task: 'Another task.' })).status).toBe(200);
   });
 
-  it("is explained to users and to the agent without quoting its prompt", async () => {
+  it('is explained to users and to the agent without quoting its prompt', async () => {
     const governed = await startWatched(watching('Quarantine'));
     const answers = await loop(governed, 17);
     const slowed = 'coder learned nothing new in 8 calls. Each further one waits a minute.';
@@ -112,13 +112,13 @@ describe('a loop', () => {
       watching('Throttle', '  selector: {matchLabels: {app: other}}\n'),
       undefined,
     ],
-  ])("triggers the action that its policies specify: %s", async (_name, policies, action) => {
+  ])('triggers the action that its policies specify: %s', async (_name, policies, action) => {
     const governed = await startWatched(policies);
     await loop(governed, 5);
     expect(/^flyball_runaway_calls_total.*action="(\w+)"/m.exec(await governed.metrics())?.[1]).toBe(action);
   });
 
-  it("that makes progress on each call is stopped within one call of its session cap", async () => {
+  it('that makes progress on each call is stopped within one call of its session cap', async () => {
     const cap =
       '  limits: [{name: session, per: [session], unit: USD, budget: {limit: "0.30", period: Total}}]\n';
     const governed = await startWatched(watching('Quarantine', cap));
@@ -158,7 +158,7 @@ describe('a call that is held as a runaway', () => {
   it.each([
     watching('None', '  stops: []\n'),
     watching('Alert'),
-  ])("is forwarded unchanged once no policy holds it (%#)", async (policies) => {
+  ])('is forwarded unchanged once no policy holds it (%#)', async (policies) => {
     const { governed, response } = await startHeld();
     governed.change(policies);
     await until(() => governed.sent.length === 9, Boolean);
@@ -196,7 +196,7 @@ describe('a provider that has rejected ten retries', () => {
     return { governed, last: await poll(governed, 1) };
   }
 
-  it("gets no more calls until its Retry-After", async () => {
+  it('gets no more calls until its Retry-After', async () => {
     const { governed, last } = await hammer('Throttle');
     expect([governed.sent.length, last.status]).toEqual([10, 429]);
     expect(JSON.parse(last.body).error).toMatchObject({
@@ -208,12 +208,12 @@ describe('a provider that has rejected ten retries', () => {
     expect(governed.runaways).toEqual([expect.stringMatching(/^coder: The model provider refused/)]);
   });
 
-  it("may send Retry-After as a date", async () => {
+  it('may send Retry-After as a date', async () => {
     const { last } = await hammer('Throttle', new Date(Date.now() + 500_000).toUTCString());
     expect(Number(last.headers.get('retry-after'))).toBeGreaterThan(60);
   });
 
-  it("still gets calls under Alert, which only counts them", async () => {
+  it('still gets calls under Alert, which only counts them', async () => {
     const { governed } = await hammer('Alert');
     expect([governed.sent.length, await counted(governed)]).toEqual([12, { deny: 2 }]);
   });
@@ -235,7 +235,7 @@ describe('subagents', () => {
 
   it.each(
     Object.entries(CLIENTS),
-  )("of %s are stopped and cannot spawn more after spawning 8 agents, while others continue", async (_name, toHeaders) => {
+  )('of %s are stopped and cannot spawn more after spawning 8 agents, while others continue', async (_name, toHeaders) => {
     const governed = await startWatched(watching('Quarantine'));
     const statuses = async (agents: readonly (readonly string[])[]): Promise<number[]> => {
       const all = [];

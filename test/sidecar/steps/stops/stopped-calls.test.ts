@@ -66,7 +66,7 @@ describe.each([
   });
 });
 
-it("the Gemini SDK raises the reason even if an event was partly written", async () => {
+it('the Gemini SDK raises the reason even if an event was partly written', async () => {
   const governed = await startScripted(stopping(''));
   const stream = STREAMS.Gemini?.(governed);
   const sent = await governed.upstream.next();
@@ -80,7 +80,7 @@ it("the Gemini SDK raises the reason even if an event was partly written", async
   await expect(read()).rejects.toThrow(SAID);
 });
 
-it("a call awaiting its response is denied, aborted upstream and recorded", async () => {
+it('a call awaiting its response is denied, aborted upstream and recorded', async () => {
   const governed = await startScripted(stopping(''));
   const answer = post(governed, PLAIN.chat);
   const sent = await governed.upstream.next();
@@ -118,7 +118,7 @@ it('held calls are denied and never sent, and a call of another user gets the sl
   expect(governed.upstream.calls).toBe(2);
 });
 
-it("a stopped held call does not take the slot that another stopped call releases", async () => {
+it('a stopped held call does not take the slot that another stopped call releases', async () => {
   const limit = '{name: in, unit: InputTokens, rates: [{limit: 2000, window: 50s}], onLimit: {maxWait: 60s}}';
   const governed = await start({ policies: policyOf([limit]) });
   const send = (words: number) =>
@@ -160,7 +160,7 @@ it('a call that waits for another one of its request is not sent once it is stop
   await until(governed.metrics, (all) => all.includes('flyball_open_reservations 0'));
 });
 
-it("calls are allowed again once the stop is lifted or expires", async () => {
+it('calls are allowed again once the stop is lifted or expires', async () => {
   const governed = await start({ policies: stopping(ALL) });
   const statuses = [];
   for (const stop of [
@@ -175,7 +175,7 @@ it("calls are allowed again once the stop is lifted or expires", async () => {
   expect(statuses).toEqual([403, 200, 403, 200]);
 });
 
-it("a stop on a session applies to its subagents", async () => {
+it('a stop on a session applies to its subagents', async () => {
   const governed = await start({ policies: stopping('{session: s1}') });
   const statusOf = async (headers: Record<string, string>) => (await call(governed, headers)).status;
   expect(await statusOf({ 'x-claude-code-session-id': 's1', 'x-claude-code-agent-id': 'sub' })).toBe(403);
@@ -260,7 +260,7 @@ describe('a running task fails, and says that it may have run,', () => {
   });
 });
 
-it("a stopped call is denied over gRPC, including by Check", async () => {
+it('a stopped call is denied over gRPC, including by Check', async () => {
   const { client } = await startGrpc(stopping(ALL));
   expect(await client.check({ call: TOOL })).toMatchObject({
     verdict: Verdict.REFUSE,

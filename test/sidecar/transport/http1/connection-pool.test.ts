@@ -43,7 +43,7 @@ async function exchange(response = KEPT, request: Partial<OutgoingRequest> = {})
 }
 
 describe('a connection', () => {
-  it("is reused, even after an unsolicited 100 Continue", async () => {
+  it('is reused, even after an unsolicited 100 Continue', async () => {
     await exchange(`HTTP/1.1 100 Continue\r\n\r\n${KEPT}`);
     expect((await exchange()).connection).toBe(1);
   });
@@ -68,7 +68,7 @@ describe('a connection', () => {
     expect((await exchange()).connection).toBe(2);
   });
 
-  it("is not reused right after an abort, so that the upstream sees the close first", async () => {
+  it('is not reused right after an abort, so that the upstream sees the close first', async () => {
     const { transfer } = send(pool);
     await upstream.next();
     await exchange();
@@ -76,7 +76,7 @@ describe('a connection', () => {
     expect([(await exchange()).connection, (await exchange()).connection]).toEqual([3, 3]);
   });
 
-  it("is not reused until a close right after its response could be detected", async () => {
+  it('is not reused until a close right after its response could be detected', async () => {
     const first = send(pool);
     (await upstream.next()).socket.end(KEPT);
     await first.ended;
@@ -96,7 +96,7 @@ describe('a connection', () => {
     await call.closed;
   });
 
-  it("is closed on an unsolicited response", async () => {
+  it('is closed on an unsolicited response', async () => {
     const call = await exchange();
     await call.write(OK);
     await call.closed;
@@ -150,7 +150,7 @@ describe('TLS', () => {
   });
   afterAll(() => closeServer(server, 0));
 
-  it("sends SNI, reuses its connection, and resumes the session on a new one", async () => {
+  it('sends SNI, reuses its connection, and resumes the session on a new one', async () => {
     usePool(`https://localhost:${port}`, { ca });
     expect(await send(pool).ended).toBe('sent 200 localhost http/1.1 new end');
     await nextTurn();
@@ -164,7 +164,7 @@ describe('TLS', () => {
       expect(await send(pool).ended, attempt).toBe('ERR_TLS_CERT_ALTNAME_INVALID');
   });
 
-  it("counts the handshake towards the connect timeout", async () => {
+  it('counts the handshake towards the connect timeout', async () => {
     usePool(upstream.url.replace('http', 'https'), { connectMs: 1 });
     expect(await send(pool).ended).toBe('CONNECT_TIMEOUT');
   });

@@ -40,7 +40,7 @@ describe.each([
     expect(await send(dispatcher, { headMs: 2 }).ended).toMatch(/^sent \w+_TIMEOUT$/);
   }
 
-  it("sends headers and body, and reports all response headers, the body and trailers", async () => {
+  it('sends headers and body, and reports all response headers, the body and trailers', async () => {
     const { ended } = send(dispatcher, { fields: ['X-A', 'b'], body: Buffer.from('body') });
     const call = await upstream.next();
     expect([headerOf(call, 'x-a'), String(await call.body)]).toEqual(['b', 'body']);
@@ -48,7 +48,7 @@ describe.each([
     expect(await ended).toBe('sent 103 200 a sum 1 end');
   });
 
-  it("sends a multi-buffer body with its length, without mutating the list", async () => {
+  it('sends a multi-buffer body with its length, without mutating the list', async () => {
     const body = ['a'.repeat(600_000), '', 'b'].map((part) => Buffer.from(part));
     send(dispatcher, { body });
     const call = await upstream.next();
@@ -59,7 +59,7 @@ describe.each([
   it.each([
     2,
     'chunked',
-  ] as const)("streams a body and starts the upstream timeout when it ends: %s", async (framing) => {
+  ] as const)('streams a body and starts the upstream timeout when it ends: %s', async (framing) => {
     const source = { askForBody: () => undefined, adjustFlow: () => undefined };
     const body = new IncomingBody({ framing, expectation: undefined }, source);
     body.push(Buffer.from('a'), false);
@@ -94,7 +94,7 @@ describe.each([
     expect([early.events, late.events, upstream.calls]).toEqual([[], ['sent'], 1]);
   });
 
-  it("does not let a finished transfer affect the next one", async () => {
+  it('does not let a finished transfer affect the next one', async () => {
     const first = send(dispatcher);
     await (await upstream.next()).write(OK);
     await first.ended;
@@ -122,7 +122,7 @@ describe.each([
   });
 });
 
-describe("an invalid proxy URL", () => {
+describe('an invalid proxy URL', () => {
   it.each([
     'user:secret@two words',
     'ftp://user:secret@localhost',

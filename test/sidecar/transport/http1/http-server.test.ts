@@ -67,7 +67,7 @@ describe('a connection', () => {
     expect(client.text().match(/\/n\d+/g)).toEqual(targets);
   });
 
-  it("never parses a late body as a new request", async () => {
+  it('never parses a late body as a new request', async () => {
     const client = (await start())();
     const body = requestHead('GET /hidden');
     await client.send(requestHead('POST /first', [`Content-Length: ${body.length}`]));
@@ -97,7 +97,7 @@ describe('a response', () => {
     expect(client.text()).toMatch(/\r\n\r\n$/);
   });
 
-  it("in progress is aborted by a malformed chunk and closed once", async () => {
+  it('in progress is aborted by a malformed chunk and closed once', async () => {
     let closes = 0;
     const open = await start({}, ({ response }) => {
       response.on('close', () => closes++);
@@ -112,7 +112,7 @@ describe('a response', () => {
     expect([closes, client.text().endsWith(chunk('begun'))]).toEqual([1, true]);
   });
 
-  it("is not closed until it is fully flushed to the kernel", async () => {
+  it('is not closed until it is fully flushed to the kernel', async () => {
     const states: string[] = [];
     const open = await start({}, ({ response }) => {
       response.on('close', () => states.push('closed'));

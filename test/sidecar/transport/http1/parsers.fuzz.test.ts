@@ -63,7 +63,7 @@ describe.each([
     await fc.assert(property);
   });
 
-  it("that is corrupt is rejected, or parsed as Node parses it", async () => {
+  it('that is corrupt is rejected, or parsed as Node parses it', async () => {
     const property = fc.asyncProperty(broken, async (text) => {
       const reading = ours(text);
       if (reading !== undefined) expect(reading).toEqual(await nodes(text));
@@ -71,7 +71,7 @@ describe.each([
     await fc.assert(property);
   });
 
-  it("parses the same for any chunking", () => {
+  it('parses the same for any chunking', () => {
     const property = fc.property(fc.oneof(whole, broken), fc.integer({ min: 1, max: 60 }), (text, bytes) => {
       expect(ours(text, bytes)).toEqual(ours(text));
     });

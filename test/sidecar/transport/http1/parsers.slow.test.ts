@@ -38,7 +38,7 @@ describe.each([
     expect(ours(text)).toEqual(await nodes(text));
   });
 
-  it("that is corrupt is rejected, or parsed as Node parses it", async () => {
+  it('that is corrupt is rejected, or parsed as Node parses it', async () => {
     let accepted = 0;
     const property = fc.asyncProperty(damaged(texts), async (text) => {
       const reading = ours(text);
@@ -50,7 +50,7 @@ describe.each([
     expect(accepted).toBeGreaterThan(RUNS / 20);
   });
 
-  it("parses the same for any chunking", () => {
+  it('parses the same for any chunking', () => {
     const property = fc.property(damaged(texts), fc.integer({ min: 1, max: 60 }), (text, pieceBytes) => {
       expect(ours(text, pieceBytes)).toEqual(ours(text));
     });
@@ -58,23 +58,28 @@ describe.each([
   });
 });
 
-describe("a header block", () => {
-  it("may reach the size limit regardless of what follows it", () => {
+describe('a header block', () => {
+  it('may reach the size limit regardless of what follows it', () => {
     const bytes = Buffer.from('head\r\n\r\nand a body');
     expect([8, 7].map((bound) => new HeadReader(bound).read(bytes).kind)).toEqual(['complete', 'too-large']);
   });
 
-  it.each(['SSH-', 'HTTP/\0', 'HTTP/1.1\n', 'HTTP/1.1\rx'])("is detected as malformed before it is complete: %j", (text) => {
+  it.each([
+    'SSH-',
+    'HTTP/\0',
+    'HTTP/1.1\n',
+    'HTTP/1.1\rx',
+  ])('is detected as malformed before it is complete: %j', (text) => {
     expect(new HeadReader(100, 'HTTP/').read(Buffer.from(text)).kind).toBe('malformed');
   });
 
-  it("is written without allowing line injection through a value", () => {
+  it('is written without allowing line injection through a value', () => {
     expect(toFieldLines(['a', '1\r\nb: 2\u010ac: 3'])).toBe('a: 1  b: 2 c: 3\r\n');
   });
 });
 
 describe('chunks', () => {
-  it("are not copied if a read contains only one", () => {
+  it('are not copied if a read contains only one', () => {
     const bytes = Buffer.from('3\r\nabc\r\n');
     expect(new ChunkDecoder().read(bytes).data.toString()).toBe('abc');
     expect(bytes.toString()).toBe('3\r\nabc\r\n');
@@ -85,7 +90,7 @@ describe('chunks', () => {
     ['zeros without end', '0'.repeat(20_000)],
     ['trailers without end', `0\r\n${'a: b\r\n'.repeat(4_000)}`],
     ['a length in the trailers', '0\r\nContent-Length: 1\r\n\r\n'],
-  ])("are kept if they precede malformed data: %s", (_name, text) => {
+  ])('are kept if they precede malformed data: %s', (_name, text) => {
     const piece = new ChunkDecoder().read(Buffer.from(`1\r\na\r\n1\r\nb\r\n${text}`));
     expect(piece).toEqual({ kind: 'malformed', data: Buffer.from('ab') });
   });

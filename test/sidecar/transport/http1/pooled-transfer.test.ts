@@ -28,7 +28,7 @@ afterEach(async () => {
 });
 
 describe('a transfer', () => {
-  it("restarts its header timeout after an informational response", async () => {
+  it('restarts its header timeout after an informational response', async () => {
     const { events } = send(pool);
     const call = await upstream.next();
     const deadlineMs = Number(pool.latest?.deadlineMs);

@@ -24,8 +24,8 @@ async function open(
   return { socket, peer, reads };
 }
 
-describe("data read from a socket", () => {
-  it("is not overwritten by later reads and retains little extra memory", async () => {
+describe('data read from a socket', () => {
+  it('is not overwritten by later reads and retains little extra memory', async () => {
     const { peer, reads } = await open();
     const sent = [1, 3_000, 4_096, 4_096, 4_097, 200_000, 7].map((length) => randomBytes(length));
     let bytes = 0;
@@ -48,7 +48,7 @@ describe("data read from a socket", () => {
     expect(String(room)).toBe('first');
   });
 
-  it("is buffered during a pause, even one right after a resume", async () => {
+  it('is buffered during a pause, even one right after a resume', async () => {
     const { socket, peer, reads } = await open();
     socket.pause().resume().pause();
     await nextTurn();

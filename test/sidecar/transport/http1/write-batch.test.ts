@@ -11,7 +11,7 @@ import { breakOff, writeInBatch, writeParts } from '../../../../sidecar/transpor
 import { createAuthority } from '../../../certificate.ts';
 import { POOL_OPTIONS, send } from './transfers.ts';
 
-describe("writes in one event loop turn", () => {
+describe('writes in one event loop turn', () => {
   let server: Server;
   let port: number;
   beforeEach(async () => {
@@ -31,7 +31,7 @@ describe("writes in one event loop turn", () => {
     return opened;
   }
 
-  it("are batched after the first, with fewer than 16 pending and none beyond the turn", async () => {
+  it('are batched after the first, with fewer than 16 pending and none beyond the turn', async () => {
     const opened = await open(20);
     await nextTurn();
     for (const { socket } of opened) writeInBatch(socket, 'a');
@@ -43,7 +43,7 @@ describe("writes in one event loop turn", () => {
     expect(received).toEqual(opened.map((_, at) => (at === 17 ? '' : 'a')));
   });
 
-  it("to the same socket are sent together after the first", async () => {
+  it('to the same socket are sent together after the first', async () => {
     const writes: string[] = [];
     const socket = new Socket();
     socket._write = (data, _encoding, done) => {
@@ -56,14 +56,14 @@ describe("writes in one event loop turn", () => {
     expect(writes).toEqual(['a', 'bcd']);
   });
 
-  it("are neither lost nor reordered when the connection is aborted", async () => {
+  it('are neither lost nor reordered when the connection is aborted', async () => {
     const opened = await open(2);
     for (const piece of 'abc') for (const { socket } of opened) writeInBatch(socket, piece);
     for (const { socket } of opened) breakOff(socket);
     expect(await Promise.all(opened.map(({ peer }) => text(peer)))).toEqual(['abc', 'abc']);
   });
 
-  it("are queued in order under backpressure, and reported once sent", async () => {
+  it('are queued in order under backpressure, and reported once sent', async () => {
     const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
     const pieces: string[] = [];
     let reported = 0;
@@ -80,7 +80,7 @@ describe("writes in one event loop turn", () => {
 
   it.each([
     10_000, 16_000_000,
-  ])("with parts of %i bytes keep their order and are reported once sent", async (bytes) => {
+  ])('with parts of %i bytes keep their order and are reported once sent', async (bytes) => {
     const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
     const parts = ['c', ''.padEnd(bytes, '0123456'), '', 'd'];
     for (const piece of 'ab') writeInBatch(socket, piece);
@@ -97,7 +97,7 @@ describe("writes in one event loop turn", () => {
     expect((await received) === `ab${parts.join('')}`).toBe(true);
   });
 
-  it("that are empty complete only after earlier writes", async () => {
+  it('that are empty complete only after earlier writes', async () => {
     const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
     socket.write(Buffer.alloc(32 * 2 ** 20));
     const leftBytes = new Promise((resolve) =>
@@ -108,7 +108,7 @@ describe("writes in one event loop turn", () => {
     expect(await leftBytes).toBe(0);
   });
 
-  it("to a closed peer raise a socket error", async () => {
+  it('to a closed peer raise a socket error', async () => {
     const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
     peer.resetAndDestroy();
     writeInBatch(socket, 'a');
@@ -126,7 +126,7 @@ const server = require('node:https').createServer(keys, (_, response) =>
 server.on('connection', () => connections++).listen(0, '127.0.0.1', () => parentPort.postMessage(server.address().port));
 `;
 
-it("keeps a TLS connection whose response is read before Node reports the write", async () => {
+it('keeps a TLS connection whose response is read before Node reports the write', async () => {
   const authority = await createAuthority();
   onTestFinished(() => authority.remove());
   const { keyFile, certFile } = await authority.issue('upstream', 'IP:127.0.0.1');

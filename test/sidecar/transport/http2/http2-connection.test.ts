@@ -46,7 +46,7 @@ it('calls share one connection, with bodies longer than any window', async () =>
   expect(governed.provider.meter.total().completed).toBe(3);
 });
 
-it("applies the HTTP/1.1 checks for the host and repeated headers", async () => {
+it('applies the HTTP/1.1 checks for the host and repeated headers', async () => {
   const { open } = await start();
   expect(await answerOf(open({ ':authority': 'example.com' }).end('{}'))).toEqual([
     400,
@@ -91,7 +91,7 @@ it('a request without a length that is denied early leaves nothing open', async 
   await untilOpen(governed, 0);
 });
 
-it("a truncated response resets its stream", async () => {
+it('a truncated response resets its stream', async () => {
   const { open } = await start({ streamTimeout: 100 });
   const stream = open({ 'x-provider-fault': 'stall:2' }).end(JSON.stringify(chatBody({ stream: true })));
   await expect(answerOf(stream)).rejects.toThrow();
@@ -108,7 +108,7 @@ it('at shutdown an open call may finish, and the connection is closed', async ()
   await closed;
 });
 
-it("garbage after the preface closes only that connection", async () => {
+it('garbage after the preface closes only that connection', async () => {
   const { governed, open } = await start();
   const socket = createConnection(governed.sidecar.port, '127.0.0.1').on('error', () => undefined);
   socket.write(`PRI * HTTP/2.0\r\n\r\n${'x'.repeat(100)}`);

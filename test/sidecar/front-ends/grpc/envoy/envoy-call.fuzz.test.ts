@@ -42,7 +42,7 @@ const descriptor = fc.record(
   { requiredKeys: ['entries'] },
 );
 
-it("any descriptors yield a denial or integer amounts, and duplicates do not change the amounts", () => {
+it('any descriptors yield a denial or integer amounts, and duplicates do not change the amounts', () => {
   fc.assert(
     fc.property(fc.array(descriptor, { maxLength: 4 }), fc.nat(), (descriptors, hitsAddend) => {
       const read = (given: typeof descriptors) =>

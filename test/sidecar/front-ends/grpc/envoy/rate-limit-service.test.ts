@@ -143,7 +143,7 @@ describe('ShouldRateLimit', () => {
     await until(announced, (reason) => reason === 'COST_NOT_BOUNDED');
   });
 
-  it("explains how a proxy declares that it will report tokens", async () => {
+  it('explains how a proxy declares that it will report tokens', async () => {
     const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100)]));
     const { rawBody } = await send(world, [[MODEL]]).response;
     expect(Buffer.from(rawBody).toString()).toContain('total_tokens and 0 hits');
@@ -154,7 +154,7 @@ describe('ShouldRateLimit', () => {
     ['two users', [[{ user: 'ann' }], [{ user: 'bob' }]], 'user has two values'],
     ['an unknown unit', [[{ unit: 'tokens' }]], 'unit is unknown; send one of requests'],
     ['too many hits', [[{ user: 'ann' }, 2e15]], 'hits_addend is outside'],
-  ])("returns OVER_LIMIT with the cause for %s", async (_, descriptors, cause) => {
+  ])('returns OVER_LIMIT with the cause for %s', async (_, descriptors, cause) => {
     const world = await startWorld(policyOf([budget('all', 'Requests', 1)]));
     const { overallCode, rawBody } = await send(world, descriptors).response;
     expect(overallCode).toBe(Code.OVER_LIMIT);

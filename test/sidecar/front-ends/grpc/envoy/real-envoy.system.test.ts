@@ -73,7 +73,7 @@ describe('a real Envoy', () => {
     ]);
   });
 
-  it("holds a call within its timeout, and denies it immediately if the wait is longer", async () => {
+  it('holds a call within its timeout, and denies it immediately if the wait is longer', async () => {
     const { target, client, sidecar, metrics } = await startWorld(
       policyOf(['{name: slots, unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 60s}}']),
     );

@@ -78,7 +78,7 @@ describe.each(['plain', 'stream'] as const)('in a %s response', (form) => {
       [entry('first', 9, 'compaction'), entry('first', 0), last(7)],
       ['last 7', 'first 9'],
     ],
-  ])("each billed fallback attempt is a separate usage part: %s", (_name, handovers, iterations, parts) => {
+  ])('each billed fallback attempt is a separate usage part: %s', (_name, handovers, iterations, parts) => {
     const usage = read({ handovers, usage: { input_tokens: 100, output_tokens: 7, iterations } });
     expect(usage?.parts?.map(({ model, outputTokens }) => `${model} ${outputTokens}`)).toEqual(parts);
     expect(usage).toMatchObject({ model: 'last', inputTokens: 100 * parts.length });
@@ -91,7 +91,7 @@ describe.each(['plain', 'stream'] as const)('in a %s response', (form) => {
     expect(usage).toMatchObject({ inputTokens: 0, cacheWriteTokens: 100 });
   });
 
-  it("only billed attempts are counted if every model declined", () => {
+  it('only billed attempts are counted if every model declined', () => {
     const iterations = [entry('first', 40), last(0)];
     const usage = read({ handovers: ['cyber'], stop: refusal('cyber'), usage: { ...last(0), iterations } });
     expect(usage?.parts).toMatchObject([{ model: 'first', outputTokens: 40 }]);

@@ -61,13 +61,13 @@ describe('a messages request', () => {
     ['{"thread":null}', undefined, undefined],
     ['{"mcp_servers":[{"url":"https://example.com"}]}', undefined, 1],
     ['{"tools":[{"type":"web_search_20260209","name":"web_search"},{"name":"mine"}]}', undefined, 1],
-  ])("%s continues %s, and references external input: %s", (body, previousAnswer, references) => {
+  ])('%s continues %s, and references external input: %s', (body, previousAnswer, references) => {
     const parsed = messagesEndpoint.parseRequest(Buffer.from(body));
     const call = parsed.kind === 'parsed' ? parsed.facts.calls[0] : undefined;
     expect([call?.previousAnswer, call?.features?.references]).toEqual([previousAnswer, references]);
   });
 
-  it("scans to the same result as a full parse, and is forwarded unchanged", () => {
+  it('scans to the same result as a full parse, and is forwarded unchanged', () => {
     fc.assert(
       fc.property(reorder(messagesRequest), (request) => {
         const bytes = Buffer.from(JSON.stringify(request));
@@ -110,7 +110,7 @@ describe('a messages request', () => {
       '{"messages":{"content":"hi"}}',
       { features: { proseBytes: 2, messages: 1 } },
     ],
-  ])("accepts what lenient servers accept: %s", (_name, body, expected) => {
+  ])('accepts what lenient servers accept: %s', (_name, body, expected) => {
     expect(parse(body)).toMatchObject(expected);
   });
 

@@ -52,7 +52,7 @@ describe.each([
 ])('the stream %s', (name, usage, written) => {
   const bytes = readFixture(name);
 
-  it("parses the same for any chunking and is forwarded unchanged", () => {
+  it('parses the same for any chunking and is forwarded unchanged', () => {
     const expected = { out: bytes.toString('latin1'), usage, outputBytes: Buffer.byteLength(written) };
     for (const chunks of everyCut(bytes)) expect(readThrough(reader(), chunks)).toEqual(expected);
   });
@@ -192,7 +192,7 @@ describe('usage in a stream', () => {
     }
   });
 
-  it("is found after a 10 MiB line", () => {
+  it('is found after a 10 MiB line', () => {
     const long = `data: {"type":"content_block_delta","delta":{"text":"${'a'.repeat(10_485_760)}"}}\n\n`;
     const bytes = Buffer.from(
       start({ input_tokens: 9, output_tokens: 1 }) + long + delta({ output_tokens: 7 }),

@@ -5,7 +5,7 @@ import { factsOf, factsWith, PLAIN, readThrough } from '../../transcript.ts';
 
 const content = (text: string) => ({ parts: [{ text }] });
 
-describe("a Gemini embeddings request", () => {
+describe('a Gemini embeddings request', () => {
   it('has its text as input, and no output', () => {
     const body = { model: 'models/x', content: content('hello'), taskType: 'RETRIEVAL_QUERY' };
     const facts = factsOf(embedContent('e').parseRequest(Buffer.from(JSON.stringify(body))));
@@ -13,7 +13,7 @@ describe("a Gemini embeddings request", () => {
     expect(toPlainInput(facts.features)).toMatchObject({ textBytes: 5, messages: 1 });
   });
 
-  it("may be a batch of several texts", () => {
+  it('may be a batch of several texts', () => {
     const requests = ['hello', 'you'].map((text) => ({ model: 'models/x', content: content(text) }));
     const facts = factsOf(embedContents('e').parseRequest(Buffer.from(JSON.stringify({ requests }))));
     expect(toPlainInput(facts.features)).toMatchObject({ textBytes: 8, messages: 2 });

@@ -10,7 +10,7 @@ function parse(request: object): ModelFacts {
 const HELLO = { role: 'user', parts: [{ text: 'hello' }] };
 
 describe('a request to generate content', () => {
-  it("counts the text of its contents and system instruction", () => {
+  it('counts the text of its contents and system instruction', () => {
     const { features } = parse({
       contents: [HELLO, HELLO],
       systemInstruction: { parts: [{ text: 'brief' }] },
@@ -18,7 +18,7 @@ describe('a request to generate content', () => {
     expect(toPlainInput(features)).toMatchObject({ textBytes: 15, messages: 2 });
   });
 
-  it("does not count media or opaque thoughts as text", () => {
+  it('does not count media or opaque thoughts as text', () => {
     const data = 'A'.repeat(10_000);
     const parts = [
       { inlineData: { mimeType: 'image/png', data } },
@@ -30,7 +30,7 @@ describe('a request to generate content', () => {
     expect(toPlainInput(features).textBytes).toBe(5);
   });
 
-  it("counts tool calls and their results as code", () => {
+  it('counts tool calls and their results as code', () => {
     const parts = [
       { functionCall: { id: '1', name: '', args: { a: 1 } } },
       { functionResponse: { id: '1', name: '', response: { b: 'c' } } },
@@ -51,7 +51,7 @@ describe('a request to generate content', () => {
     expect(parse({ contents: [HELLO], generation_config: config }).maxOutputTokens).toBe(cap);
   });
 
-  it("counts functions, and treats provider tools and cached contents as referenced input", () => {
+  it('counts functions, and treats provider tools and cached contents as referenced input', () => {
     const functionDeclarations = [{ name: 'a' }, { name: 'b' }];
     const tools = [{ functionDeclarations }, { googleSearch: {} }, { urlContext: {} }];
     expect(parse({ contents: [HELLO], tools }).features).toMatchObject({ tools: 2, references: 2 });

@@ -34,8 +34,8 @@ function readPlain(answer: object, model?: string) {
   return { ...readThrough(reader, [Buffer.from(JSON.stringify(answer))]), ending: reader.ending };
 }
 
-describe("generateContent usage", () => {
-  it("counts thoughts as output, tool results as input, and cached input once", () => {
+describe('generateContent usage', () => {
+  it('counts thoughts as output, tool results as input, and cached input once', () => {
     const usageMetadata = {
       promptTokenCount: 1000,
       cachedContentTokenCount: 800,
@@ -60,12 +60,12 @@ describe("generateContent usage", () => {
     });
   });
 
-  it("includes output that appears only in the total", () => {
+  it('includes output that appears only in the total', () => {
     const { usage } = readPlain(chunk('hello', { promptTokenCount: 10, totalTokenCount: 25 }));
     expect(usage).toMatchObject({ inputTokens: 10, outputTokens: 15 });
   });
 
-  it("includes the input of a blocked prompt", () => {
+  it('includes the input of a blocked prompt', () => {
     const usageMetadata = { promptTokenCount: 10, totalTokenCount: 10 };
     expect(readPlain({ promptFeedback: { blockReason: 'SAFETY' }, usageMetadata })).toMatchObject({
       usage: { inputTokens: 10, outputTokens: 0 },
@@ -91,7 +91,7 @@ describe.each<Way>(['events', 'list'])('a stream as %s', (way) => {
     chunk('end', { promptTokenCount: 10, candidatesTokenCount: 9, totalTokenCount: 19 }, 'STOP'),
   ];
 
-  it("reports the usage of its last chunk for any chunking, and is forwarded unchanged", () => {
+  it('reports the usage of its last chunk for any chunking, and is forwarded unchanged', () => {
     const bytes = Buffer.from(WAYS[way](chunks));
     for (const pieces of coarseAndFine(bytes)) {
       const reader = readerOf(way);
@@ -104,7 +104,7 @@ describe.each<Way>(['events', 'list'])('a stream as %s', (way) => {
     }
   });
 
-  it("counts as failed if an error follows the generated content", () => {
+  it('counts as failed if an error follows the generated content', () => {
     const error = { error: { code: 503, message: 'overloaded', status: 'UNAVAILABLE' } };
     const reader = readerOf(way);
     const { usage, outputBytes } = readThrough(reader, [
@@ -119,7 +119,7 @@ describe.each<Way>(['events', 'list'])('a stream as %s', (way) => {
 });
 
 describe('a stream of events', () => {
-  it("counts as complete if the caller disconnects after the finish reason", () => {
+  it('counts as complete if the caller disconnects after the finish reason', () => {
     const reader = readerOf('events');
     reader.push(Buffer.from(WAYS.events([chunk('one')])));
     expect(reader.ending).toBe('open');
@@ -127,7 +127,7 @@ describe('a stream of events', () => {
     expect(reader.ending).toBe('whole');
   });
 
-  it("counts as failed if an error appears between events", () => {
+  it('counts as failed if an error appears between events', () => {
     const reader = readerOf('events');
     reader.push(Buffer.from(WAYS.events([chunk('one', { promptTokenCount: 10 })])));
     expect(reader.ending).toBe('open');
@@ -135,7 +135,7 @@ describe('a stream of events', () => {
     expect(reader.ending).toBe('failed');
   });
 
-  it("counts the text, but not the media, of an event too long to buffer", () => {
+  it('counts the text, but not the media, of an event too long to buffer', () => {
     const data = 'A'.repeat(100_000);
     const candidates = [{ content: { parts: [{ inlineData: { data } }, { text: 'a picture' }] } }];
     const bytes = Buffer.from(WAYS.events([{ candidates, usageMetadata: { promptTokenCount: 3 } }]));

@@ -76,7 +76,7 @@ function referenceOf(request: ChatRequest) {
 }
 
 describe('a chat completions request', () => {
-  it("scans to the same result as a full parse", () => {
+  it('scans to the same result as a full parse', () => {
     fc.assert(
       fc.property(reorder(chatRequest), (request) => {
         const { model, stream, maxOutputTokens, user, session, features } = parse(JSON.stringify(request));
@@ -88,7 +88,7 @@ describe('a chat completions request', () => {
     );
   });
 
-  it("may have any whitespace and field order", () => {
+  it('may have any whitespace and field order', () => {
     const facts = parse(
       '\ufeff\n{ "user" : "u" ,\t"messages":[ { "content" : "hi" , "role" : "user" } ] , "max_tokens" : 7 , "n":2,\r\n"model" : "m" }\n',
     );
@@ -142,7 +142,7 @@ describe('a chat completions request', () => {
     ['a user that is too long', `{"user":"${'u'.repeat(1_025)}"}`, { user: undefined }],
     ['a session of another type', '{"prompt_cache_key":["s"]}', { session: undefined }],
     ['messages as text', '{"messages":"hi"}', { features: { proseBytes: 2, messages: 1 } }],
-  ])("accepts what lenient servers accept: %s", (_name, body, expected) => {
+  ])('accepts what lenient servers accept: %s', (_name, body, expected) => {
     expect(parse(body)).toMatchObject(expected);
   });
 
@@ -192,7 +192,7 @@ describe('a chat completions request', () => {
     expect(problemOf(`{"x":{"${field}":null},"y":{"${field}":null}}`)).toBeUndefined();
   });
 
-  it("reports which field is duplicated", () => {
+  it('reports which field is duplicated', () => {
     expect(problemOf('{"model":"cheap","model":"dear"}')).toBe('model is given twice');
     expect(problemOf('{"stream_options":{"include_usage":true,"include_usage":false}}')).toBe(
       'include_usage is given twice',
@@ -208,12 +208,12 @@ describe('a chat completions request', () => {
     expect(problemOf(`{"model":"cheap","${key}":"dear"}`)).toContain('lower case');
   });
 
-  it("never quotes caller text in an error", () => {
+  it('never quotes caller text in an error', () => {
     const secrets = ['{"model":"SECRET\\n"}', '{"SECRET":1,"Model":"SECRET"}'];
     for (const body of secrets) expect(problemOf(body)).not.toContain('SECRET');
   });
 
-  it("sanitizes and truncates ids, and treats an empty id as absent", () => {
+  it('sanitizes and truncates ids, and treats an empty id as absent', () => {
     expect(parse('{"user":"a\\u0000b\\u202e\\nc"}').user).toBe('abc');
     expect(parse(`{"user":"${'u'.repeat(1_000)}"}`).user).toHaveLength(256);
     expect(parse('{"user":"","prompt_cache_key":"\\n"}')).toMatchObject({
@@ -244,7 +244,7 @@ describe('a chat completions request', () => {
     });
   });
 
-  it("counts media data only as media, and finds text however it is nested", () => {
+  it('counts media data only as media, and finds text however it is nested', () => {
     const base64 = 'QUJD'.repeat(10_000);
     const facts = parse(
       JSON.stringify({

@@ -52,7 +52,7 @@ describe('include_usage', () => {
       '\ufeff{"stream":true}',
       '\ufeff{"stream":true,"stream_options":{"include_usage":true}}',
     ],
-  ])("is requested when the caller streams with %s", (_name, body, expected) => {
+  ])('is requested when the caller streams with %s', (_name, body, expected) => {
     expect(send(body)).toEqual({ sent: expected, spliced: true, isSame: false });
   });
 
@@ -66,7 +66,7 @@ describe('include_usage', () => {
     ['include_usage is a number', '{"stream":true,"stream_options":{"include_usage":0}}'],
     ['the options are a list', '{"stream":true,"stream_options":[]}'],
     ['the options are text', '{"stream":true,"stream_options":"all"}'],
-  ])("is not added, and the original buffer is sent, when %s", (_name, body) => {
+  ])('is not added, and the original buffer is sent, when %s', (_name, body) => {
     expect(send(body)).toEqual({ sent: body, spliced: false, isSame: true });
   });
 

@@ -67,13 +67,13 @@ describe.each(FIXTURES)('the stream %s', (name, usage, written, hasExtra) => {
   const text = bytes.toString('latin1');
   const expected = { usage, outputBytes: Buffer.byteLength(written) };
 
-  it("parses the same for any chunking and is forwarded unchanged", () => {
+  it('parses the same for any chunking and is forwarded unchanged', () => {
     for (const chunks of everyCut(bytes)) {
       expect(readThrough(reader(false), chunks)).toEqual({ ...expected, out: text });
     }
   });
 
-  it("drops only the usage event that the sidecar requested, for any chunking", () => {
+  it('drops only the usage event that the sidecar requested, for any chunking', () => {
     const { out } = referenceOf(text);
     expect(out !== text).toBe(hasExtra);
     for (const chunks of everyCut(bytes)) {
@@ -95,8 +95,8 @@ describe.each(FIXTURES)('the stream %s', (name, usage, written, hasExtra) => {
 const EXTRA = 'data: {"id":"x","choices":[],"usage":{"prompt_tokens":2,"completion_tokens":1}}';
 const CONTENT = 'data: {"id":"x","choices":[{"index":0,"delta":{"content":"hi"}}],"usage":null}\n\n';
 
-describe("the usage event that the sidecar requested", () => {
-  it("is identified as accurately as by a full parse, for any chunking", () => {
+describe('the usage event that the sidecar requested', () => {
+  it('is identified as accurately as by a full parse, for any chunking', () => {
     const choices = fc.constantFrom(
       '[]',
       '[ ]',
@@ -163,7 +163,7 @@ describe("the usage event that the sidecar requested", () => {
     ['it has no usage', '{"choices":[],"usage":null}'],
     ['it is not JSON', '{"choices":[],"usage":{"prompt_tokens":1}}}'],
     ['it is cut off', '{"choices":[],"usage":{"prompt_tokens":1}'],
-  ])("is kept when %s", (_name, json) => {
+  ])('is kept when %s', (_name, json) => {
     const bytes = Buffer.from(`data: ${json}\n\ndata: [DONE]\n\n`);
     for (const chunks of coarseAndFine(bytes)) {
       expect(readThrough(reader(true), chunks).out).toBe(bytes.toString());
@@ -174,7 +174,7 @@ describe("the usage event that the sidecar requested", () => {
     '"timings":{"prompt_n":1}',
     '"x":[1],"y":"z"',
     '"citations":[],"error":null',
-  ])("is removed every time it arrives with %s", (more) => {
+  ])('is removed every time it arrives with %s', (more) => {
     const extra = `${EXTRA.slice(0, -1)},${more}}\n\n`;
     for (const chunks of coarseAndFine(Buffer.from(CONTENT + extra + CONTENT + extra)))
       expect(readThrough(reader(true), chunks).out).toBe(CONTENT + CONTENT);
@@ -200,18 +200,18 @@ describe("the usage event that the sidecar requested", () => {
   it.each([
     ['behind', `${EXTRA}\ndata: more\n\n`],
     ['in front of', `data: more\n${EXTRA}\n\n`],
-  ])("is kept when other data appears %s it in the same event", (_name, text) => {
+  ])('is kept when other data appears %s it in the same event', (_name, text) => {
     const bytes = Buffer.from(text);
     for (const chunks of coarseAndFine(bytes))
       expect(readThrough(reader(true), chunks).out).toBe(bytes.toString());
   });
 
-  it("is removed every time it appears", () => {
+  it('is removed every time it appears', () => {
     const text = `${EXTRA}\n\n${CONTENT}${EXTRA}\n\n`;
     expect(readThrough(reader(true), [Buffer.from(text)]).out).toBe(CONTENT);
   });
 
-  it("is kept in non-streamed responses", () => {
+  it('is kept in non-streamed responses', () => {
     const facts = factsWith({ stream: true, usageSpliced: true });
     const text = '{"error":{"message":"no"}}';
     const head = { status: 400, contentType: 'application/json', contentEncoding: '' };
@@ -219,13 +219,13 @@ describe("the usage event that the sidecar requested", () => {
   });
 });
 
-describe("a multi-line event", () => {
+describe('a multi-line event', () => {
   const inLines = (json: string): string =>
     `${JSON.stringify(JSON.parse(json), null, 1).replace(/^/gm, 'data: ')}\n\n`;
   const content = inLines(CONTENT.slice('data: '.length));
   const text = content + inLines(EXTRA.slice('data: '.length));
 
-  it("is parsed normally, and removed if only the sidecar requested it, for any chunking", () => {
+  it('is parsed normally, and removed if only the sidecar requested it, for any chunking', () => {
     for (const chunks of everyCut(Buffer.from(text))) {
       const expected = { usage: usageOf(2, 0, 0, 1), outputBytes: 2 };
       expect(readThrough(reader(false), chunks)).toEqual({ ...expected, out: text });
@@ -247,8 +247,8 @@ describe('an event with an image of 2 MiB', () => {
   });
 });
 
-describe("buffering", () => {
-  it("never delays a complete event, or a partial one that cannot be the usage event", () => {
+describe('buffering', () => {
+  it('never delays a complete event, or a partial one that cannot be the usage event', () => {
     const passing = reader(true);
     const first = Buffer.from(`${CONTENT}: ping\n\n`);
     expect(passing.push(first)).toBe(first);
@@ -274,7 +274,7 @@ describe("buffering", () => {
   it.each([
     ['a line', 'data: {"id":"', 'x'],
     ['fields', '', 'event: x\n'],
-  ])("is limited to 64 KiB of %s", (_name, start, unit) => {
+  ])('is limited to 64 KiB of %s', (_name, start, unit) => {
     const passing = reader(true);
     let pushed = passing.push(Buffer.from(start)).length - start.length;
     let most = 0;
@@ -290,7 +290,7 @@ describe("buffering", () => {
 });
 
 describe('a hostile stream', () => {
-  it("with a 10 MiB line is forwarded, and later events are still read", () => {
+  it('with a 10 MiB line is forwarded, and later events are still read', () => {
     const text = `data: {"choices":[],"usage":{"prompt_tokens":9},"x":"${'a'.repeat(10_485_760)}"}\n\n${EXTRA}\n\n`;
     const bytes = Buffer.from(text);
     const { out, usage } = readThrough(reader(true), inPieces(bytes, 65_536));
@@ -298,7 +298,7 @@ describe('a hostile stream', () => {
     expect(usage).toEqual(usageOf(2, 0, 0, 1));
   });
 
-  it("of arbitrary bytes reaches the caller unchanged", () => {
+  it('of arbitrary bytes reaches the caller unchanged', () => {
     const pieces = fc.constantFrom(
       'data:',
       ' ',

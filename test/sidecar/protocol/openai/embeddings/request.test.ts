@@ -24,7 +24,7 @@ function referenceOf(given: string | readonly (string | number | readonly number
 }
 
 describe('an embeddings request', () => {
-  it("counts its input strings and token ids, and has no output", () => {
+  it('counts its input strings and token ids, and has no output', () => {
     fc.assert(
       fc.property(input, (given) => {
         const { features, maxOutputTokens, stream, background } = parse({ input: given, model: 'm' });
@@ -40,12 +40,12 @@ describe('an embeddings request', () => {
     );
   });
 
-  it("yields its model and user, and other fields are ignored", () => {
+  it('yields its model and user, and other fields are ignored', () => {
     const request = { model: 'text-embedding-3-small', user: 'u', dimensions: 8, encoding_format: 'float' };
     expect(parse(request)).toMatchObject({ model: 'text-embedding-3-small', user: 'u', session: undefined });
   });
 
-  it("may contain over 300,000 tokens, in one string or many", () => {
+  it('may contain over 300,000 tokens, in one string or many', () => {
     const text = Array.from({ length: 1_000 }, (_, at) => at);
     const texts = Array.from({ length: 300 }, () => text);
     expect(parse({ input: texts }).features).toMatchObject({ tokens: 300_000, messages: 300 });

@@ -81,8 +81,8 @@ function referenceOf(request: ResponsesRequest) {
   };
 }
 
-describe("a Responses API request", () => {
-  it("scans to the same result as a full parse", () => {
+describe('a Responses API request', () => {
+  it('scans to the same result as a full parse', () => {
     fc.assert(
       fc.property(reorder(responsesRequest), (request) => {
         const { model, stream, background, maxOutputTokens, user, session, features } = parse(
@@ -97,7 +97,7 @@ describe("a Responses API request", () => {
     );
   });
 
-  it("is forwarded as the original buffer", () => {
+  it('is forwarded as the original buffer', () => {
     const body = Buffer.from('{"model":"m","stream":true}');
     const parsed = responsesEndpoint.parseRequest(body);
     expect(parsed.kind === 'parsed' && [parsed.facts.body === body, parsed.facts.usageSplice]).toEqual([
@@ -128,7 +128,7 @@ describe("a Responses API request", () => {
       undefined,
     ],
     ['nothing in a tool result', '{"input":[{"output":"{\\"type\\":\\"item_reference\\"}"}]}', undefined],
-  ])("is marked as referencing external input: %s", (_what, body, references) => {
+  ])('is marked as referencing external input: %s', (_what, body, references) => {
     expect(parse(body).features.references).toBe(references);
   });
 
@@ -139,7 +139,7 @@ describe("a Responses API request", () => {
     ['a conversation of another type', '{"conversation":["a"]}', { session: undefined }],
     ['a conversation whose id is a number', '{"conversation":{"id":1}}', { session: '1' }],
     ['an earlier response of another type', '{"previous_response_id":{}}', { session: undefined }],
-  ])("accepts what lenient servers accept: %s", (_name, body, expected) => {
+  ])('accepts what lenient servers accept: %s', (_name, body, expected) => {
     expect(parse(body)).toMatchObject(expected);
   });
 

@@ -31,7 +31,7 @@ function readAll(reader: UsageReader, bytes: Buffer) {
 describe('the stream openai-response.sse', () => {
   const bytes = readFixture('openai-response.sse');
 
-  it("parses the same for any chunking and is forwarded unchanged", () => {
+  it('parses the same for any chunking and is forwarded unchanged', () => {
     for (const chunks of everyCut(bytes)) {
       const reader = streamReader();
       expect(readThrough(reader, chunks)).toEqual({
@@ -45,7 +45,7 @@ describe('the stream openai-response.sse', () => {
   });
 });
 
-describe("a Responses API stream", () => {
+describe('a Responses API stream', () => {
   it.each([
     [[]],
     [['completed']],
@@ -102,14 +102,14 @@ describe("a Responses API stream", () => {
     expect([usage, reader.job]).toEqual([FIRST, { id: 'resp_1', isOver: true }]);
   });
 
-  it("with a 10 MiB line is forwarded, and later events are still read", () => {
+  it('with a 10 MiB line is forwarded, and later events are still read', () => {
     const text = `${eventOf('response.created', { id: 'a', x: 'a'.repeat(10_485_760) })}${eventOf('response.completed', { id: 'b', status: 'completed', usage: USAGE })}`;
     const reader = streamReader();
     expect(readThrough(reader, inPieces(Buffer.from(text), 65_536)).usage).toEqual({ ...COUNTS, id: 'b' });
     expect(reader.job).toEqual({ id: 'b', isOver: true });
   });
 
-  it("reports usage after a 2 MiB image, and in multi-line JSON", () => {
+  it('reports usage after a 2 MiB image, and in multi-line JSON', () => {
     const output = [{ type: 'image_generation_call', result: 'a'.repeat(2_097_152) }];
     const response = { id: 'resp_1', status: 'completed', output, usage: USAGE };
     const data = JSON.stringify({ type: 'response.completed', response }, null, 1);
@@ -134,7 +134,7 @@ describe("a Responses API stream", () => {
     ['in a part of the response', 'data: {"response":{"output":[{"usage":{"input_tokens":4}}]}}'],
     ['in a broken event', 'data: {"response":{"usage":{"input_tokens":4}}'],
     ['as a list', 'data: {"response":{"usage":[4]}}'],
-  ])("ignores usage %s", (_where, line) => {
+  ])('ignores usage %s', (_where, line) => {
     expect(readAll(streamReader(), Buffer.from(`${line}\n\n`)).usage).toBeUndefined();
   });
 });
@@ -151,8 +151,8 @@ const plain = {
   metadata: { id: 'other', status: 'queued', usage: { input_tokens: 1 } },
 };
 
-describe("a non-streamed response", () => {
-  it("yields its id and completes, for any chunking", () => {
+describe('a non-streamed response', () => {
+  it('yields its id and completes, for any chunking', () => {
     const bytes = Buffer.from(JSON.stringify(plain, null, 1));
     for (const chunks of everyCut(bytes)) {
       const reader = plainReader();
@@ -170,7 +170,7 @@ describe("a non-streamed response", () => {
     }
   });
 
-  it("that is truncated is not complete, regardless of its status", () => {
+  it('that is truncated is not complete, regardless of its status', () => {
     const text = JSON.stringify(plain);
     for (let end = 1; end < text.length; end += 1) {
       const reader = plainReader();
@@ -179,7 +179,7 @@ describe("a non-streamed response", () => {
     }
   });
 
-  it("yields an id of bounded length for any content", () => {
+  it('yields an id of bounded length for any content', () => {
     const id = fc.oneof(
       fc.string(),
       fc.constantFrom('a'.repeat(2_048), 'a'.repeat(2_049)),
