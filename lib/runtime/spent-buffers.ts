@@ -4,8 +4,6 @@
 // few objects, so their buffers pile up until they trigger a full collection, at about 16 MiB in a small heap. That
 // takes 10 to 30 ms; a young collection takes a third of a millisecond.
 
-import { attempt } from '../../core/common/attempt.ts';
-
 /**
  * Maximum uncollected bytes, excluding copies. A lower value would promote bodies still in transit to the old
  * generation. Twice this value, together with those bodies, would trigger full collections.
@@ -40,8 +38,12 @@ export function countBuffer({ length }: Buffer, keptBytes: number): void {
 
 /** Runs a full collection if the process has more resident memory than this. That blocks it for tens of milliseconds. */
 export function collectAbove(residentBytes: number): void {
-  // Reading it opens a file, which fails when the process is out of descriptors.
-  if ((attempt(process.memoryUsage.rss) ?? 0) <= residentBytes) return;
+  try {
+    if (process.memoryUsage.rss() <= residentBytes) return;
+  } catch {
+    // Reading the resident size opens a file, which fails when the process is out of descriptors.
+    return;
+  }
   collect ??= tuneCollector();
   collect();
 }
