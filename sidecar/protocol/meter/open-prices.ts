@@ -10,7 +10,6 @@ import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Lifecycle } from '../../../lib/runtime/lifecycle.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import type { Egress } from '../../../lib/runtime/outbound/egress.ts';
-import { readPriceTable } from './price-file.ts';
 import { Prices, UNPRICED_MODELS, type UnpricedModels } from './prices.ts';
 import { readSavedPrices, savePrices, watchSavedPrices } from './saved-prices.ts';
 
@@ -54,7 +53,11 @@ export async function openPrices(
   const folders = [settings.state, stopFolder].filter((folder) => folder !== undefined);
   const local = new LocalPrices(folders, settings.state ?? recordFolder, log, () => apply());
   await local.read();
-  const table = await readPriceTable(settings.prices, new PriceList(local.update ?? BUILT_IN));
+  let table: PriceTable | undefined;
+  if (settings.prices !== undefined) {
+    const { readPriceTable } = await import('./price-file.ts');
+    table = await readPriceTable(settings.prices, new PriceList(local.update ?? BUILT_IN));
+  }
   let sent: ClusterPrices = {};
   const toUpdate = (): PriceUpdate | undefined => unlessOutdated(sent.update) ?? local.update;
   const toRules = () => ({
