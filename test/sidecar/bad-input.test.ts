@@ -18,7 +18,7 @@ it.each([
   ['UNKNOWN_ROUTE', '/nowhere', {}],
   ['UNKNOWN_ROUTE', '/upstream/nobody/x', {}],
   ['BODY_TOO_LARGE', CHAT, { method: 'POST', body: JSON.stringify({ model: 'x'.repeat(2_000) }) }],
-])('a denial for %s (%s) is logged as a decision and counted by reason', async (reason, path, init) => {
+])('a %s denial at %s is logged as a decision and counted by reason', async (reason, path, init) => {
   const response = await fetch(governed.url + path, init);
   expect(response.headers.get('flyball-reason')).toBe(reason);
   const id = response.headers.get('flyball-decision') ?? '';

@@ -20,7 +20,7 @@ const MEAN_MICROS = 300 * OUTPUT_MICROS;
 
 const QUESTION = { role: 'user', content: 'Tell me about governors of steam engines.' };
 
-/** What a stream has seen. */
+/** The time and cost of one allowed call. */
 type Seen = { readonly atMs: number; readonly micros: number };
 
 type Usage = { readonly usage: { readonly prompt_tokens: number; readonly completion_tokens: number } };
@@ -42,7 +42,7 @@ async function drain(sidecar: SidecarProcess, random: () => number, calls: Seen[
     });
     const answer = await response.json();
     if (response.status === 200) {
-      const { usage } = answer as Usage; // As the provider promises.
+      const { usage } = answer as Usage; // A 200 response always includes usage.
       const micros = usage.prompt_tokens * INPUT_MICROS + usage.completion_tokens * OUTPUT_MICROS;
       calls.push({ atMs, micros });
     } else {
@@ -61,7 +61,7 @@ describe('a budget that eight streams share', () => {
     // Lengths are learned in discrete steps, so the median of these responses is estimated at up to 430 tokens.
     { reserve: 'Learned', mostOver: 3.5, mostLeft: 1.5 },
     { reserve: 'Strict', mostOver: 0, mostLeft: 3 },
-  ])('with reserve: $reserve ends at most $mostOver mean calls over and $mostLeft under', async ({
+  ])('is overspent or underspent by only a few average calls (reserve: $reserve, over: $mostOver, under: $mostLeft)', async ({
     reserve,
     mostOver,
     mostLeft,

@@ -4,7 +4,7 @@ import { readSettings } from '../../lib/runtime/settings.ts';
 import type { Workload } from '../../sidecar/identity/identity.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings/settings.ts';
 
-/** Any agent may appear in a base URL. */
+/** The default workload, which accepts any agent name in a base URL. */
 export const WORKLOAD: Workload = {
   tenant: 'default',
   agent: 'agent',

@@ -44,17 +44,17 @@ export type Governed = {
   readonly warnings: readonly Warning[];
   /** The user-facing runaway messages, oldest first. */
   readonly runaways: readonly string[];
-  /** Replaces the policies, like a directory reload. Works only if they were passed as text. */
+  /** Replaces the policies, like a reload of the policy folder. Works only if they were passed as a string. */
   change(policies: string): void;
   /** The metrics as text. */
   metrics(): Promise<string>;
   close(): Promise<void>;
 };
 
-/** An upstream without a listener: port 1. */
+/** An unreachable upstream: nothing listens on port 1. */
 export const DEAD_UPSTREAM = new URL('http://127.0.0.1:1/');
 
-/** One policy named `test` with these limits, each in YAML flow style, and the rest of its spec. */
+/** Builds a policy named `test` from these limits, each in YAML flow style. `rest` is appended to its spec. */
 export function policyOf(limits: readonly string[], rest = ''): string {
   return `apiVersion: flyball.dev/v1alpha1\nkind: RateLimitPolicy\nmetadata: {name: test}\nspec:\n  limits:\n${limits.map((limit) => `  - ${limit}\n`).join('')}${rest}`;
 }

@@ -1,4 +1,4 @@
-// A cost that comes from a guessed price is marked wherever a sidecar shows it, whichever way the call came in.
+// A cost based on a guessed price is marked wherever the sidecar shows it, for every front end.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { describeDecision, fetchDecision } from '../../cli/explain/explain.ts';
@@ -37,7 +37,7 @@ async function explain({ url }: Governed, { headers }: ChatOutcome) {
   return { ...entry, text: describeDecision(entry) };
 }
 
-describe('after a call of a listed model and one of an unknown model', () => {
+describe('after calls to a model with a listed price and to an unknown model', () => {
   async function start() {
     const world = await startWorld(AMPLE);
     const listed = await askChat(world, chatBody({}));
@@ -47,7 +47,7 @@ describe('after a call of a listed model and one of an unknown model', () => {
     return { world, listed, unknown, rows, micros, note: `~ includes $${toUsd(micros)} at a guessed price` };
   }
 
-  it('the summary and the metric mark only the unknown one', async () => {
+  it("the summary and the metric mark only the unknown model's price as guessed", async () => {
     const { world, rows, micros, note } = await start();
     expect(rows.map(({ guessedMicros }) => guessedMicros)).toEqual([undefined, micros]);
     const lines = renderUsageTable(rows).trimEnd().split('\n');
@@ -58,7 +58,7 @@ describe('after a call of a listed model and one of an unknown model', () => {
     ]);
   });
 
-  it('the decision log and explain mark only the unknown one', async () => {
+  it("the decision log and flyball explain mark only the unknown model's price as guessed", async () => {
     const { world, listed, unknown, micros } = await start();
     const { decision, settle, text } = await explain(world, unknown);
     for (const line of [decision, settle])
@@ -67,7 +67,7 @@ describe('after a call of a listed model and one of an unknown model', () => {
     expect(JSON.stringify(await explain(world, listed))).not.toMatch(/~|guess/i);
   });
 
-  it("top marks the agent's spend and today's total", async () => {
+  it("flyball top marks the agent's spend and today's total as guessed", async () => {
     const { world, note } = await start();
     const view = (await (await fetch(`${world.url}/v1/top`)).json()) as TopView;
     const page = topPage(view, () => ({ callsPerSecond: 0, tokensPerMinute: 0 }));
@@ -85,11 +85,21 @@ describe('after a call of a listed model and one of an unknown model', () => {
 
 describe('a denial', () => {
   it.each([
-    ['an unknown model by dollars', TINY, { model: NEW }, true],
-    ['a tier without a price by dollars', TINY, { model: 'gpt-4', service_tier: 'flex' }, true],
-    ['a listed model by dollars', TINY, {}, false],
-    ['an unknown model by tokens', budget('TotalTokens', '1', ', reserve: Strict'), { model: NEW }, false],
-  ])('of %s mentions a guessed price only if it depends on one', async (...[, policies, body, isSaid]) => {
+    ['an unknown model under a USD limit', TINY, { model: NEW }, true],
+    ['an unpriced tier under a USD limit', TINY, { model: 'gpt-4', service_tier: 'flex' }, true],
+    ['a listed model under a USD limit', TINY, {}, false],
+    [
+      'an unknown model under a token limit',
+      budget('TotalTokens', '1', ', reserve: Strict'),
+      { model: NEW },
+      false,
+    ],
+  ])('mentions a guessed price only if the decision depends on one: %s', async (...[
+    ,
+    policies,
+    body,
+    isSaid,
+  ]) => {
     const world = await startWorld(policies);
     const answer = await askChat(world, chatBody(body));
     expect(answer.status).toBeGreaterThanOrEqual(400);
@@ -124,7 +134,7 @@ describe('over gRPC', () => {
     ['a reported cost', {}, { inputTokens: 40n, costMicros: 7n }, false],
     ['a declared cost', { costMicros: 7n }, undefined, false],
     ['a declared cost and reported tokens', { costMicros: 7n }, { outputTokens: 10n }, true],
-  ])('an unknown model with %s is marked only if Flyball priced it', async (...[
+  ])("an unknown model's cost is marked as guessed only if Flyball computed it: %s", async (...[
     ,
     declared,
     usage,
@@ -140,7 +150,7 @@ describe('over gRPC', () => {
   it.each([
     ['total_tokens', true],
     ['cost_micros', false],
-  ])("Envoy's report of %s is marked only if Flyball priced it", async (unit, isGuessed) => {
+  ])('a cost from Envoy is marked as guessed only if Flyball computed it (unit: %s)', async (unit, isGuessed) => {
     const world = await startWorld(AMPLE);
     const entries = Object.entries({ model: NEW, unit }).map(([key, value]) => ({ key, value }));
     const descriptors = [{ entries, hitsAddend: 50n }];

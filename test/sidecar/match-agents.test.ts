@@ -16,7 +16,7 @@ async function statusesOf(calls: readonly (readonly [Governed, string])[]): Prom
   return statuses;
 }
 
-it('the matching agents of one sidecar share the limit, and others neither spend nor see it', async () => {
+it('matching agents on one sidecar share the limit, and other agents neither spend nor see it', async () => {
   const sidecar = await startGoverned({ policies: POLICY });
   onTestFinished(() => sidecar.close());
   const agents = ['coder', 'review-a', 'coder', 'review-b', 'review-a', 'coder'];
@@ -28,7 +28,7 @@ it('the matching agents of one sidecar share the limit, and others neither spend
   });
 });
 
-it('the matching agents of two sidecars share the limit at its owner', async () => {
+it('matching agents on two sidecars share the limit through its owner', async () => {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const { address } = await world.start(POLICY);
@@ -47,7 +47,7 @@ it('the matching agents of two sidecars share the limit at its owner', async () 
 it.each([
   [['review-*'], 0],
   [['coder'], 1],
-])('a limit for the agents %j bounds one per user of review-a only if it matches it', (agents, warnings) => {
+])('warns about a per-user limit unless an overall limit matches the same agent (agents: %j)', (agents, warnings) => {
   const perUser = writtenLimit({ name: 'each', per: ['user'], match: { agents: ['review-a'] } });
   const parsed = parsePolicy(withSpec({ limits: [perUser, writtenLimit({ match: { agents } })] }));
   expect(parsed.kind === 'valid' && parsed.warnings.length).toBe(warnings);

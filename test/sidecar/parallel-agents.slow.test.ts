@@ -12,9 +12,10 @@ afterEach(() => governed.close());
 /** About 6,100 tokens. */
 const LONG_CONTEXT = 'The agent reads one more file of the project. '.repeat(540);
 
-describe('four agents with large caps', () => {
+describe('four agents with large output caps', () => {
   it('run concurrently without denials and are held no longer than the limit requires', async () => {
-    // Their 16 calls of 6,500 tokens need twice the burst. Four that wait at an empty bucket are served in 1.3 s, within `maxWait`.
+    // The agents' 16 calls of 6,500 tokens need twice the burst. Four calls waiting on an empty bucket are served in
+    // 1.3 s, within `maxWait`.
     governed = await startGoverned({
       policies: policyOf(['{name: tokens, per: [], unit: TotalTokens, rates: [{limit: 50000, window: 2s}]}']),
       provider: {
@@ -40,13 +41,13 @@ describe('four agents with large caps', () => {
   });
 });
 
-describe('eight streams without a cap under a budget', () => {
+describe('eight uncapped streams under a budget', () => {
   it('are all allowed, sequentially if necessary, while almost nothing is spent', async () => {
     governed = await startGoverned({
       policies: policyOf([
         `{name: spend, per: [agent], unit: USD, budget: {limit: "5.00", period: Day, timeZone: ${middayZone()}}}`,
       ]),
-      // Longer than calls are held if their client announces no timeout.
+      // Longer than the maximum hold time for a client that announces no timeout.
       provider: { behaviour: { thinkMs: 2_500 } },
     });
     const client = new OpenAI({ baseURL: governed.openaiBaseUrl, apiKey: 'a' });
@@ -66,7 +67,7 @@ describe('eight streams without a cap under a budget', () => {
 });
 
 describe('an agent under a small limit', () => {
-  it('is allowed while a call like its recent ones fits, regardless of earlier reservations', async () => {
+  it('is allowed as long as a call of its recent typical size fits, regardless of earlier reservations', async () => {
     governed = await startGoverned({
       policies: policyOf([
         '{name: tokens, per: [agent], unit: TotalTokens, rates: [{limit: 2k, window: 1h}]}',

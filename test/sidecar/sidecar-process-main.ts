@@ -1,4 +1,4 @@
-// The process behind sidecar-process.ts.
+// The entry point of the process that sidecar-process.ts starts.
 
 import { createPolicyDirectory } from '../../cli/policy/policy-directory.ts';
 import { createLineWriter } from '../../lib/runtime/line-writer.ts';

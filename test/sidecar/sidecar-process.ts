@@ -90,7 +90,7 @@ export async function startSidecarProcess(
   });
   const exited = once(child, 'exit').then(([code]) => {
     folder.remove();
-    return code as number | null; // As the documentation of the event says.
+    return code as number | null; // The documented type of the exit code.
   });
   const { port, healthPort } = await heard(child, 'listening');
   return {
@@ -121,7 +121,7 @@ function heard<Kind extends FromProcess['kind']>(
 ): Promise<Extract<FromProcess, { kind: Kind }>> {
   return new Promise((resolve, reject) => {
     const onMessage = (message: unknown): void => {
-      const said = message as FromProcess; // By the process below.
+      const said = message as FromProcess; // Sent by the child process.
       if (said.kind !== kind) return;
       child.off('message', onMessage).off('exit', onExit);
       resolve(said as Extract<FromProcess, { kind: Kind }>);

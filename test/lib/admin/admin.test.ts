@@ -1,4 +1,4 @@
-// The client and server of each admin route are compatible.
+// Checks that the client and the server of each admin route are compatible.
 
 import { expect, it, onTestFinished } from 'vitest';
 import type { PersonAnswer } from '../../../core/approvals/approval.ts';
@@ -31,7 +31,7 @@ async function serve(routes: PrivateRoutes): Promise<URL> {
   return new URL(`http://127.0.0.1:${server.port}`);
 }
 
-it('inputs and outputs arrive as they were sent', async () => {
+it('admin requests and responses round-trip between the client and the routes', async () => {
   const stops: StopAction[] = [];
   const answers: PersonAnswer[] = [];
   const routes = adminRoutes({
@@ -54,12 +54,12 @@ it('inputs and outputs arrive as they were sent', async () => {
   expect(answers).toEqual(sent);
 });
 
-it('an invalid request reaches no action', async () => {
+it('an invalid request is rejected before any action runs', async () => {
   const { actions } = adminRoutes({ stop: () => Promise.reject(new Error('reached')) });
   expect(await actions?.['/v1/stop']?.(new URLSearchParams({ act: '{' }))).toEqual({ outcome: 'invalid' });
 });
 
-it('an action that is missing or omitted has no route', () => {
+it('registers no route for an action that is not implemented or is excluded', () => {
   const none = async () => [];
   const { views = {}, actions } = adminRoutes({ stops: none, approvals: none }, ['approvals']);
   expect([Object.keys(views), actions]).toEqual([['/v1/stops'], {}]);

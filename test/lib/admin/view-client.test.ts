@@ -11,7 +11,7 @@ it("sanitizes values and field names in a sidecar's response", async () => {
   const body = { flyball: HOSTILE, limits: [{ policy: HOSTILE, key: { [HOSTILE]: HOSTILE } }] };
   const server = createServer((_, response) => response.end(JSON.stringify(body)));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address() as AddressInfo; // It listens on a port.
+  const { port } = server.address() as AddressInfo; // A TCP server's address is an AddressInfo.
   try {
     expect(await getView(new URL(`http://127.0.0.1:${port}`), '/v1/top')).toMatchObject({
       body: { flyball: CLEAN, limits: [{ policy: CLEAN, key: { [CLEAN]: CLEAN } }] },

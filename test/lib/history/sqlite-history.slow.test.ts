@@ -57,7 +57,7 @@ it('every query matches the reference model', async () => {
   );
 });
 
-it("a time span's revision changes only when its own totals do", async () => {
+it('the revision of a time range changes only when the totals in that range change', async () => {
   const history = open();
   const days = [0, 1, 2].map((day) => ({
     fromMs: START_MS + day * DAY_MS,
@@ -117,7 +117,7 @@ it('drops the oldest sessions first when space is low, and keeps daily totals', 
   expect(await history.revisions(first)).not.toEqual(before);
 });
 
-it('compacts older days before dropping hourly detail from the last two', async () => {
+it('compacts older days before dropping the hourly detail of the last two days', async () => {
   const history = open(undefined, 150);
   const hour = (hourMs: number) => Array.from({ length: 50 }, (_, at) => sumOf({ hourMs, agent: `a${at}` }));
   const today = [START_MS, START_MS + HOUR_MS].flatMap(hour);
@@ -126,7 +126,7 @@ it('compacts older days before dropping hourly detail from the last two', async 
   expect(rows).toHaveLength(100);
 });
 
-it('however many names there are, the rows stay bounded and each namespace keeps its total', async () => {
+it("bounds the row count for any number of names, and preserves each namespace's total", async () => {
   const history = open(undefined, 50);
   const sums = fc
     .sample(anySum, { numRuns: 2_000, seed: 1 })
@@ -161,7 +161,7 @@ it('a clock jump of years expires nothing before the next day', async () => {
   expect(await history.query({ ...ALL, toMs: START_MS })).toEqual([]);
 });
 
-it('waits for a locked file only once until it has been unlocked', async () => {
+it('after one lock timeout, does not wait for the database lock again until a write succeeds', async () => {
   const path = newFile();
   const [thread, other] = [new SqlThread({ ...FORMAT, path, waitMs: 20 }), new DatabaseSync(path)];
   onTestFinished(() => thread.close());
@@ -183,7 +183,7 @@ it.each([
     (file: string) =>
       run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 5'),
   ],
-])('a file that %s is left as it is, and a new one is used once it is gone', async (words, write) => {
+])('leaves an unusable file untouched, and creates a new one once it is removed: file %s', async (words, write) => {
   const file = newFile();
   write(file);
   const [history, bytes] = [open(file), readFileSync(file)];
@@ -210,7 +210,7 @@ function run(file: string, sql: string): void {
 
 it.each([
   ['a query', "await history.query({ fromMs: 0, toMs: Infinity, by: ['model'] })"],
-  ['taking detail from a day', 'await history.add([sumOf()])'],
+  ['compacting a day', 'await history.add([sumOf()])'],
 ])('%s uses constant memory regardless of the row count', async (_name, statement) => {
   const file = newFile();
   const writer = open(file);

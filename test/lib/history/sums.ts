@@ -1,4 +1,4 @@
-// Sums for tests of the usage history, and the reference model of its queries.
+// Sample hourly totals for the usage history tests, and a reference model for history queries.
 
 import fc from 'fast-check';
 import { toColumns } from '../../../core/history/custom-columns.ts';
@@ -34,7 +34,10 @@ export function sumOf(given: Partial<HourSum> = {}): HourSum {
 
 export const BY_TEAM = { ...EVER, by: ['labels', 'claims'] } as const;
 
-/** Calls of six teams, by label and claim, each with a tag of its own. The last team begins late. */
+/**
+ * Generates calls from six teams, identified by label and claim. Every call has a unique tag, and the sixth team
+ * appears only in the last call.
+ */
 export function floodOfTags(count: number, hourMs = START_MS): HourSum[] {
   return Array.from({ length: count }, (_, at) => {
     const team = at === count - 1 ? 'late' : `team-${at % 5}`;

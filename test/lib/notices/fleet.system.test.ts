@@ -65,7 +65,7 @@ it('50 sidecars and 2 replicas send each notice once, even after a takeover', as
   await callAll(null);
   await slack.shown('has reached 50 %');
   await callAll('BUDGET_EXHAUSTED');
-  // On a slow machine, a call that timed out can refund its unit after the last denial. So the calls continue.
+  // On a slow machine, a call that timed out can refund its unit after the last denial, so keep calling.
   await until(
     () => callAll('BUDGET_EXHAUSTED'),
     () => slack.texts.some((text) => text.includes('is used up:')),

@@ -1,4 +1,4 @@
-// Notices of `flyball run` and `serve`.
+// Tests the notices that `flyball run` and `flyball serve` send.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { Secret } from '../../../lib/runtime/secret.ts';
@@ -26,7 +26,7 @@ async function start(options: GovernedOptions) {
 const delivered = ({ metrics }: { metrics(): Promise<string> }, count: number) =>
   until(metrics, (text) => text.includes(`{receiver="slack",outcome="delivered"} ${count}\n`));
 
-it('a budget and a stop reach Slack and Alertmanager without a canary, and the stop is resolved when it is lifted', async () => {
+it('budget and stop notices reach Slack and Alertmanager without leaking request content, and lifting the stop resolves its alert', async () => {
   const [slack, alertmanager] = await Promise.all([startSlack(), startAlertmanager()]);
   const stopFolder = createState();
   const governed = await start({
@@ -86,7 +86,7 @@ it('a budget and a stop reach Slack and Alertmanager without a canary, and the s
   expect(JSON.stringify([alerts, slack.attempts, metrics])).not.toContain('canary');
 });
 
-it("Alertmanager accepts a notice for a budget with custom key parts, with the key's amount", async () => {
+it("Alertmanager accepts a notice for a budget keyed by tags and labels, showing the key's own limit", async () => {
   const alertmanager = await startAlertmanager();
   const per = 'per: ["tag:cost-center", "label:example.com/team"]';
   const overrides = 'overrides: [{key: {"tag:cost-center": lab}, limit: 1}]';
@@ -121,9 +121,9 @@ it('a runaway triggers one notice when slowed and one when stopped', async () =>
 });
 
 it.each([
-  ['is not news again after a restart', true, 1],
-  ['that is kept nowhere is news in each process', false, 2],
-])('a used-up budget %s', async (_, isKept, notices) => {
+  ['triggers no new notice after a restart', true, 1],
+  ['triggers a notice in each process if usage is not persisted', false, 2],
+])('an exhausted budget %s', async (_, isKept, notices) => {
   const slack = await startSlack();
   const options = {
     policies: ONE_CALL,

@@ -6,7 +6,7 @@ import { text as readText } from 'node:stream/consumers';
 import { serve } from '../../sidecar/tasks/world.ts';
 import { until } from '../../sidecar/until.ts';
 
-/** The secret part of its URL. */
+/** The secret part of the webhook URL. */
 export const HOOK_PATH = '/services/T0/B0/hook-canary';
 
 /** Slack truncates longer messages. */

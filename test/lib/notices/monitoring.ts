@@ -14,7 +14,7 @@ export function findProgram(names: readonly string[], debianPackage: string): st
   return found;
 }
 
-/** Resolves to its origin once it is ready. */
+/** Starts a server and resolves to its origin once it is ready. */
 async function startServer(
   program: string,
   config: object,
@@ -57,7 +57,7 @@ export type Alert = {
   readonly endsAt: string;
 };
 
-/** An instance without peers, which sends no notifications. */
+/** Starts an Alertmanager that has no peers and sends no notifications. */
 export async function startAlertmanager() {
   const origin = await startServer(
     findProgram(['prometheus-alertmanager', 'alertmanager'], 'prometheus-alertmanager'),

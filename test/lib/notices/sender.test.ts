@@ -1,4 +1,4 @@
-// The sender of notices in virtual time, with a real decider and receivers on loopback.
+// Tests the notice sender in virtual time, with a real decider and receivers on loopback.
 
 import { createHmac } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -158,9 +158,9 @@ it('sends one notice per period for each threshold and for budget exhaustion', a
 
 it.each([
   ['a rate', '{name: a, unit: TotalTokens, rates: [{limit: 100, window: 1h}]}', [90, 20]],
-  ['a budget in Shadow', BUDGET.replace('per:', 'mode: Shadow, per:'), [90, 20]],
+  ['a budget in Shadow mode', BUDGET.replace('per:', 'mode: Shadow, per:'), [90, 20]],
   ['one large call that does not fit', BUDGET, [10, 95]],
-])('%s triggers no notice', async (_, limit, calls) => {
+])('sends no notice for %s', async (_, limit, calls) => {
   const { add, spend, pass, causes, state } = await createWorld(limit);
   add();
   for (const tokens of calls) spend('ann', tokens);
@@ -182,7 +182,7 @@ it('10,000 users exhausting their budgets trigger 14 notices', async () => {
   );
 });
 
-it('notices and the gauge scan keys incrementally without blocking calls', async () => {
+it('scans keys incrementally for notices and the budget gauge, without blocking calls', async () => {
   const { add, spend, state, causes, telemetry } = await createWorld();
   const keys = 3 * KEYS_OF_STEP + 1;
   for (let user = 1; user <= keys; user += 1) spend(`u${user}`, user === keys ? 60 : 1);
@@ -217,7 +217,7 @@ it('a failed read is logged and does not stop the sender', async () => {
   expect(causes()).toHaveLength(1);
 });
 
-it('sends one notice an hour for a runaway, and groups many into one', async () => {
+it('sends at most one notice an hour per runaway, and groups many runaways into one notice', async () => {
   const { add, pass, causes, state } = await createWorld();
   const sender = add();
   const report = (agent: string) =>
@@ -236,7 +236,7 @@ it('sends one notice an hour for a runaway, and groups many into one', async () 
   ]);
 });
 
-it('resolves a stop when it is lifted or expires, but not when replaced or aggregated', async () => {
+it("resolves a stop's alert when the stop is lifted or expires, but not when it is replaced or aggregated", async () => {
   const { add, pass, causes, state, slack } = await createWorld();
   add();
   const quarantine = (id: number) =>
@@ -319,7 +319,7 @@ const KEEPERS = {
 
 it.each(
   Object.entries(KEEPERS),
-)('processes that share %s send each notice once, in order', async (_, keep) => {
+)('processes send each notice once and in order when they share %s', async (_, keep) => {
   const { add, pass, state, slack, causes, clock } = await createWorld();
   const open = keep(clock);
   for (let count = 0; count < 3; count += 1) add({}, { sent: open() });
@@ -333,7 +333,9 @@ it.each(
   expect(causes()).toEqual(['Stopped by ben: agent coder.', 'The stop of agent coder is over.']);
 });
 
-it.each(Object.entries(KEEPERS))('in %s the claim of a dead process expires', async (_, keep) => {
+it.each(
+  Object.entries(KEEPERS),
+)("a dead process's claim on a notice expires (store: %s)", async (_, keep) => {
   const { state, clock } = await createWorld();
   const open = keep(clock);
   const claims = [await open().claim('a'), await open().claim('a')];
@@ -343,7 +345,7 @@ it.each(Object.entries(KEEPERS))('in %s the claim of a dead process expires', as
 
 it.each(
   Object.entries(KEEPERS),
-)('in %s a claim from before the clock was set back is free', async (_, keep) => {
+)('a claim on a notice expires if the clock is set back (store: %s)', async (_, keep) => {
   const { state, clock } = await createWorld();
   const open = keep(clock);
   await open().claim('a');

@@ -13,7 +13,7 @@ function createLines() {
   return { lines, log };
 }
 
-it('each jump of the clock is logged once, and a small correction is not', () => {
+it('logs each clock jump once, and ignores small corrections', () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const clock = createFakeClock();

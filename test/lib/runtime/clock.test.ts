@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { createClock, readClock, wasSuspended } from '../../../lib/runtime/clock.ts';
 import { createFakeClock, type FakeClock } from './fake-clock.ts';
 
-describe('the clock of this process', () => {
+describe('the process clock', () => {
   it('returns monotonic integer milliseconds', () => {
     const clock = createClock();
     let lastMs = clock.nowMs();
@@ -16,7 +16,7 @@ describe('the clock of this process', () => {
   });
 });
 
-describe('a suspend', () => {
+describe('system suspend detection', () => {
   it.each<{ what: string; happens: (clock: FakeClock) => void; suspended: boolean }>([
     { what: 'time passes', happens: (clock) => clock.advance(3_600_000), suspended: false },
     { what: 'the wall clock is a second ahead', happens: (clock) => clock.suspend(1_000), suspended: false },
@@ -27,7 +27,7 @@ describe('a suspend', () => {
     },
     { what: 'the machine sleeps while time passes', happens: sleepAndWork, suspended: true },
     { what: 'the wall clock is set back', happens: (clock) => clock.setWall(0), suspended: false },
-  ])('is detected ($suspended) when $what', ({ happens, suspended }) => {
+  ])('returns $suspended when $what', ({ happens, suspended }) => {
     const clock = createFakeClock();
     const earlier = readClock(clock);
     happens(clock);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { createEventLoopDelay } from '../../../lib/runtime/instruments.ts';
 
-describe('the delay of the event loop', () => {
+describe('the event loop delay', () => {
   it('starts at zero, reports a stall once, then resets', async () => {
     const read = createEventLoopDelay();
     expect(read()).toEqual({ p50Ms: 0, p99Ms: 0, maxMs: 0 });

@@ -13,7 +13,7 @@ it.each([
   ['127.0.0.1', 'DNS:address', false],
   ['localhost', 'DNS:localhost', true],
   ['localhost', 'DNS:elsewhere', false],
-])('a channel to %s with a certificate for %s connects: %s', async (host, subject, isRight) => {
+])('verifies the server certificate (host: %s, certificate: %s, connects: %s)', async (host, subject, isRight) => {
   const folder = createFolder();
   const { certFile, keyFile } = await createCertificate(folder, 'server', subject);
   const [cert, key] = [readFileSync(certFile), readFileSync(keyFile)];
@@ -27,7 +27,7 @@ it.each([
     client.close();
     server.close();
   });
-  // A client that must fail to connect gets a second; one that must connect has no timeout.
+  // Wait one second for a connection that should fail, and much longer for one that should succeed.
   const deadlineMs = Date.now() + (isRight ? 50_000 : 1_000);
   const isConnected = await new Promise((resolve) =>
     client.waitForReady(deadlineMs, (error) => resolve(error === undefined || error === null)),

@@ -41,15 +41,15 @@ function get(path: string, init: RequestInit = {}): Promise<Response> {
   return fetch(`http://127.0.0.1:${server.port}${path}`, init);
 }
 
-describe('a view', () => {
+describe('a read-only admin route', () => {
   it('is served as JSON to local clients', async () => {
     const answer = await get('/v1/things');
     expect([answer.status, await answer.json()]).toEqual([200, { things: 2 }]);
   });
 
   it.each([
-    ['a page that was rebound to us', 'GET /v1/things HTTP/1.1\r\nHost: evil.example\r\n\r\n'],
-    ['a page of another site', requestHead('GET /v1/things', ['Origin: https://evil.example'])],
+    ['a page that uses DNS rebinding', 'GET /v1/things HTTP/1.1\r\nHost: evil.example\r\n\r\n'],
+    ['a cross-site page', requestHead('GET /v1/things', ['Origin: https://evil.example'])],
   ])('is not served to %s', async (_who, request) => {
     const client = connect(server.port);
     await client.send(request);
@@ -57,7 +57,7 @@ describe('a view', () => {
   });
 });
 
-describe('an action', () => {
+describe('an admin action', () => {
   it('runs on a POST from a local client and returns JSON', async () => {
     const answer = await get('/v1/take?what=one%20thing', { method: 'POST' });
     expect([answer.status, await answer.json()]).toEqual([200, { taken: 'one thing' }]);
@@ -104,7 +104,7 @@ describe('the health port', () => {
     ]);
   });
 
-  it('is not ready as long as one check fails, and says which', async () => {
+  it('reports not ready while any check fails, and names that check', async () => {
     checks = [...checks, { name: 'shutdown', ok: false, detail: 'the process "stops"' }];
     const answer = await get('/readyz');
     expect(answer.status).toBe(503);
@@ -112,7 +112,7 @@ describe('the health port', () => {
     expect(lines.map((line) => JSON.parse(line))).toEqual(checks);
   });
 
-  it('is ready although an advisory check fails, and reports it', async () => {
+  it('reports ready when only an advisory check fails, and includes that failure', async () => {
     checks = [...checks, { name: 'owners', ok: false, detail: 'one is missing', advisory: true }];
     const answer = await get('/readyz');
     expect(answer.status).toBe(200);
@@ -128,7 +128,7 @@ describe('the health port', () => {
     '/openai/v1/chat/completions',
     '/healthz/../admin',
     '//metrics',
-  ])('serves nothing at %s', async (path) => {
+  ])('returns 404 for %s', async (path) => {
     const answer = await get(path);
     expect(answer.status).toBe(404);
     expect(await answer.text()).toContain('/healthz, /readyz, /metrics');
@@ -179,7 +179,7 @@ describe('the health port', () => {
     expect(texts).toEqual(['scrape 1\n', 'scrape 1\n', 'scrape 2\n']);
   });
 
-  it('reports the address that it cannot bind', async () => {
+  it('names the address in the error if it fails to bind', async () => {
     const options = { host: '127.0.0.1', readiness: () => checks, scrape, clock, onError: () => {} };
     await expect(createHealthServer({ ...options, port: server.port })).rejects.toMatchObject({
       code: 'UNAVAILABLE',
@@ -188,7 +188,7 @@ describe('the health port', () => {
   });
 });
 
-describe('a client of the health port', () => {
+describe('the health server', () => {
   async function answerTo(request: string): Promise<string> {
     const client = connect(server.port);
     await client.send(request);
@@ -212,19 +212,19 @@ describe('a client of the health port', () => {
       request: 'GET /healthz HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n',
       status: 400,
     },
-    { what: 'no HTTP', request: 'hello\r\n\r\n', status: 400 },
-    { what: 'a path that is none', request: 'GET * HTTP/1.1\r\nHost: x\r\n\r\n', status: 404 },
-  ])('that sends $what gets $status and loses its connection', async ({ request, status }) => {
+    { what: 'non-HTTP data', request: 'hello\r\n\r\n', status: 400 },
+    { what: 'an invalid path', request: 'GET * HTTP/1.1\r\nHost: x\r\n\r\n', status: 404 },
+  ])('responds to $what with $status and closes the connection', async ({ request, status }) => {
     expect(await answerTo(request)).toMatch(
       new RegExp(`^HTTP/1.1 ${status} [^]*\\r\\nconnection: close\\r\\n`, 'i'),
     );
   });
 
-  it('that requests a tunnel is disconnected', async () => {
+  it('disconnects a client that requests a tunnel', async () => {
     expect(await answerTo('CONNECT example.com:443 HTTP/1.1\r\nHost: x\r\n\r\n')).toBe('');
   });
 
-  it('cannot keep others out by opening connections', async () => {
+  it('stays reachable when one client opens too many connections', async () => {
     for (let n = 0; n < 140; n += 1) {
       const client = connect(server.port);
       await client.send(requestHead('GET /healthz'));
@@ -240,7 +240,7 @@ describe('closing the health port', () => {
     await (await get('/healthz')).text();
     const startedMs = performance.now();
     await server.close(60_000);
-    // Otherwise it would time out after 5 s.
+    // Waiting for the idle connection would have taken the full 5 s timeout.
     expect(performance.now() - startedMs).toBeLessThan(4_500);
     await expect(get('/healthz')).rejects.toThrow();
   });

@@ -10,7 +10,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-/** Moves with the faked timers. */
+/** A clock that follows the fake timers. */
 const clock: Clock = { nowMs: () => Date.now(), wallMs: () => Date.now() };
 
 const never = (): Promise<void> => new Promise(() => {});
@@ -94,7 +94,7 @@ describe('shutdown', () => {
     const done = lifecycle.stop(5_000);
     await vi.advanceTimersByTimeAsync(4_999);
     expect(asked).toEqual(['probe', 'proxy']);
-    // The last part has no time left, so it gets the one turn of the event loop that a timer of 0 takes.
+    // The last component has no grace period left, so it gets only one event loop turn (a 0 ms timer).
     await vi.advanceTimersByTimeAsync(2);
     const failures = await done;
     expect(failures.map(({ name }) => name)).toEqual(['probe', 'proxy', 'log']);

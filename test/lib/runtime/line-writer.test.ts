@@ -14,8 +14,8 @@ beforeEach(() => {
 
 afterEach(() => folder.remove());
 
-describe('a line writer', () => {
-  it('appends whole lines in order and writes the rest when it closes', async () => {
+describe('the line writer', () => {
+  it('appends complete lines in order and flushes on close', async () => {
     for (const run of ['first', 'second']) {
       const writer = createLineWriter({ to: file, bufferBytes: 4_096, flushMs: 1_000 });
       for (let line = 0; line < 1_000; line += 1) expect(writer.write(`${run} ${line}\n`)).toBe(true);
@@ -27,7 +27,7 @@ describe('a line writer', () => {
     expect(readFileSync(file, 'utf8')).toBe(expected.join(''));
   });
 
-  it('is readable by its owner only', async () => {
+  it('creates a file that only its owner can read', async () => {
     await createLineWriter({ to: file, bufferBytes: 0, flushMs: 1_000 }).close(5_000);
     expect(statSync(file).mode & 0o777).toBe(0o600);
   });
@@ -59,7 +59,7 @@ describe('a line writer', () => {
     expect(readFileSync(file, 'utf8')).toBe('');
   });
 
-  it('says which file cannot be written', () => {
+  it('names the file in the error if it is not writable', () => {
     expect(() => createLineWriter({ to: folder.pathOf('no/file'), bufferBytes: 0, flushMs: 1 })).toThrow(
       expect.objectContaining({ code: 'INVALID', message: expect.stringContaining('cannot write to') }),
     );
@@ -81,7 +81,7 @@ describe('a line writer', () => {
     expect(readFileSync(file, 'utf8')).toBe('kept\n');
   });
 
-  it('survives a reader that goes away', () => {
+  it('survives its reader closing the pipe', () => {
     const script = writeScript(`
       const writer = createLineWriter({ to: 1, bufferBytes: 0, flushMs: 10 });
       while (writer.write('line\\n')) await new Promise((resolve) => setImmediate(resolve));

@@ -5,7 +5,7 @@ import { listen } from '../../../lib/runtime/listen.ts';
 it.each([
   ['127.0.0.1', 'refused'],
   ['*', 'connected'],
-])('from another local address, a server on %s is %s', async (host, expected) => {
+])('a connection via another local address to a server bound to %s is %s', async (host, expected) => {
   const server = createServer((socket) => socket.end());
   const port = await listen(server, host, 0);
   const outcome = await new Promise((resolve) => {
@@ -17,7 +17,7 @@ it.each([
   expect(outcome).toBe(expected);
 });
 
-it('rejects a port that is taken with an error that names cause and port', async () => {
+it('fails with the cause and the port number if the port is in use', async () => {
   const first = createServer();
   onTestFinished(() => void first.close());
   const port = await listen(first, '127.0.0.1', 0);

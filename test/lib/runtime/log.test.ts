@@ -85,7 +85,7 @@ describe('a log line', () => {
     { level: 'info', count: 3 },
     { level: 'warn', count: 2 },
     { level: 'error', count: 1 },
-  ])('is written at level $level only if severe enough', ({ level, count }) => {
+  ])('is dropped if its severity is below the configured level ($level)', ({ level, count }) => {
     const lines: string[] = [];
     const log = logInto(lines, level);
     for (const each of ['debug', 'info', 'warn', 'error'] as const) log[each]('something happened');
@@ -102,7 +102,7 @@ describe("the operator's log", () => {
     [`odd texts ${HOSTILE}`, { agent: HOSTILE, name: 'x'.repeat(999), count: Number.NaN, bytes: 1e21 }],
     ['an error', { error: new Problem('UNAVAILABLE', 'no answer', new SyntaxError('my prompt')) }],
     ['fields that pino knows', { err: new Error('my prompt'), msg: 'my prompt', level: 1 } as LogFields],
-  ])("has the same bytes as a sidecar's, at each level: case %#", (message, fields) => {
+  ])("is byte-identical to a sidecar's log at every level: case %#", (message, fields) => {
     vi.useFakeTimers({ toFake: ['Date'] });
     onTestFinished(() => void vi.useRealTimers());
     const [ofPino, own]: [string[], string[]] = [[], []];
@@ -129,7 +129,7 @@ describe('the plain-text log', () => {
     return text;
   }
 
-  it('has warnings and errors, each with its fields', () => {
+  it('prints only warnings and errors, with their fields', () => {
     expect([
       said('info', 'all is well'),
       said('warn', 'a limit shrinks', { policy: 'default/db', limit: 'calls' }),
@@ -181,7 +181,7 @@ describe('an error in the log', () => {
     expect(JSON.stringify(described)).not.toContain('secret');
   });
 
-  it('is not fooled by a message that looks like a stack', () => {
+  it('does not mistake message text for a stack trace', () => {
     const error = new Error('x\n    at secret (file.ts:1:1)');
     expect(JSON.stringify(describeError(error))).not.toContain('secret');
     error.message = 'changed';

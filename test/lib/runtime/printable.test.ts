@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 
-describe('printable text', () => {
+describe('toPrintable', () => {
   it.each([
     { text: 'reviewer', max: 64, becomes: 'reviewer' },
     { text: '', max: 64, becomes: '' },
@@ -15,11 +15,11 @@ describe('printable text', () => {
     { text: 'abcdef', max: 4, becomes: 'abc…' },
     { text: 'ab😀cd', max: 4, becomes: 'ab…' },
     { text: 'ab😀', max: 4, becomes: 'ab😀' },
-  ])('of $text is $becomes', ({ text, max, becomes }) => {
+  ])('converts $text to $becomes', ({ text, max, becomes }) => {
     expect(toPrintable(text, max)).toBe(becomes);
   });
 
-  it('is well-formed, bounded and single-line for any input', () => {
+  it('returns a well-formed, bounded, single-line string for any input', () => {
     const anyText = fc
       .array(fc.integer({ min: 0, max: 0xffff }), { maxLength: 200, size: 'max' })
       .map((units) => String.fromCharCode(...units));

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { PROBLEMS, Problem, toProblem } from '../../../lib/runtime/problem.ts';
 
-describe('the table of problems', () => {
-  it('gives every code its own gRPC code and its own HTTP status', () => {
+describe('the table of problem codes', () => {
+  it('maps every code to a distinct gRPC code and HTTP status', () => {
     const rows = Object.values(PROBLEMS);
     expect(new Set(rows.map((row) => row.grpcCode)).size).toBe(rows.length);
     expect(new Set(rows.map((row) => row.httpStatus)).size).toBe(rows.length);
@@ -16,14 +16,14 @@ describe('the table of problems', () => {
     }
   });
 
-  it('never marks an error of the caller as retryable', () => {
+  it('never marks a client error as retryable', () => {
     expect(PROBLEMS.INVALID.retryable).toBe(false);
     expect(PROBLEMS.FORBIDDEN.retryable).toBe(false);
     expect(PROBLEMS.UNAVAILABLE.retryable).toBe(true);
   });
 });
 
-describe('a problem', () => {
+describe('a Problem', () => {
   const cause = new Error('key sk-secret was refused');
 
   it('exposes its cause only to logs', () => {

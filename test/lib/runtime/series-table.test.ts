@@ -8,7 +8,7 @@ function createTable(maxSeries: number): SeriesTable<typeof LABELS, { value: num
   return new SeriesTable(LABELS, maxSeries, () => ({ value: 0 }));
 }
 
-describe('a table of series', () => {
+describe('the metric series table', () => {
   it('returns one series for each combination of label values', () => {
     const table = createTable(10);
     const series = table.at({ policy: 'a', outcome: 'allow', limit: 'x' });
@@ -17,7 +17,7 @@ describe('a table of series', () => {
     expect(table.at({ policy: 'x', outcome: 'allow', limit: 'a' })).not.toBe(series);
   });
 
-  it('overflows into one series per enumerated value and stops growing', () => {
+  it('stops growing when full, with one overflow series per enum label value', () => {
     const table = createTable(3);
     for (let n = 0; n < 1_000; n += 1) {
       table.at({ policy: `p${n}`, outcome: n % 2 === 0 ? 'allow' : 'deny', limit: 'x' }).value += 1;

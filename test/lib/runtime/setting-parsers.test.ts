@@ -67,18 +67,18 @@ const INVALID: Omit<Case, 'value'>[] = [
   ),
 ];
 
-describe('a setting', () => {
-  it.each(VALID)('in the form $parser.form accepts $text', ({ parser, text, value }) => {
+describe('a setting parser', () => {
+  it.each(VALID)('accepts valid input ($parser.form): $text', ({ parser, text, value }) => {
     expect(parser.parse(text)).toEqual({ kind: 'valid', value });
   });
 
-  it.each(INVALID)('in the form $parser.form rejects "$text"', ({ parser, text }) => {
+  it.each(INVALID)('rejects invalid input ($parser.form): "$text"', ({ parser, text }) => {
     const parsed = parser.parse(text);
     expect(parsed.kind).toBe('invalid');
     if (parsed.kind === 'invalid') expect(parsed.problem).toMatch(/^(is|has|carries) /);
   });
 
-  it('never throws, whatever the text', () => {
+  it('never throws on any input', () => {
     const anyText = fc.array(fc.integer({ min: 0, max: 0xff })).map((units) => String.fromCharCode(...units));
     const all = [...new Set([...VALID, ...INVALID].map(({ parser }) => parser))];
     fc.assert(
@@ -88,7 +88,7 @@ describe('a setting', () => {
     );
   });
 
-  it('for a bounded duration reports its bounds', () => {
+  it('reports the bounds of a bounded duration', () => {
     expect(parsers.duration(1_000, 60_000).parse('2m')).toEqual({
       kind: 'invalid',
       problem: 'is outside 1000ms to 60000ms',
@@ -108,7 +108,7 @@ describe('a secret', () => {
     { how: 'JSON', print: (value: unknown) => JSON.stringify({ value }) },
     { how: 'inspect', print: (value: unknown) => inspect({ value }, { showHidden: true, depth: 9 }) },
     { how: 'spread', print: (value: unknown) => JSON.stringify({ ...(value as object) }) },
-  ])('is not shown by $how', ({ print }) => {
+  ])('is redacted when printed with $how', ({ print }) => {
     const printed = print(new Secret('sk-live-1'));
     expect(printed).not.toContain('sk-live');
   });

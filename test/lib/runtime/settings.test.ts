@@ -72,7 +72,7 @@ describe('reading settings', () => {
     expect(readSettings(TABLE, given({ '--port': '' })).kind).toBe('invalid');
   });
 
-  it('reports every problem at once, by the name under which the value was given', () => {
+  it('reports all errors together, each under the flag or variable that set the value', () => {
     const read = readSettings(
       TABLE,
       given(
@@ -105,7 +105,7 @@ describe('reading settings', () => {
     expect(read.kind === 'valid' && read.settings.token.reveal()).toBe('sk-live-1');
   });
 
-  it('never quotes a secret that is wrong', () => {
+  it('never quotes an invalid secret', () => {
     const read = readSettings(TABLE, given({}, { FLYBALL_TOKEN: 'sk-live-1\n' }));
     expect(read.kind).toBe('invalid');
     expect(JSON.stringify(read)).not.toContain('sk-live');
@@ -140,7 +140,7 @@ describe('settings help', () => {
     expect(describeFlags(table)).toEqual([{ typed: '--once', doc: 'Print once.', facts: '' }]);
   });
 
-  it('explains a format per setting when settings interpret it differently', () => {
+  it('documents a format separately for each setting that interprets it differently', () => {
     const row = (flag: string, hint: string) => ({
       flag,
       parser: { ...boolean(), form: 'X', hint },

@@ -4,7 +4,7 @@ import { inSlices, type Steps } from '../../../lib/runtime/slices.ts';
 
 const OPEN = { isOpen: true };
 
-/** Each step takes longer than a slice. */
+/** A job in which each step takes longer than a time slice. */
 function* slow(name: string, steps: number, log: string[]): Steps<string> {
   for (let step = 0; step < steps; step += 1) {
     for (const endMs = performance.now() + 1.1; performance.now() < endMs; );
@@ -23,7 +23,7 @@ it('work that never yields completes synchronously', () => {
 const run = (name: string, steps: number, log: string[]) =>
   new Promise((done) => inSlices(slow(name, steps, log), OPEN, done));
 
-it('yielding work gets one slice per event loop turn and finishes before the next job resumes', async () => {
+it('a job that yields runs one slice per event loop turn, and finishes before the next job resumes', async () => {
   const log: string[] = [];
   const results = Promise.all([run('a', 3, log), run('b', 3, log), run('c', 3, log)]);
   expect(log.join('')).toBe('abc');

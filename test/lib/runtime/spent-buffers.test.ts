@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 
 const MODULE = new URL('../../../lib/runtime/spent-buffers.ts', import.meta.url);
 
-/** Runs a script that has `collectAbove`, in a process with few file descriptors. */
+/** Runs a script with `collectAbove` in scope, in a process with a low file descriptor limit. */
 function run(script: string): string {
   const node = [
     process.execPath,
@@ -14,7 +14,7 @@ function run(script: string): string {
   return execFileSync('sh', ['-c', 'ulimit -n 64 && exec "$@"', 'sh', ...node], { encoding: 'utf8' });
 }
 
-it('collects garbage only above the given resident memory', () => {
+it('forces garbage collection only when resident memory exceeds the threshold', () => {
   const script = `const garbage = new WeakRef({});
     for (const bytes of [2 ** 40, 0]) {
       await new Promise(setImmediate);

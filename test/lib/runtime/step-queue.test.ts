@@ -19,7 +19,7 @@ it('runs single-step work immediately, and longer work in order while yielding t
   expect(done).toEqual(['a', 'b', 'c1', 'call', 'c2', 'd']);
 });
 
-it('work that fails does not stop later work, but closing does', async () => {
+it('continues after a job fails, and stops once the queue is closed', async () => {
   const [queue, done] = [new StepQueue(), [] as string[]];
   const [failing, later] = [queue.run(note(done, 'a', 'throw')), queue.run(note(done, 'b'))];
   await expect(failing).rejects.toThrow('failed');

@@ -103,7 +103,7 @@ describe('the metrics exposition', () => {
     expect(families.get('open')?.samples.at(-1)).toMatchObject({ labels: { limit: 'other' }, value: 8_000 });
   });
 
-  it('shows the last value of a gauge whose reader reports the same labels twice', async () => {
+  it('uses the last value if a gauge callback reports the same labels twice', async () => {
     const telemetry = createTelemetry(createFakeClock());
     telemetry.gauge(OPEN).observe((set) => {
       set({ limit: 'x' }, 5);
@@ -113,7 +113,7 @@ describe('the metrics exposition', () => {
     expect(families.get('open')?.samples.map(({ value }) => value)).toEqual([7]);
   });
 
-  it('forgets the series of a gauge that its reader no longer reports', async () => {
+  it('drops a series that its gauge callback no longer reports', async () => {
     const telemetry = createTelemetry(createFakeClock());
     let limits = ['old', 'kept'];
     telemetry.gauge(OPEN).observe((set) => {
@@ -125,7 +125,7 @@ describe('the metrics exposition', () => {
     expect(families.get('open')?.samples.map(({ labels }) => labels.limit)).toEqual(['kept']);
   });
 
-  it('is shared by overlapping scrapes, including its failure', async () => {
+  it('is collected once for concurrent scrapes, which share the result or the error', async () => {
     const telemetry = createTelemetry(createFakeClock());
     let reads = 0;
     let broken = false;
@@ -143,7 +143,7 @@ describe('the metrics exposition', () => {
     expect(await telemetry.scrape()).toContain('open{limit="x"} 3');
   });
 
-  it('needs no module of OpenTelemetry before the first scrape', () => {
+  it('loads no OpenTelemetry module before the first scrape', () => {
     const telemetry = new URL('../../../lib/runtime/telemetry.ts', import.meta.url).href;
     const clock = new URL('../../../lib/runtime/clock.ts', import.meta.url).href;
     const script = `
@@ -169,8 +169,8 @@ describe('the metrics exposition', () => {
   });
 });
 
-describe('an instrument', () => {
-  it('has one definition per name', () => {
+describe('metric instruments', () => {
+  it('each name has only one definition', () => {
     const telemetry = createTelemetry(createFakeClock());
     telemetry.counter(PLAIN);
     expect(() => telemetry.counter(PLAIN)).toThrow('metric failures_total is defined twice');
@@ -179,21 +179,21 @@ describe('an instrument', () => {
     expect(() => gauge.observe(() => {})).toThrow('gauge open has a reader already');
   });
 
-  it.each([Number.NaN, Number.POSITIVE_INFINITY, -1])('of type counter ignores %d', (amount) => {
+  it.each([Number.NaN, Number.POSITIVE_INFINITY, -1])('a counter ignores the value %d', (amount) => {
     const series = createTelemetry(createFakeClock()).counter(PLAIN).at({});
     series.add(1);
     series.add(amount);
     expect(series.value).toBe(1);
   });
 
-  it.each([Number.NaN, Number.POSITIVE_INFINITY])('of type histogram ignores %d', (value) => {
+  it.each([Number.NaN, Number.POSITIVE_INFINITY])('a histogram ignores the value %d', (value) => {
     const series = new HistogramSeries([1, 2]);
     series.record(value);
     expect([...series.counts]).toEqual([0, 0, 0]);
     expect(series.sum).toBe(0);
   });
 
-  it('of type histogram counts each value in the first bucket that it fits', () => {
+  it('a histogram counts each value in the lowest bucket that contains it', () => {
     const bounds = fc.uniqueArray(fc.integer({ min: -100, max: 100 }), { minLength: 1, maxLength: 12 });
     const values = fc.array(fc.integer({ min: -120, max: 120 }), { maxLength: 50 });
     fc.assert(

@@ -1,4 +1,4 @@
-// Each kind of file that a user names, as editors and shells save it.
+// Tests that each kind of user-supplied file is read in the encodings that editors and shells produce.
 
 import { createPublicKey } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -49,7 +49,7 @@ function fileOf(content: string | Buffer): string {
 const sign = (file: string) => new WebhookSigner(file, { wallMs: () => 0 }).sign('id', 'body');
 const connect = (controlToken: string) => readAccess({ ...NO_FILES, controlToken }, '127.0.0.1:1', false);
 
-describe.each(SAVED_FORMS)('in %s', (_form, save) => {
+describe.each(SAVED_FORMS)('files saved as %s', (_form, save) => {
   const saved = (text: string): string => fileOf(save(text));
 
   it('text decodes correctly', async () => {
@@ -57,7 +57,7 @@ describe.each(SAVED_FORMS)('in %s', (_form, save) => {
     expect([await readTextFile(saved(text)), readTextFileSync(saved(text))]).toEqual([text, text]);
   });
 
-  it('prices, keys and an export decode correctly', async () => {
+  it('price files, key files and exports decode correctly', async () => {
     expect(await readPrices(saved(PRICES))).toEqual(await readPrices(fileOf(PRICES)));
     for (const keys of [KEY_SET, CERT]) await expect(readUserKeys(saved(keys))).resolves.toBeDefined();
     expect(new ProviderKey('openai', saved('sk-1\n'), LOG).read()).toEqual({ kind: 'key', key: 'sk-1' });

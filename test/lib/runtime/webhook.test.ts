@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { postWebhook } from '../../../lib/runtime/webhook.ts';
 import { DIRECT } from '../../direct-egress.ts';
 
-it('aborting an attempt while it connects leaks no socket', async () => {
+it('aborting a delivery attempt while it is connecting leaks no socket', async () => {
   const sockets: Socket[] = [];
   const keep = (message: unknown): void => void sockets.push((message as { socket: Socket }).socket);
   const closing = new AbortController();
@@ -34,7 +34,7 @@ it.each([
   ['garbage', '\0\r\n\r\n', 0],
   ['another protocol', 'HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: x\r\n\r\n', 0],
   ['a body that never ends', 'HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\n', 200],
-])('an attempt ends when the receiver responds with %s', async (_, answer, status) => {
+])('a delivery attempt does not hang when the receiver responds with %s', async (_, answer, status) => {
   const server = createServer((socket) =>
     socket
       .on('error', () => undefined)

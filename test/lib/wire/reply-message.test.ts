@@ -6,7 +6,7 @@ import { ShardReplySchema } from '../../../proto/gen/flyball/v1/control_service_
 import { replies } from './message-samples.ts';
 
 describe('a reply', () => {
-  it('is the same after encoding and decoding', () => {
+  it('round-trips through encoding', () => {
     fc.assert(
       fc.property(replies, (reply) => {
         const bytes = toBinary(ShardReplySchema, toReplyMessage(reply));
@@ -15,13 +15,13 @@ describe('a reply', () => {
     );
   });
 
-  it('with an unknown reason from a newer version is still a denial', () => {
+  it('is decoded as a denial even if its reason is from a newer version', () => {
     const answers = [{ id: 1n, refusedClass: 'THROTTLED', reason: 'NEW_REASON', waitMs: 5n }];
     const read = readReply(create(ShardReplySchema, { answers }));
     expect(read.answers).toMatchObject([{ kind: 'refused', id: 1, class: 'UNAVAILABLE', waitMs: 5 }]);
   });
 
-  it('with a negative grant is rejected', () => {
+  it('is rejected if its grant is negative', () => {
     const message = create(ShardReplySchema, { shares: [{ bucket: 1n, number: 1n, share: -1n }] });
     expect(() => readReply(message)).toThrow(/^shares.share /);
   });

@@ -28,7 +28,7 @@ const [sample] = fc.sample(
 ) as [SidecarReport];
 
 describe('a report', () => {
-  it('is the same after encoding and decoding', () => {
+  it('round-trips through encoding', () => {
     fc.assert(
       fc.property(reports, (report) => {
         expect(overWire(report)).toEqual(report);
@@ -36,7 +36,7 @@ describe('a report', () => {
     );
   });
 
-  it('carries custom values, and is rejected for an invalid one or too many', () => {
+  it('carries custom key values, and is rejected if one is invalid or there are too many', () => {
     const [ask] = sample.asks as [SidecarReport['asks'][number]];
     const withKeys = (keys: Record<string, string>): SidecarReport =>
       overWire({ ...sample, asks: [{ ...ask, rules: ['r'], sums: undefined, call: { ...ask.call, keys } }] });
@@ -47,14 +47,14 @@ describe('a report', () => {
     expect(() => withKeys(many)).toThrow('asks.keys has 9 entries');
   });
 
-  it('carries priorities, and one that is not known is Normal', () => {
+  it('carries priorities, and decodes an unknown priority as Normal', () => {
     const priorities = { namespace: 'Critical', cluster: 'Low' } as const;
     expect(overWire({ ...sample, priorities }).priorities).toEqual(priorities);
     const message = Object.assign(toReportMessage({ ...sample, priorities }), { priority: 'constructor' });
     expect(readReport(message).priorities).toEqual({ namespace: 'Normal', cluster: 'Low' });
   });
 
-  it('from an older sidecar uses the expected cost as the typical cost', () => {
+  it('defaults the typical cost to the expected cost if an older sidecar omits it', () => {
     const [ask] = sample.asks as [SidecarReport['asks'][number]];
     const cost = createRequestCost();
     const message = toReportMessage({ ...sample, asks: [{ ...ask, cost }] });
@@ -64,7 +64,7 @@ describe('a report', () => {
     expect(readReport(message).asks[0]?.cost).toEqual(cost);
   });
 
-  it('from a sidecar that omits cache reads uses its plain token counts for units that include them', () => {
+  it('falls back to plain token counts if the sidecar omits the counts that include cache reads', () => {
     const used = [1, 0, 500, 20, 520, 0, 1, 1, 9];
     const { ends } = readReport({
       ...toReportMessage(sample),
@@ -76,7 +76,7 @@ describe('a report', () => {
   it.each([
     [0, SENT_TOP_UPS],
     [REPORT_BOUNDS.slotShares, SENT_TOP_UPS_BESIDE_SLOTS],
-  ])('fits one message when it is full, with %i shares of slots', (slots, topUps) => {
+  ])('fits in one message at its maximum size, with %i slot shares', (slots, topUps) => {
     const id = 'ü'.repeat(256);
     const names = {
       tenant: id,
@@ -162,7 +162,7 @@ describe('a report', () => {
     ['asks', 3, 7],
     ['ends', 3, 8],
     ['equal parts', 3, 15],
-    ['messages in one', 9, 0],
+    ['top-level messages', 9, 0],
   ])('is rejected when it has a hundred thousand %s', (_what, outer, inner) => {
     const parts = Buffer.alloc(200_000, Buffer.from([(inner << 3) | 2, 0]));
     const size = [(200_000 & 0x7f) | 0x80, ((200_000 >> 7) & 0x7f) | 0x80, 200_000 >> 14];
@@ -202,19 +202,19 @@ describe('a report', () => {
     ['leases.demand_milli_per_s', { leases: [{ demandMilliPerS: -1n }] }],
     ['leases.before.call', { leases: [{ before: { part: { burst: 1n } } }] }],
     ['leases.before.call.user', { leases: [{ before: { call: { ...ask, user: '' } } }] }],
-  ])('is rejected if %s is wrong', (field, change) => {
+  ])('is rejected if %s is invalid', (field, change) => {
     const wrong = create(ShardReportSchema, { ...good, ...change });
     expect(() => readReport(wrong)).toThrow(new RegExp(`^${field} `));
   });
 
-  it('may leave the usage of some units as reserved', () => {
+  it('may omit the usage of some units, which then stay charged as reserved', () => {
     const report = readReport(
       create(ShardReportSchema, { ...good, ends: [{ id: 1n, used: [Number.NaN, 5] }] }),
     );
     expect(report.ends[0]?.used?.slice(0, 2)).toEqual([Number.NaN, 5]);
   });
 
-  it('from a newer version is decoded without its unknown parts', () => {
+  it('is decoded without the unknown parts that a newer version adds', () => {
     const later = { ...ask, costAt: [0, 11, 96, 192], costAmounts: [1, 2, 3, 4], metering: 'partly' };
     const ends = [{ id: 1n, used: Array(14).fill(1) }];
     const { asks } = readReport(create(ShardReportSchema, { ...good, asks: [later], ends }));

@@ -11,7 +11,7 @@ const toUsageMessage = (...given: Parameters<typeof toUsageMessageInSteps>) =>
 const read = (rows: unknown) => readUsage({ seq: 1n, sums: JSON.stringify(rows) }).sums;
 
 describe('a usage report', () => {
-  it('has the row format of the contract, which later versions may extend', () => {
+  it('uses the documented row format, and ignores extra columns from later versions', () => {
     const sum = {
       hourMs: 5 * HOUR_MS,
       namespace: 'unknown',
@@ -41,15 +41,18 @@ describe('a usage report', () => {
     expect(toUsageMessage(1, [sum], 5 * HOUR_MS).sums).toBe(JSON.stringify([row]));
   });
 
-  it('of an earlier sidecar has no guessed spend', () => {
+  it('has no guessed spend if it comes from an older sidecar', () => {
     expect(read([ROW.slice(0, -1)])).toMatchObject([{ spendMicros: 7, guessedMicros: 0 }]);
   });
 
-  it.each([[ROW], [[...ROW, '', '', '']]])('from an older sidecar has no cache data (%#)', (row) => {
+  it.each([
+    [ROW],
+    [[...ROW, '', '', '']],
+  ])('has no cache data if it comes from an older sidecar (%#)', (row) => {
     expect(read([row])).toMatchObject([{ inputTokens: 5, cacheReadTokens: 0, cacheUnknownTokens: 5 }]);
   });
 
-  it('fits a message with all its amounts, after a month of the longest names', () => {
+  it('fits in one message without losing totals, even with a month of maximum-length names', () => {
     const long = (at: number): string => String(at).padStart(256, '語');
     const sums = Array.from({ length: 3_000 }, (_, at) =>
       sumOf({ hourMs: START_MS - (at % 744) * HOUR_MS, agent: long(at).slice(-100), session: long(at) }),
@@ -63,14 +66,14 @@ describe('a usage report', () => {
     expect(sorted(answerOf(sums, BY_TEAM))).toEqual(sorted(answerOf(flood, BY_TEAM)));
   });
 
-  it('keeps its amounts, but no custom value that is invalid or in the wrong column', () => {
+  it('drops custom key values that are invalid or in the wrong column, but keeps the amounts', () => {
     const row = [...ROW, '{"label:b":"1","tag:x":"2","label:a":"3","label:c":"\\n"}', '{"claim:', 7];
     expect(read([row])).toMatchObject([
       { labels: '{"label:a":"3","label:b":"1"}', claims: '', tags: '', calls: 1 },
     ]);
   });
 
-  it('has names that can be printed', () => {
+  it('has its names sanitized for printing', () => {
     expect(read([ROW.with(1, 'a\n\u001b[2Jb').with(2, '')])).toMatchObject([
       { agent: 'a[2Jb', user: 'unknown' },
     ]);

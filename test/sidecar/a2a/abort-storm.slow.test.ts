@@ -15,7 +15,7 @@ const AT_ONCE = 64;
 const POINTS = ['at-once', 'after-the-head', 'after-the-task'] as const;
 const STREAM = '{"jsonrpc":"2.0","id":1,"method":"SendStreamingMessage","params":{"message":{}}}';
 
-/** Its streams never end, and its tasks are completed by the time that they are read. */
+/** Starts an agent whose streams never end, and whose tasks are already completed when they are polled. */
 async function startAgent() {
   const counts = { begun: 0, open: 0 };
   const server = createServer(async (incoming, response) => {
@@ -50,7 +50,7 @@ function abortOne(url: string, point: string): Promise<void> {
   });
 }
 
-/** Fewer would not fill the store. */
+/** At least 1,000 streams are needed to fill the task store. */
 const STREAMS = Math.max(ABORTS, 1_000);
 
 it(`${STREAMS} aborted streams leave every gauge at zero, and few tasks in the store`, {

@@ -1,4 +1,4 @@
-// An agent on the server of the official A2A SDK, with both bindings in both protocol versions.
+// A test agent built on the official A2A SDK's server. It supports both bindings in both protocol versions.
 
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -32,7 +32,7 @@ export type Job = {
 };
 
 export type AgentOptions = {
-  /** Resolves to the reply. Without it, each message begins a task that runs until the test ends it. */
+  /** Produces the agent's response. If omitted, each message starts a task that runs until the test ends it. */
   readonly reply?: (job: Job) => Promise<string>;
   readonly ignoresCancellations?: boolean;
   readonly version?: '1.0' | '0.3';

@@ -1,4 +1,4 @@
-// Messages, reads, cards and denials, as the official clients see them.
+// Tests A2A messages, reads, agent cards and denials through the official clients.
 
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -38,7 +38,7 @@ async function serve(toAnswer: (origin: string) => string, type = 'application/j
   return { url, bodies };
 }
 
-describe.each(DIALECTS)('in %s %s', (binding, version) => {
+describe.each(DIALECTS)('A2A over %s, version %s', (binding, version) => {
   it('the agent card points at the sidecar, which counts messages but not reads', async () => {
     const agent = await startAgent({ version });
     const governed = await govern(policyOf([MANY]), { researcher: agent.url });
@@ -53,7 +53,7 @@ describe.each(DIALECTS)('in %s %s', (binding, version) => {
     expect(await readUsed(governed)).toEqual({ many: 1 });
   });
 
-  it('the JavaScript client throws a denial with its text and data, and does not retry', async () => {
+  it('the JavaScript client throws a denial with its message and data, and does not retry', async () => {
     const agent = await startAgent({ version, reply });
     const governed = await govern(policyOf([ONE]), { researcher: agent.url });
     const client = await connect(`${governed.url}/upstream/researcher`, binding);
@@ -70,7 +70,7 @@ describe.each(DIALECTS)('in %s %s', (binding, version) => {
   });
 });
 
-it('the Python client gets replies, and denials with their data', async () => {
+it('the Python client receives responses, and denials with their error data', async () => {
   const [current, legacy] = [await startAgent({ reply }), await startAgent({ reply, version: '0.3' })];
   const governed = await govern(policyOf([ONE]), { '1.0': current.url, '0.3': legacy.url });
   const cases = DIALECTS.flatMap((dialect) => ['send', 'stream'].map((mode) => [...dialect, mode] as const));
@@ -96,7 +96,7 @@ it.each([
   ['THROTTLED', 429, policyOf([ONE.replace('1h', '30s')]), {}],
   ['FORBIDDEN', 403, policyOf([MANY], '  restrictedTools: [rpc]\n'), {}],
   ['UNAUTHENTICATED', 401, policyOf([MANY]), { 'flyball-user-token': 'wrong' }],
-])('a denial of class %s reaches the client with its data', async (denyClass, status, policy, headers) => {
+])('a denial of class %s reaches the client with its error data', async (denyClass, status, policy, headers) => {
   const agent = await startAgent({ reply });
   const { url } = await govern(policy, { researcher: agent.url });
   const client = await connect(`${url}/upstream/researcher`);
@@ -136,7 +136,7 @@ it('bodies pass byte for byte, and the context is the session unless a header na
 });
 
 describe('a request that looks like a read is still counted', () => {
-  it('at a server that is not known to use A2A', async () => {
+  it('if the server is not known to use A2A', async () => {
     const server = await serve(() => '{"id":"t","status":{"state":"working"}}');
     const governed = await govern(policyOf([MANY]), { a2a: server.url });
     for (let round = 0; round < 2; round++) {
@@ -161,7 +161,7 @@ describe('a request that looks like a read is still counted', () => {
     policyOf([
       '{name: none, match: {upstreams: [researcher]}, unit: Requests, budget: {limit: 0, period: Total}}',
     ]),
-  ])('and is denied if a policy forbids the upstream: %#', async (policy) => {
+  ])('if a policy forbids the upstream, and is therefore denied: %#', async (policy) => {
     const governed = await govern(policyOf([MANY]), { researcher: (await startAgent()).url });
     await connect(`${governed.url}/upstream/researcher`);
     governed.change(policy);
@@ -179,7 +179,7 @@ describe('an agent card', () => {
   const read = async (url: string, headers = {}): Promise<string> =>
     (await fetch(`${url}/upstream/researcher/.well-known/agent-card.json`, { headers })).text();
 
-  it('keeps only the interfaces that are governed, and loses its signatures unless the original is asked for', async () => {
+  it('lists only governed interfaces and omits its signatures, unless the original is requested', async () => {
     const card = (origin: string): string =>
       toCard(
         [origin, 'GRPC'],
@@ -196,7 +196,7 @@ describe('an agent card', () => {
     expect(await read(base, { 'flyball-card': 'original' })).toBe(card(server.url));
   });
 
-  it('that names another host is changed only if that host is an upstream', async () => {
+  it('is rewritten for another host only if that host is an upstream', async () => {
     const card = toCard([`${DEAD_UPSTREAM.origin}/a2a/rpc`, 'JSONRPC']);
     const researcher = (await serve(() => card)).url;
     expect(await read((await govern(policyOf([MANY]), { researcher })).url)).toBe(card);

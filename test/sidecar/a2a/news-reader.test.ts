@@ -1,4 +1,4 @@
-// Extracts updates from messages that are too long to be searched in place.
+// Tests extracting task updates from messages that are too long to be searched in place.
 
 import { describe, expect, it } from 'vitest';
 import { type A2aNews, NewsReader } from '../../../sidecar/a2a/answer.ts';
@@ -19,14 +19,14 @@ function idsIn(contentType: string, body: string): string[] {
   return seen.flatMap((news) => (news.kind === 'task' ? news.id : []));
 }
 
-describe('a long message', () => {
-  it('is read as an event, unless it is above the bound', () => {
+describe('a long A2A message', () => {
+  it('is parsed from a stream event unless it exceeds the size limit', () => {
     const tasks = [taskOf('a', 1), taskOf('b', 200_000), taskOf('c', MAX_RESULT_BYTES), taskOf('d', 200_000)];
     const stream = tasks.map((task) => `data: ${task}`).join('\n\n');
     expect(idsIn('text/event-stream', stream)).toEqual(['a', 'b', 'd']);
   });
 
-  it('is read as a whole body, unless it is above the bound', () => {
+  it('is parsed from a non-streamed body unless it exceeds the size limit', () => {
     expect(idsIn('application/json', taskOf('a', 200_000))).toEqual(['a']);
     expect(idsIn('application/json', taskOf('a', MAX_RESULT_BYTES))).toEqual([]);
   });

@@ -20,7 +20,7 @@ const or = <T>(usual: fc.Arbitrary<T>) =>
   fc.oneof({ arbitrary: usual, weight: 4 }, fc.jsonValue({ maxDepth: 2 }));
 const some = (fields: Record<string, fc.Arbitrary<unknown>>) => or(fc.record(fields, { requiredKeys: [] }));
 
-test('any JSON-RPC request that is read as A2A can be denied in valid JSON of at most 2 KiB', () => {
+test('the denial of any A2A JSON-RPC request is valid JSON of at most 2 KiB', () => {
   const body = some({
     id: or(anyText),
     method: or(fc.constantFrom('SendMessage', 'tasks/get', 'constructor')),
@@ -40,7 +40,7 @@ test('any JSON-RPC request that is read as A2A can be denied in valid JSON of at
   );
 });
 
-test('no path with a message suffix is treated as a read', () => {
+test('a path that ends in a message method is never treated as a read', () => {
   const path = fc.string({
     unit: fc.constantFrom('/tasks', '/a', ':cancel', '/message:send', '/MESSAGE%3Astream', '/'),
   });
@@ -103,7 +103,7 @@ test('no interface in a rewritten agent card bypasses the sidecar', () => {
   );
 });
 
-test('a stored delegation is either rejected or has only payers that are valid keys', () => {
+test('parsing a stored delegation either fails or yields only valid payer keys', () => {
   const id = or(fc.oneof(fc.constant('a'), anyText));
   const payer = or(fc.record({ agent: id, user: id, session: id, policies: or(fc.array(id)) }));
   fc.assert(

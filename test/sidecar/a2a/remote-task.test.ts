@@ -1,4 +1,4 @@
-// Ways for a remote task to end that take too long to test with a real clock.
+// Tests the ways a remote task can end that would take too long with a real clock.
 
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { MAX_TTL_MS } from '../../../core/tasks/task.ts';
@@ -50,7 +50,7 @@ function follow(answer: A2aNews | undefined) {
   return { tasks, seen };
 }
 
-it('a member of a team gets a quarter of the open tasks and of the requests that wait for them', async () => {
+it('one team member can use at most a quarter of the open tasks and of the waiting requests', async () => {
   const context = { clock, log: SILENT, metrics: createMetrics(createTelemetry(clock)), isTeam: true };
   const tasks = new Tasks(new TaskRecords(createStorage(), context), context);
   const remote = new RemoteTasks(tasks);
@@ -80,7 +80,7 @@ it('a member of a team gets a quarter of the open tasks and of the requests that
   ]);
 });
 
-it('a task whose agent is silent keeps its slot for a minute, and no longer', async () => {
+it("releases a task's slot after its agent has been unresponsive for a minute", async () => {
   const { tasks, seen } = follow(undefined);
   await vi.advanceTimersByTimeAsync(59_000);
   expect(seen.settled).toBe(0);
@@ -92,7 +92,7 @@ it('a task whose agent is silent keeps its slot for a minute, and no longer', as
 it.each([
   'working',
   'completed',
-] as const)('ignores a response saying that another task is %s', async (state) => {
+] as const)('ignores a status update for a different task: %s', async (state) => {
   const { tasks, seen } = follow({ kind: 'task', id: 'other', state });
   await vi.advanceTimersByTimeAsync(59_000);
   expect(seen.settled).toBe(0);
@@ -117,7 +117,7 @@ it('a task that never ends is cancelled after a day', async () => {
   expect([seen, tasks.open]).toEqual([{ verbs: new Set(['get', 'cancel']), settled: 1 }, 0]);
 });
 
-it('a task that another pod cancels is cancelled at its agent within 11 s', async () => {
+it('a cancellation from another pod reaches the remote agent within 11 s', async () => {
   const { tasks, seen } = follow(WORKING);
   const context = { clock, log: SILENT, metrics: createMetrics(createTelemetry(clock)) };
   const storage = { ...tasks.records.storage, worker: { place: 'other', instance: 'c' } };
@@ -128,14 +128,14 @@ it('a task that another pod cancels is cancelled at its agent within 11 s', asyn
   expect(seen.verbs).toContain('cancel');
 });
 
-it('a sidecar that stops settles the call, and leaves the task to its agent', async () => {
+it('at shutdown, the sidecar settles the call and leaves the remote task running', async () => {
   const { tasks, seen } = follow(WORKING);
   await tasks.stop();
   expect(seen).toEqual({ verbs: new Set(), settled: 1 });
   expect(await tasks.list(CALLER)).toMatchObject([{ state: 'failed', reason: 'WORKER_LOST' }]);
 });
 
-it('other sidecars find a delegation while it is open, and briefly if its end was missed', async () => {
+it('other sidecars can look up a delegation while it is open, and only briefly after it closes', async () => {
   const storage = createStorage();
   const [here, there] = [new Delegations(storage, clock), new Delegations(storage, clock)];
   const payer = {

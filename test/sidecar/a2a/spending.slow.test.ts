@@ -38,7 +38,7 @@ function chat(url: string, headers: Record<string, string> = {}, fields = {}): P
   return askChat({ openaiBaseUrl: `${url}/openai/v1` }, chatBody(fields), headers);
 }
 
-/** How many calls are allowed before the first is denied. */
+/** Calls until one is denied, and returns the number that were allowed. */
 async function spendAll(url: string, headers: Record<string, string> = {}): Promise<number> {
   let allowed = 0;
   while (allowed < 20 && (await chat(url, headers)).status === 200) allowed += 1;
@@ -59,7 +59,7 @@ describe('on one sidecar', () => {
     'user',
     'agent',
     'agent, session',
-  ])('caller and callee together get exactly a budget per %s', async (per) => {
+  ])('caller and callee share one budget and use exactly its limit (per: %s)', async (per) => {
     const { agent, planner, researcher, client } = await start(policyOf([calls('five', per, 5)]));
     await chat(planner, { 'flyball-user': 'ann' });
     await chat(planner, { 'flyball-user': 'ann' });
@@ -91,7 +91,7 @@ describe('on one sidecar', () => {
     expect(await readUsed(governed)).toEqual({ tokens: inputTokens + outputTokens });
   });
 
-  it("a denial says whose limit it is, and leaves the callee's limits uncharged", async () => {
+  it("a denial names the agent whose limit was exceeded, and does not charge the callee's limits", async () => {
     const { agent, planner, researcher, client } = await start(policyOf([calls('each', 'agent', 2)]));
     await spendAll(planner);
     await begin(client);
@@ -100,7 +100,7 @@ describe('on one sidecar', () => {
     expect(await spendAll(researcher)).toBe(2);
   });
 
-  it("a callee that disconnects while the caller's limit holds it is charged nothing", async () => {
+  it("a callee is not charged if it disconnects while held by the caller's limit", async () => {
     const rate = `{name: rate, match: {kinds: [LLM]}, per: [agent], unit: Requests, rates: [{limit: 1, window: 50s}], onLimit: {action: Hold, maxWait: 60s}}`;
     const { agent, governed, planner, researcher, client } = await start(policyOf([rate]));
     await chat(planner);
@@ -135,7 +135,7 @@ describe('on one sidecar', () => {
       (await fetch(`${url}/upstream/researcher/${tool}`, { headers })).status;
     await begin(client);
     const baggage = propagated(agent.jobs[0]);
-    // The agent's server has no such paths.
+    // 404 shows that the calls were forwarded: the agent's server does not serve these paths.
     expect([await use(researcher, 'search', baggage), await use(researcher, 'mail', baggage)]).toEqual([
       404, 404,
     ]);
@@ -173,7 +173,7 @@ describe('on one sidecar', () => {
     expect(agent.jobs[1]?.headers.baggage).not.toContain(baggage.split(',')[0]);
   });
 
-  it('a caller that hangs up still pays', async () => {
+  it('the caller is still charged after it disconnects', async () => {
     const { agent, governed, planner, researcher, client } = await start(
       policyOf([calls('each', 'agent', 3)]),
     );
@@ -190,7 +190,7 @@ describe('on one sidecar', () => {
     expect(await spendAll(planner)).toBe(2);
   });
 
-  it("a stop of the caller's session denies the calls that are made for it, and no others", async () => {
+  it("stopping the caller's session denies only the calls made on its behalf", async () => {
     const limits = [calls('all', '', 9)];
     const { agent, governed, researcher, client } = await start(policyOf(limits), {
       ignoresCancellations: true,
@@ -204,7 +204,7 @@ describe('on one sidecar', () => {
   it.each([
     ['  sessions: {maxSubagentDepth: 2}\n', 3],
     ['', 17],
-  ])('two agents that call each other are stopped by their depth: %j', async (bound, messages) => {
+  ])('mutual recursion between two agents ends at the depth limit: %j', async (bound, messages) => {
     const reply = async (job: Job): Promise<string> => {
       const name = agent.jobs.length % 2 === 0 ? 'planner' : 'researcher';
       const other = await connect(`${governed.url}/@${name}/upstream/researcher`);
@@ -257,7 +257,7 @@ describe('on two sidecars with a control plane', () => {
     ['session', 'the caller', OF_PLANNER],
     ['agent', 'the caller', OF_PLANNER],
     ['session', 'both', ''],
-  ])('both together get exactly 30 of 120 calls under a budget per %s that selects %s', async (per, _, selector) => {
+  ])('exactly 30 of 120 calls are allowed in total under a budget per %s that selects %s', async (per, _, selector) => {
     const { planner, researcher, baggage } = await start(calls('thirty', per, 30), { selector });
     expect((await chat(researcher.url, baggage)).status).toBe(200);
     await Promise.all(
@@ -275,7 +275,7 @@ describe('on two sidecars with a control plane', () => {
     expect((await chat(researcher.url)).status).toBe(200);
   });
 
-  it("the callee spends from the bucket of the caller's label, which it does not have itself", async () => {
+  it("the callee is charged to the bucket for the caller's label, even though it lacks that label", async () => {
     const { planner, researcher, baggage } = await start(calls('five', '"label:app"', 5));
     await until(
       async () => (await spendAll(researcher.url, baggage)) + provider.meter.total().calls,
@@ -284,7 +284,7 @@ describe('on two sidecars with a control plane', () => {
     expect([await spendAll(planner.url), provider.meter.total().calls]).toEqual([0, 5]);
   });
 
-  it("the caller's strict budget of tokens caps the callee's responses, and is never exceeded", async () => {
+  it("the caller's strict token budget caps the callee's responses and is never exceeded", async () => {
     const { planner, researcher, baggage } = await start(
       '{name: tokens, per: [session], unit: TotalTokens, reserve: Strict, budget: {limit: 3000, period: Total}}',
     );
@@ -317,7 +317,7 @@ describe('on two sidecars with a control plane', () => {
     expect(await spendAll((await join('late', 'default')).url, baggage)).toBe(20);
   });
 
-  it('without the control plane no message is sent, and no call is made for a caller that is not known', async () => {
+  it('during a control plane outage, new messages and calls for an unknown caller are denied', async () => {
     const { agent, replica, researcher, client, baggage } = await start(calls('three', 'session', 3));
     await replica.close();
     await expect(begin(client)).rejects.toThrow(/cannot store who pays/);

@@ -1,4 +1,4 @@
-// Tasks of an agent on the official server, begun by the official client.
+// Tests A2A tasks, using the official client and the official server.
 
 import { TaskState } from '@a2a-js/sdk';
 import { describe, expect, it } from 'vitest';
@@ -31,7 +31,7 @@ async function cancel({ url }: Governed) {
   return (await fetch(url + task?.links.cancel, { method: 'POST' })).json();
 }
 
-describe.each(DIALECTS)('in %s %s', (binding, version) => {
+describe.each(DIALECTS)('A2A over %s, version %s', (binding, version) => {
   it('a task keeps its slot until the agent ends it, even if no client polls', async () => {
     const { agent, governed, client } = await start({ version }, binding);
     const { id } = await begin(client);
@@ -52,7 +52,7 @@ describe.each(DIALECTS)('in %s %s', (binding, version) => {
     expect([agent.jobs, await readUsed(governed)]).toEqual([[], { calls: 0 }]);
   });
 
-  it(':cancel cancels the task at the agent', async () => {
+  it('the :cancel route cancels the task at the remote agent', async () => {
     const { agent, governed, client } = await start({ version }, binding);
     await begin(client);
     expect(await cancel(governed)).toMatchObject({ task: { status: 'cancelled', executed: null } });
@@ -78,7 +78,7 @@ it.each([
   ['CANCELED', { status: 'cancelled' }],
   ['INPUT_REQUIRED', { status: 'succeeded', reason: 'AWAITS_INPUT' }],
   ['AUTH_REQUIRED', { status: 'succeeded', reason: 'AWAITS_AUTH' }],
-])('the slot is free when the client reads the state %s', async (state, shown) => {
+])('releases the slot once the client reads the task state %s', async (state, shown) => {
   const { agent, governed, client } = await start();
   const { id } = await begin(client);
   agent.jobs[0]?.end(state);
@@ -90,7 +90,7 @@ it.each([
   expect(await untilEnded(governed)).toMatchObject(shown);
 });
 
-it('a stream that is read to its end leaves no task', async () => {
+it('no task stays open after its stream is fully read', async () => {
   const { agent, governed, client } = await start();
   const events = [];
   for await (const { payload } of client.sendMessageStream(toMessage('go'))) {
@@ -145,7 +145,7 @@ it('a cancellation that the agent ignores does not free the slot', async () => {
 it.each([
   'JSONRPC',
   'HTTP+JSON',
-] as const)('a task that its agent forgets frees its slot in %s', async (binding) => {
+] as const)('releases the slot of a task that the remote agent has lost (%s)', async (binding) => {
   const { agent, governed, client } = await start({}, binding);
   await begin(client);
   agent.forget();
@@ -157,7 +157,7 @@ it.each([
   expect(await readGauges(governed)).toEqual([0, 0, 0]);
 });
 
-it('a read that a policy counts needs no slot', async () => {
+it('a read request uses no slot, even if a policy counts it', async () => {
   const onPath = '{name: slot, match: {tools: [rpc]}, unit: Concurrency, max: 1, onLimit: {action: Deny}}';
   const { client } = await start({}, 'JSONRPC', [onPath]);
   const { id } = await begin(client);

@@ -22,7 +22,7 @@ export const DIALECTS = [
   ['HTTP+JSON', '0.3'],
 ] as const;
 
-/** A sidecar with these upstreams, by name and URL. It stops when the test ends. */
+/** Starts a sidecar with these upstreams (name to URL). It stops when the test ends. */
 export async function govern(
   policies: string | undefined,
   urls: Readonly<Record<string, string>>,
@@ -34,7 +34,7 @@ export async function govern(
   return governed;
 }
 
-/** The client for the card below this URL. It sends these headers with each request. */
+/** Creates a client from the agent card under this URL. The client sends `headers` with each request. */
 export function connect(url: string, binding: Binding = 'JSONRPC', headers: object = {}): Promise<Client> {
   const fetchImpl: typeof fetch = (input, init) =>
     fetch(input, { ...init, headers: { ...init?.headers, ...headers } });
@@ -54,13 +54,13 @@ export function toMessage(text: string, fields: object = {}, returnImmediately =
   });
 }
 
-/** Resolves to the text of the reply. */
+/** Sends a message and resolves to the text of the agent's response. */
 export async function ask(client: Client, text: string, fields: object = {}): Promise<string> {
   const { parts } = (await client.sendMessage(toMessage(text, fields))) as Message;
   return String(parts[0]?.content?.value);
 }
 
-/** Begins a task, and resolves while it runs. */
+/** Starts a task and resolves without waiting for it to finish. */
 export async function begin(client: Client, fields: object = {}): Promise<Task> {
   return (await client.sendMessage(toMessage('begin', fields, true))) as Task;
 }

@@ -10,7 +10,7 @@ import { createCall, createRule } from '../../core/sample-rules.ts';
 import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { REPEATABLE, startAdmitting } from '../admitting.ts';
 
-/** Two calls of each tool a year. */
+/** Allows two calls per tool per year. */
 const TWO_OF_EACH = createRule({
   unit: 'ToolCalls',
   per: ['tool'],
@@ -20,7 +20,7 @@ const TWO_OF_EACH = createRule({
 
 const clock = createFakeClock();
 let context: ReturnType<typeof startAdmitting>;
-/** What was recorded, as `what tool`. */
+/** The recorded events, each as `EVENT TOOL`. */
 let records: string[];
 let recorded: Call[];
 
@@ -39,7 +39,7 @@ beforeEach(() => {
   context.governor.apply({ revision: 1, rules: [TWO_OF_EACH], tools: [] });
 });
 
-/** One request that calls these tools. */
+/** Submits one request that calls these tools. */
 function request(...tools: string[]): { readonly results: CallsResult[] } {
   const results: CallsResult[] = [];
   const requests = tools.map((tool) => ({
@@ -70,7 +70,7 @@ const USED: CallSettlement = {
   actual: actualOf({ kind: 'ran', ranMs: 1 }),
 };
 
-describe('the calls of one request', () => {
+describe('multiple calls in one request', () => {
   it('are allowed together, recorded once each, and settled one by one', () => {
     const made = request('mail', 'search');
     for (const call of allowedOf(made)) {
@@ -92,7 +92,7 @@ describe('the calls of one request', () => {
     expect(allowedOf(request('search', 'search'))).toHaveLength(2);
   });
 
-  it('wait instead of being denied as too many when an adaptive limit has shrunk', () => {
+  it('are throttled rather than denied as too large when an adaptive limit has shrunk', () => {
     context.governor.apply({ revision: 2, rules: [toShrunkRule(TWO_OF_EACH, 'openai', 1)], tools: [] });
     expect(request('mail', 'search').results).toMatchObject([
       { recorded: { denial: { class: 'THROTTLED' } } },
@@ -113,12 +113,12 @@ describe('the calls of one request', () => {
     expect([denied?.kind, request('mail', 'search', 'mail').results[0]?.kind]).toEqual(['denied', 'allowed']);
   });
 
-  it('can number in the thousands', () => {
+  it('are handled even if there are thousands', () => {
     context.governor.apply({ revision: 2, rules: [], tools: [] });
     expect(allowedOf(request(...Array.from({ length: 5_000 }, () => 'mail')))).toHaveLength(5_000);
   });
 
-  it('keep no arguments once they are decided', () => {
+  it('do not retain their arguments after the decision', () => {
     const [call] = allowedOf(request('mail'));
     call?.settle(USED);
     expect([call?.call.args, recorded[0]?.args]).toEqual([undefined, undefined]);

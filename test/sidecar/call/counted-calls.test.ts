@@ -18,7 +18,7 @@ const ALONE = { name: 'alone', unit: 'Concurrency', max: 1 };
 const ASKED = { ...fromModel('mcp__mail__Send', { to: 'a', body: { x: 1, y: [2] } }), user: 'bob' };
 const SAME = arriving('send', { body: { y: [2], x: 1 }, to: 'a' });
 
-/** A governor with these limits that has allowed ASKED. */
+/** Creates a governor with these limits, and has it allow the model-requested call `ASKED`. */
 function afterAsking(limits: readonly object[] = [ONE, ALONE]) {
   const clock = createFakeClock();
   const { governor, submit } = startAdmitting(clock);
@@ -41,7 +41,7 @@ describe("a tool call already counted in a model's response", () => {
       'at a path, without arguments',
       { ...SAME, kind: 'HTTP', tool: 'v1', toolNames: ['v1', 'send'], args: undefined },
     ],
-  ])('passes a used-up limit once when it arrives %s', (_name, call) => {
+  ])('is allowed once under an exhausted limit when the agent sends it %s', (_name, call) => {
     const { governor, allows } = afterAsking([ONE]);
     expect(governor.check(requestOf(call)).kind).toBe('allow');
     expect([call, call].map(allows)).toEqual([true, false]);
@@ -58,7 +58,7 @@ describe("a tool call already counted in a model's response", () => {
     ['of another tool', arriving('send_more', SAME.args)],
     ['with other arguments', arriving('send', { to: 'b' })],
     ['with unreadable arguments', arriving('send', UNREADABLE_ARGS)],
-    ['that the model asks for again', ASKED],
+    ['that the model requests again', ASKED],
   ])('does not match a call %s', (_name, call) => {
     expect([call, SAME].map(afterAsking().allows)).toEqual([false, true]);
   });
@@ -67,7 +67,7 @@ describe("a tool call already counted in a model's response", () => {
     'mail_send_email',
     'mcp_my_mail_send_email',
     'mail-send_email',
-  ])('is matched by its arguments when the model called it %s', (name) => {
+  ])('is matched by its arguments if the model used the prefixed name %s', (name) => {
     const { allows } = afterAsking([{ ...ONE, match: { tools: ['*_email'] } }]);
     const same = arriving('send_email', { to: 'a' });
     const calls = [
@@ -99,7 +99,7 @@ describe("a tool call already counted in a model's response", () => {
     expect([SAME, SAME].map(allows)).toEqual([true, false]);
   });
 
-  it('is subject to other limits, and stays matched if they deny or hold it or it is abandoned', () => {
+  it('is still subject to other limits, and is not counted again after being denied, held or abandoned', () => {
     const { start, allows } = afterAsking();
     const other = start(arriving('search'));
     expect(allows(SAME)).toBe(false);
@@ -110,7 +110,7 @@ describe("a tool call already counted in a model's response", () => {
     expect(held.allowed).toBeDefined();
   });
 
-  it('stays matched if it does not reach its server', () => {
+  it('is not counted again after failing to reach its server', () => {
     const { start, allows } = afterAsking();
     start(SAME).allowed?.settle({
       actual: UNSENT,
@@ -152,14 +152,14 @@ describe("a tool call already counted in a model's response", () => {
   it.each([
     { limits: [ONE], restrictedTools: ['send'] },
     { limits: [{ ...ONE, rates: [{ limit: 0, window: '744h' }] }] },
-  ])('is denied if it has since been forbidden: %#', (spec) => {
+  ])('is denied if a policy has since forbidden it: %#', (spec) => {
     const { governor, allows } = afterAsking();
     governor.apply(planOf(spec));
     expect(allows(SAME)).toBe(false);
   });
 });
 
-it('gives arguments of different shapes different digests, however deep they are', () => {
+it('arguments with different structures have different digests at any depth', () => {
   const deep = JSON.parse(`${'['.repeat(50_000)}${']'.repeat(50_000)}`);
   const shapes = [{ a: 1 }, { a: '1' }, ['a', 1], [[1], 2], [[1, 2]], [1, [2]], deep];
   expect(new Set(shapes.map(digestArguments)).size).toBe(shapes.length);

@@ -41,7 +41,7 @@ describe('decision ids', () => {
     '0'.repeat(27),
     `${'0'.repeat(25)}\n`,
     '日'.repeat(26),
-  ])('do not include "%s", which still maps to a number', (text) => {
+  ])('are not matched by the invalid string "%s", which toSequence still maps to an integer', (text) => {
     expect(isDecisionId(text)).toBe(false);
     expect(Number.isInteger(toSequence(text))).toBe(true);
   });

@@ -8,7 +8,7 @@ const CLOSED = { id: 1, isOpen: false };
 const FIRST = { digest: 1, connection: OPEN, repeats: 0 };
 const REPEAT = { digest: 1, connection: OTHER, repeats: 1 };
 
-/** A caller that was denied at 0 and may retry at 20 s. */
+/** Registers a caller that was denied at time 0 and may retry after 20 s. */
 function refused(call: Parameters<DeniedCallers['numberOf']>[0]): {
   callers: DeniedCallers;
   number: number;
@@ -32,12 +32,12 @@ describe('a caller that sends a retry count', () => {
     expect(callers.size).toBe(1);
   });
 
-  it('is recognized by a later identical first attempt, since some clients never increment the count', () => {
+  it('is recognized when it retries without incrementing the count, as some clients do', () => {
     const { callers, number } = refused(FIRST);
     expect(callers.numberOf(FIRST, 1_000)).toBe(number);
   });
 
-  it('is the caller that is due first if several make the same call', () => {
+  it('is matched to the earliest due retry if several callers made the same call', () => {
     const callers = new DeniedCallers();
     callers.expect(FIRST, 10, { nowMs: 0, dueMs: 900 });
     callers.expect(FIRST, 20, { nowMs: 0, dueMs: 500 });
@@ -51,7 +51,7 @@ describe('a caller that sends a retry count', () => {
     expect(callers.size).toBe(1);
   });
 
-  it('is a new caller if it comes more than 5 s late', () => {
+  it('is treated as a new caller if it retries more than 5 s late', () => {
     const callers = new DeniedCallers();
     callers.expect(FIRST, 10, { nowMs: 0, dueMs: 500 });
     callers.expect(FIRST, 20, { nowMs: 0, dueMs: 501 });
@@ -84,7 +84,7 @@ describe('a caller that sends no retry count', () => {
     expect(callers.numberOf({ ...uncounted, connection: OTHER }, 999)).not.toBe(number);
   });
 
-  it('is recognized by a preview without being removed', () => {
+  it('is recognized by a dry run without being removed from the table', () => {
     const { callers, number } = refused(uncounted);
     expect(callers.preview(uncounted, 1)).toBe(number);
     expect(callers.preview({ ...uncounted, digest: 2 }, 1)).toBeUndefined();

@@ -48,7 +48,7 @@ async function follow(address: string, pod: string): Promise<Governor> {
   return governor;
 }
 
-/** Whether a search is allowed, or why not. */
+/** Attempts a search, and returns whether it was allowed or the reason for the denial. */
 async function search(governor: Governor, pod = WORKLOAD.pod): Promise<string> {
   const decision = await new Promise<FinalDecision>((resolve) => {
     const atOnce = governor.decide({ ...SEARCH, call: { ...SEARCH.call, pod } }, resolve);
@@ -59,7 +59,7 @@ async function search(governor: Governor, pod = WORKLOAD.pod): Promise<string> {
   return 'allowed';
 }
 
-describe('tool calls charged after the fact', () => {
+describe('tool calls charged retroactively', () => {
   it.each([
     {},
     { restrictedTools: ['web_search'] },
@@ -82,7 +82,7 @@ describe('tool calls charged after the fact', () => {
     { rates: [{ limit: 3, window: '744h' }] },
     { rates: [{ limit: 3, window: '744h', strict: true }] },
     { budget: { limit: 3, period: 'Total' } },
-  ])('use up a shared limit for other sidecars: %j', async (bound) => {
+  ])('count against a shared limit at other sidecars: %j', async (bound) => {
     const world = new ControlWorld();
     onTestFinished(() => world.close());
     const { address, shares } = await world.start(policyOf([JSON.stringify({ ...LIMIT, ...bound })]));

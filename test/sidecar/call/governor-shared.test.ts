@@ -19,7 +19,7 @@ const clock = createFakeClock();
 let governor: Governor | undefined;
 afterEach(() => governor?.close());
 
-/** One call under these rules whose reserve request has been sent to an owner. */
+/** Starts a call under these rules, and returns once its reserve request has been sent to an owner. */
 function ask(...rules: readonly LimitRule[]) {
   const settled: unknown[] = [];
   const asked: string[][] = [];
@@ -42,7 +42,7 @@ function ask(...rules: readonly LimitRule[]) {
     callerHash: () => 0,
   } as const;
   const decided: [FinalDecision, Waited][] = [];
-  const call = () => governor?.decide(request, (...given) => decided.push(given)) as Hold; // It waits for the owner.
+  const call = () => governor?.decide(request, (...given) => decided.push(given)) as Hold; // The call waits for the owner.
   const hold = call();
   const grant = { settle: (actual: unknown) => settled.push(actual), topUp: () => undefined };
   return {
@@ -109,9 +109,9 @@ describe('a call that an owner has granted', () => {
   });
 
   it.each([
-    ['keeps its grant if the owner of a new limit answers at once', 10, [shared], []],
-    ['reserves again if the owner of a new limit has held it', 5_000, [shared], [['shared', 'new']]],
-    ['does not reserve again under a limit that was removed', 5_000, [], [['new']]],
+    ['keeps its grant if the owner of a new limit replies immediately', 10, [shared], []],
+    ['is reserved again if the owner of a new limit held it', 5_000, [shared], [['shared', 'new']]],
+    ['is not reserved again under a limit that was removed', 5_000, [], [['new']]],
   ])('%s', (_rule, heldMs, kept, askedAgain) => {
     const { governor, asked, settled, decided, grant } = ask(shared);
     const added = createRule({ limit: 'new', shape, shared: true });
@@ -132,7 +132,7 @@ describe('a call that an owner has granted', () => {
     expect(decided[0]?.[1]).toEqual({ heldMs: 30, askedMs: 20 });
   });
 
-  it('is enforced locally for limits without an owner', () => {
+  it('is checked locally against shared limits that have no owner', () => {
     const { governor, decided, grant } = ask(shared);
     grant(0, [shared]);
     expect(decided[0]?.[0].kind).toBe('allow');
@@ -141,7 +141,7 @@ describe('a call that an owner has granted', () => {
 });
 
 describe('a caller that disconnects during a reserve request', () => {
-  it('cancels the request, and learns how long it waited', () => {
+  it('has its reserve request cancelled and its wait time reported', () => {
     const { hold, settled } = ask(shared);
     clock.advance(40);
     expect(hold.giveUp()).toEqual({ heldMs: 0, askedMs: 40 });

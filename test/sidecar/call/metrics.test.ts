@@ -8,15 +8,15 @@ import { parsePrometheusText } from '../../lib/runtime/prometheus-text.ts';
 
 const DEFINITIONS: readonly MetricDefinition[] = Object.values(METRICS);
 
-describe('the table of metrics', () => {
-  it.each(DEFINITIONS)('names $name according to Prometheus conventions', ({ name, type, unit, doc }) => {
+describe('the metric definitions', () => {
+  it.each(DEFINITIONS)('follow Prometheus naming conventions: $name', ({ name, type, unit, doc }) => {
     expect(name).toMatch(/^flyball_[a-z]+(_[a-z]+)*$/);
     expect(name.endsWith('_total')).toBe(type === 'counter');
     expect(unit === '' || name.replace(/_total$/, '').endsWith(`_${unit}`)).toBe(true);
     expect(doc).toMatch(/^[A-Z].*[^.]$/);
   });
 
-  it('has no label for a user, a session, a path or an id', () => {
+  it('have no user, session, path or id labels', () => {
     const labels = new Set(DEFINITIONS.flatMap((definition) => Object.keys(definition.labels)));
     for (const label of labels) expect(label).toMatch(/^[a-z]+$/);
     for (const forbidden of ['user', 'session', 'path', 'id', 'key', 'tool', 'prompt', 'le']) {
@@ -24,7 +24,7 @@ describe('the table of metrics', () => {
     }
   });
 
-  it('has a small number of ascending histogram buckets', () => {
+  it('have a small number of ascending histogram buckets', () => {
     for (const definition of DEFINITIONS) {
       if (definition.type !== 'histogram') continue;
       expect(definition.buckets.toSorted((a, b) => a - b)).toEqual(definition.buckets);
@@ -35,7 +35,7 @@ describe('the table of metrics', () => {
 });
 
 describe('the metrics of a process', () => {
-  it('are all exposed once something was counted, under the names of the table', async () => {
+  it('are all exposed under their defined names once they have a value', async () => {
     const telemetry = createTelemetry(createFakeClock());
     const metrics = createMetrics(telemetry);
     metrics.decisions

@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type OpenCall, OpenCalls } from '../../../sidecar/call/open-calls.ts';
 
-describe('open calls', () => {
-  it('are those that were added and not removed, in whatever order that happened', () => {
+describe('the set of open calls', () => {
+  it('contains exactly the calls that were added and not removed, for any order of operations', () => {
     fc.assert(
       fc.property(fc.array(fc.option(fc.nat(), { nil: undefined })), (removals) => {
         const calls = new OpenCalls<OpenCall>();
@@ -25,7 +25,7 @@ describe('open calls', () => {
     );
   });
 
-  it('are removed once', () => {
+  it('throws if a call is removed twice', () => {
     const calls = new OpenCalls<OpenCall>();
     const [first, second] = [{ place: 0 }, { place: 0 }];
     calls.add(first);

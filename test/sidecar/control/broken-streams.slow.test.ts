@@ -11,7 +11,7 @@ const TWO_AT_ONCE = '{name: slots, unit: Concurrency, max: 2, onLimit: {action: 
 /** A response slow enough to outlast the test's other steps. */
 const SLOW = { 'x-provider-think-ms': '5000' };
 
-describe('a stream that breaks in the middle of calls', () => {
+describe('a control stream that breaks while calls are running', () => {
   it('neither loses nor over-grants units', async () => {
     const control = await startScripted(policyOf([HUNDRED]));
     const sidecar = await startControlled([control.address]);
@@ -34,8 +34,8 @@ describe('a stream that breaks in the middle of calls', () => {
   });
 });
 
-describe('slots of running calls', () => {
-  it('stay occupied under the next owner until the calls end', async () => {
+describe('the slots of running calls', () => {
+  it('stay occupied after an owner change until the calls end', async () => {
     const control = await startScripted(policyOf([TWO_AT_ONCE]));
     const sidecar = await startControlled([control.address]);
     const running = [call(sidecar, SLOW), call(sidecar, SLOW)];
@@ -52,7 +52,7 @@ describe('slots of running calls', () => {
     );
   });
 
-  it('are free as soon as their sidecar has left', async () => {
+  it('are released as soon as their sidecar leaves', async () => {
     const control = await startScripted(policyOf([TWO_AT_ONCE]));
     const leaving = await startControlled([control.address], {
       settings: { grace: 0 },
@@ -71,13 +71,13 @@ describe('slots of running calls', () => {
   });
 });
 
-describe('limits of several owners', () => {
+describe('limits with different owners', () => {
   const ofPolicy = (name: string, limit: number, upstream: string): string =>
     policyOf([
       `{name: l, match: {upstreams: [${upstream}]}, unit: Requests, rates: [{limit: ${limit}, window: 744h}], onLimit: {action: Deny}}`,
     ]).replace('name: test', `name: ${name}`);
 
-  it('are either all charged for a call or not at all', async () => {
+  it('are charged atomically: either all or none', async () => {
     const policies = [ofPolicy('wide', 10, '"*"'), ofPolicy('narrow', 1, 'openai')].join('---\n');
     const control = await startScripted(policies);
     const sidecar = await startControlled([control.address], { upstreams: { mail: '/tools' } });

@@ -1,4 +1,4 @@
-// Shared limits per list claim, with leased shares and without an owner.
+// Tests shared limits keyed by a list claim, both with leased shares and without an owner.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { createFolder } from '../../folder.ts';
@@ -35,7 +35,7 @@ async function useUp(sidecar: Governed, groups: readonly string[]): Promise<numb
 it.each([
   ['budget', 'unit: Requests, budget: {limit: 200, period: Total}'],
   ['rate', 'unit: Requests, rates: [{limit: 200, window: 744h}]'],
-])('no group exceeds its %s while two sidecars spend it for overlapping lists', async (_, limit) => {
+])('no group exceeds its %s when two sidecars serve users with overlapping groups', async (_, limit) => {
   const { one, two } = await start(limit);
   const [ab, bc, ac] = await Promise.all([
     useUp(one, ['a', 'b']),
@@ -48,7 +48,7 @@ it.each([
   expect(Math.min(...totals)).toBeGreaterThan(150);
 });
 
-it('with failureMode Open, a sidecar without an owner enforces the bucket of each group by itself', async () => {
+it("with failureMode Open and no owner, a sidecar enforces each group's bucket locally", async () => {
   const { replica, one } = await start(
     'unit: Requests, rates: [{limit: 3, window: 744h}]',
     '  failureMode: Open\n',
@@ -59,7 +59,7 @@ it('with failureMode Open, a sidecar without an owner enforces the bucket of eac
   ]);
 });
 
-it('a background response is settled in the bucket of each group by the sidecar that fetches it', async () => {
+it("the sidecar that fetches a background response settles it in each group's bucket", async () => {
   const { one, two } = await start(
     'unit: OutputTokens, reserve: Strict, budget: {limit: 900, period: Total}',
   );

@@ -1,4 +1,4 @@
-// Approvals of a sidecar whose control plane stores a step and cannot acknowledge it.
+// Tests approvals when the control plane stores a change but its reply to the sidecar is lost.
 
 import { create } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
@@ -24,8 +24,8 @@ const [FIRST, SECOND, THIRD] = ['1'.repeat(16), '2'.repeat(16), '3'.repeat(16)];
 
 it.each([
   ['its call', FIRST],
-  ['the repeat of its call', SECOND],
-])('an approval whose reply was lost goes to %s, and to no other', async (_name, claim) => {
+  ['the retry of its call', SECOND],
+])('an approval whose reply was lost can be claimed only by %s', async (_name, claim) => {
   const keeper = new ApprovalKeeper({
     store: new LocalApprovalStore(undefined, SILENT),
     clock: createClock(),

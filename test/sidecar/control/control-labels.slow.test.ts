@@ -12,12 +12,12 @@ import type { ScriptedControl } from './scripted-control.ts';
 
 const NAMESPACE = { 'kubernetes.io/metadata.name': 'default' };
 
-/** A policy for the pods that have its name as a label. */
+/** Returns a policy that selects the pods that have a label with the policy's name. */
 const policyFor = (name: string, spec: string): string =>
   `apiVersion: flyball.dev/v1alpha1\nkind: RateLimitPolicy\nmetadata: {name: ${name}}\n` +
   `spec: {selector: {matchExpressions: [{key: ${name}, operator: Exists}]}, ${spec}}\n`;
 
-/** Holds a call for longer than a test waits. */
+/** Returns a limit that holds a call for longer than the test runs. */
 const slowly = (per: string): string =>
   `limits: [{name: l, per: [${per}], unit: Requests, rates: [{limit: 1, window: 59s, strict: true}], onLimit: {maxWait: 60s}}]`;
 
@@ -42,7 +42,7 @@ async function holdCall(labels: LabelSet) {
   const control = await startScripted(POLICIES);
   const sidecar = await startControlled([control.address]);
   await send(control, 1n, labels);
-  // At a new owner, the bucket of such a rate starts empty.
+  // Only the local limit needs draining: at a new owner, the shared rate's bucket starts empty.
   if ('local' in labels) await call(sidecar);
   const held = call(sidecar);
   await until(
@@ -53,8 +53,8 @@ async function holdCall(labels: LabelSet) {
   return { control, held };
 }
 
-describe('the labels that a control plane sends', () => {
-  it('replace those of the sidecar, and are active when it acknowledges them', async () => {
+describe('labels from the control plane', () => {
+  it("replace the sidecar's own labels, and are active once acknowledged", async () => {
     const control = await startScripted(POLICIES);
     const sidecar = await startControlled([control.address], {
       settings: { labels: new Map([['stopped', '']]) },
@@ -76,7 +76,7 @@ describe('the labels that a control plane sends', () => {
     expect(await reasonOf(sidecar)).toBe('STOPPED');
   });
 
-  it('count for later policies too', async () => {
+  it('also apply to policies published later', async () => {
     const control = await startScripted(policyFor('other', 'restrictedTools: [rm]'));
     const sidecar = await startControlled([control.address]);
     await send(control, 1n, { stopped: '' });
@@ -107,7 +107,7 @@ describe('the labels that a control plane sends', () => {
     expect(await statusesUnder(3n, { once: '' })).toEqual([429, 429]);
   });
 
-  it.each(['shared', 'local'])('stop a call that a %s limit holds', async (limit) => {
+  it.each(['shared', 'local'])('can trigger a stop of a call held by a %s limit', async (limit) => {
     const { control, held } = await holdCall({ [limit]: '' });
     await send(control, 2n, { [limit]: '', stopped: '' });
     expect((await held).headers.get('flyball-reason')).toBe('STOPPED');
@@ -119,7 +119,7 @@ describe('the labels that a control plane sends', () => {
     expect((await held).status).toBe(200);
   }, 50_000);
 
-  it('end the stream if they are incomplete, and change nothing', async () => {
+  it('are not applied if they are incomplete, and the stream is closed', async () => {
     const control = await startScripted(POLICIES);
     const sidecar = await startControlled([control.address]);
     await send(control, 1n, { stopped: '' });
@@ -141,7 +141,7 @@ describe('a sidecar that restarts', () => {
     return { control, folder, settings };
   }
 
-  it('has its last labels during an outage', async () => {
+  it('uses its saved labels during an outage', async () => {
     const { control, settings } = await stopAndEnd();
     const { address } = control;
     await control.close();
@@ -160,7 +160,7 @@ describe('a sidecar that restarts', () => {
     '{',
     '{"format": 2}',
     '{"format": 1, "pod": {"labels": {"a": 1}, "version": "1"}}',
-  ])('logs and ignores the saved labels %s', async (text) => {
+  ])('logs and ignores an invalid labels file: %s', async (text) => {
     const { control, folder, settings } = await stopAndEnd();
     folder.write('control-labels.json', text);
     const warnings: string[] = [];

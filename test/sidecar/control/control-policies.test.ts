@@ -24,7 +24,7 @@ function follow() {
   return { policies, taken };
 }
 
-describe('policies of a control plane', () => {
+describe('policies from the control plane', () => {
   it('are never rolled back, in whatever order replicas send them', async () => {
     const { policies, taken } = follow();
     const answers = [];
@@ -44,9 +44,9 @@ describe('policies of a control plane', () => {
   });
 
   it.each([
-    ['no JSON', '{', 'revision 2, document 2: '],
-    ['no policy', '{"kind": "Pod"}', 'revision 2, document 2: '],
-  ])('are applied without a document that is %s, and the reason is reported to the control plane', async (_, broken, why) => {
+    ['invalid JSON', '{', 'revision 2, document 2: '],
+    ['not a policy', '{"kind": "Pod"}', 'revision 2, document 2: '],
+  ])('are applied except for an unusable document (%s), which is reported to the control plane', async (_, broken, why) => {
     const { policies, taken } = follow();
     await policies.take({ revision: 1, documents: [GOOD] });
     const { revision, problem } = await policies.take({ revision: 2, documents: [GOOD, broken] });
@@ -88,7 +88,7 @@ describe('a sidecar with a control plane', () => {
     expect((await call(sidecar)).status).toBe(200);
   });
 
-  it('keeps its policies and reports it when it connects to a different registry', async () => {
+  it('keeps its policies and reports the mismatch when it connects to a different registry', async () => {
     const control = await startScripted(OPEN);
     const sidecar = await startControlled([control.address]);
     control.lineage = 'restored';
@@ -99,7 +99,7 @@ describe('a sidecar with a control plane', () => {
       ({ status, details }) => status === 200 && details.control?.includes('another registry') === true,
     );
     await control.publish(SHUT);
-    // The limit of the policy that is still active has no owner.
+    // The previous policy is still active, but its limit has no owner.
     expect((await call(sidecar)).headers.get('flyball-reason')).toBe('OWNER_MISSING');
     expect(await sidecar.metrics()).toContain('flyball_control_replicas{state="foreign"} 1');
   });

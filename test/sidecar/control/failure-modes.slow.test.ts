@@ -12,12 +12,12 @@ const BUDGET = '{name: money, unit: USD, budget: {limit: 5, period: Month}}';
 
 /** The ways in which an owner can become unavailable. */
 const LOSSES: readonly (readonly [string, (control: ScriptedControl) => unknown])[] = [
-  ['is gone', (control) => control.close()],
-  ['says nothing any more', (control) => Object.assign(control, { isFrozen: true })],
-  ['owns nothing any more', (control) => control.disown()],
+  ['is down', (control) => control.close()],
+  ['is unresponsive', (control) => Object.assign(control, { isFrozen: true })],
+  ['has lost its shards', (control) => control.disown()],
 ];
 
-/** Limits without an owner, according to the metrics. */
+/** Reads the limits that have no owner from the metrics. */
 async function ownerless(sidecar: Governed): Promise<readonly (readonly unknown[])[]> {
   const family = parsePrometheusText(await sidecar.metrics()).get('flyball_ownerless_limits');
   return (family?.samples ?? []).map(({ labels, value }) => [labels.limit, labels.calls, value]);
@@ -108,8 +108,8 @@ describe('without an owner', () => {
   });
 });
 
-describe('an owner that comes back', () => {
-  it('gets requests again, and counts what it has granted', async () => {
+describe('an owner that recovers', () => {
+  it('receives reserve requests again, and still counts its earlier grants', async () => {
     const control = await startScripted(policyOf([THREE], '  failureMode: Open\n'));
     const sidecar = await startControlled([control.address]);
     expect(await callMany(sidecar, 2)).toEqual([200, 200]);

@@ -30,7 +30,9 @@ async function lease(world: ControlWorld, sidecars: readonly Governed[]): Promis
   for (const sidecar of sidecars) await askChat(sidecar, chatBody({ model: 'gpt-5' }));
 }
 
-/** Sends calls that stay open until `signal`. Resolves to the statuses of those that are denied, once all are decided. */
+/**
+ * Sends calls that stay open until `signal` aborts. Once all are decided, resolves to the statuses of the denied calls.
+ */
 async function keepOpen(sidecar: Governed, calls: number, signal: AbortSignal): Promise<number[]> {
   const before = openAt(sidecar);
   const denied: number[] = [];
@@ -79,7 +81,7 @@ it('allows calls in an outage, and the next owner reserves the slots of unreacha
   for (let round = 0; round < 90; round++) statuses.push(...(await callMany(busy, 3)));
   expect(statuses).toEqual(Array(271).fill(200));
 
-  // It has another address, which only the new sidecar knows.
+  // The new replica has a different address, which only the new sidecar knows.
   const second = await world.start(FORTY);
   const late = await startControlled([second.address], { workload: { pod: 'late' } });
   await until(

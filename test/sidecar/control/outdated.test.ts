@@ -13,7 +13,7 @@ const limitOf = (name: string, rest = '') =>
 
 const FROM_THE_FUTURE = ['{"kind": "FromTheFuture"}'];
 
-it('calls at a sidecar that applies the policies a moment later are all counted under the new name', async () => {
+it('counts all calls under a renamed limit even if the sidecar applies the new policies late', async () => {
   const control = await startScripted(limitOf('old'));
   const sidecar = await startControlled([control.address]);
   await control.publish(limitOf('new'), FROM_THE_FUTURE);
@@ -30,12 +30,12 @@ it('calls at a sidecar that applies the policies a moment later are all counted 
 it.each([
   'Open',
   'Share',
-])('a sidecar reports that it cannot apply the policies and uses no local limit (failureMode %s)', async (mode) => {
+])('a sidecar that cannot apply new policies reports it and does not fall back to a local limit (failureMode %s)', async (mode) => {
   const control = await startScripted(limitOf('old', `  failureMode: ${mode}\n`));
   const sidecar = await startControlled([control.address]);
   expect((await call(sidecar)).status).toBe(200);
   await control.publish(limitOf('new'), FROM_THE_FUTURE);
-  // Its owner no longer waits for it to apply them.
+  // Advance past the time that the owner waits for the sidecar to apply the new policies.
   control.advance(1_500);
   const refused = await call(sidecar);
   expect([refused.status, refused.headers.get('flyball-reason')]).toEqual([503, 'OWNER_MISSING']);

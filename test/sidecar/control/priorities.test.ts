@@ -1,4 +1,4 @@
-// Sidecars with priorities, and a real owner.
+// Tests sidecar priorities against a real owner.
 
 import { expect, it } from 'vitest';
 import { describeDecision } from '../../../cli/explain/explain.ts';
@@ -17,7 +17,7 @@ function policiesOf(limit: string): string {
 }
 
 it("an owner holds a Critical sidecar's calls that would time out at Normal priority", async () => {
-  // One call every 10 s, and a minute to wait: six calls.
+  // At one call every 10 s and a maximum wait of a minute, six calls can be queued.
   const control = await startScripted(
     policiesOf('rates: [{limit: 1, window: 10s, strict: true}], onLimit: {maxWait: 60s}'),
   );

@@ -44,7 +44,7 @@ export class ScriptedControl {
   readonly appliedLabels: LabelsApplied[] = [];
   /** The number of reports received. */
   reports = 0;
-  /** Reserve requests received so far, each once. */
+  /** The distinct reserve requests received so far. */
   readonly asks = new Set<string>();
   /** While true, messages are neither read nor sent. */
   isFrozen = false;
@@ -88,12 +88,12 @@ export class ScriptedControl {
     return control;
   }
 
-  /** Streams that are open. */
+  /** The number of open streams. */
   get streams(): number {
     return this.#sessions.size;
   }
 
-  /** HOST:PORT. */
+  /** The listen address, as HOST:PORT. */
   get address(): string {
     return `127.0.0.1:${this.#port}`;
   }

@@ -18,8 +18,8 @@ beforeEach(() => {
 afterEach(() => world.close());
 
 /**
- * Continues until the limit is the only reason for denials. If the machine freezes for seconds, some calls time out.
- * Those are not charged, so further calls may pass.
+ * Keeps calling until the limit is the only reason for denials. If the machine stalls for seconds, some calls time out
+ * and are not charged, so further calls may be allowed.
  */
 async function useUp(sidecar: Governed, statuses: number[]): Promise<void> {
   do statuses.push(...(await callMany(sidecar, 10)));
@@ -66,7 +66,7 @@ describe('a limit of 100 that two sidecars share', () => {
 });
 
 describe('a strict budget of 5,000 tokens that two sidecars share', () => {
-  it('is fully used but never exceeded by calls with a cap of 100,000', async () => {
+  it('is fully used but never exceeded by calls with an output cap of 100,000', async () => {
     const { address } = await world.start(
       policyOf(['{name: all, unit: TotalTokens, reserve: Strict, budget: {limit: 5000, period: Total}}']),
     );
@@ -98,7 +98,7 @@ describe('a strict budget of 5,000 tokens that two sidecars share', () => {
 });
 
 describe('a changed policy', () => {
-  it('is active at every sidecar, and the control plane knows it', async () => {
+  it('becomes active at every sidecar and is acknowledged to the control plane', async () => {
     const replica = await world.start(HUNDRED);
     const pair = await startPair([replica.address]);
     replica.edit(policyOf(['{name: none, unit: Requests, rates: [{limit: 0, window: 1s}]}']));
@@ -123,7 +123,7 @@ describe('a limit in Shadow that two sidecars share', () => {
   it.each([
     ['rates: [{limit: 2, window: 744h}]', 'REQUEST_RATE_EXCEEDED'],
     ['budget: {limit: 2, period: Total}', 'BUDGET_EXHAUSTED'],
-  ])('records the calls that it would have denied, with %s', async (bound, reason) => {
+  ])('records the calls that it would have denied: %s', async (bound, reason) => {
     const policy = policyOf([`{name: all, unit: Requests, ${bound}}`], '  mode: Shadow\n');
     const [one, two] = await startPair([(await world.start(policy)).address]);
     const records: unknown[] = [];

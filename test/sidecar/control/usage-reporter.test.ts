@@ -36,7 +36,7 @@ function connect(stream = streamOf()): Stream {
   return stream;
 }
 
-describe('a sidecar', () => {
+describe('the usage reporter', () => {
   it('sends nothing to an older replica and keeps its totals for a newer one', () => {
     const old = connect(streamOf(0));
     vi.advanceTimersByTime(60_000);

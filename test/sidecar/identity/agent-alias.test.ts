@@ -1,4 +1,4 @@
-// One run of a workflow: its agent is `report`, and stops and policies may still name it `report-x7k2p`.
+// A workflow run has the agent name `report`, but stops and policies may also match its run name, `report-x7k2p`.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { ControlWorld } from '../../operator/control-world.ts';
@@ -21,13 +21,13 @@ it.each([
   ['an expression on the agent', forbidding(`{when: 'call.agent == "report"'}`), 403],
   ['an exception for all runs', forbidding(`{when: '!call.agent.startsWith("report-")'}`), 200],
   ['an exception for the agent', forbidding(`{when: 'call.agent != "report"'}`), 200],
-])('%s is matched against both names', async (_rule, policies, status) => {
+])('matches policies against both the run name and the agent name: %s', async (_rule, policies, status) => {
   const governed = await startGoverned({ policies, workload: runOf('report-x7k2p') });
   onTestFinished(() => governed.close());
   expect((await call(governed)).status).toBe(status);
 });
 
-it('a second run finds the budget that the first has used, under a policy that names runs', async () => {
+it("a second run shares the first run's budget under a policy that matches run names", async () => {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const budget = `{name: daily, match: {agents: ['report-*']}, per: [agent], unit: Requests, budget: {limit: 1, period: Year}}`;

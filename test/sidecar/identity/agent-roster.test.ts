@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { AgentRoster, MAX_UNLISTED_AGENTS } from '../../../sidecar/identity/agent-roster.ts';
 
-describe('a roster with a list', () => {
+describe('a roster with an allowlist', () => {
   it('accepts only listed names, however long the list is', () => {
     const names = Array.from({ length: 2 * MAX_UNLISTED_AGENTS }, (_, i) => `a${i}`);
     const roster = new AgentRoster(new Set(names));
@@ -13,7 +13,7 @@ describe('a roster with a list', () => {
   });
 });
 
-describe('a roster without a list', () => {
+describe('a roster without an allowlist', () => {
   it('permanently registers a bounded number of names', () => {
     const roster = new AgentRoster(undefined);
     for (let i = 0; i < MAX_UNLISTED_AGENTS; i++) {

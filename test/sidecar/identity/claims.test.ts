@@ -20,20 +20,25 @@ describe('a claim', () => {
     ['a list', 'a', { a: ['y', 'x', 'y', 1, null, ''] }, ['1', 'x', 'y']],
     ['nested', 'a.b.c', { a: { b: { c: ['x'] } } }, ['x']],
     ['in each object of a list', 'a.b', { a: [{ b: 'x' }, { b: ['y'] }, {}] }, ['x', 'y']],
-    ['below a name with dots', 'https://a.example/b.c', { 'https://a.example/b': { c: 'x' } }, ['x']],
+    ['nested under a name with dots', 'https://a.example/b.c', { 'https://a.example/b': { c: 'x' } }, ['x']],
     ['both top-level and nested', 'a.b', { a: { b: 'nested' }, 'a.b': 'top' }, ['top']],
-    ['below the shorter of two names', 'a.b.c', { 'a.b': {}, a: { 'b.c': 'x' } }, ['x']],
+    ['nested under the shorter of two names', 'a.b.c', { 'a.b': {}, a: { 'b.c': 'x' } }, ['x']],
     ['an empty list', 'a', { a: [] }, []],
     ['null', 'a', { a: null }, []],
-    ['below a string', 'a.length', { a: 'x' }, []],
-    ['a property of every object', 'a.constructor', { a: {} }, []],
+    ['looked up inside a string', 'a.length', { a: 'x' }, []],
+    ['named like an Object.prototype property', 'a.constructor', { a: {} }, []],
     ['an object', 'a', { a: { b: 'x' } }, [], 'unreadable'],
     ['partly unreadable', 'a', { a: ['x', 'y'.repeat(257), 'a\nb', ['z']] }, ['x'], 'unreadable'],
     ['a number that JSON has rounded', 'a', { a: 2 ** 53 }, [], 'unreadable'],
     ['distributed', 'a.b', { _claim_names: { a: 'src1' } }, [], 'omitted'],
     ['replaced by hasgroups', 'groups', { hasgroups: true }, [], 'omitted'],
-    ['missing beside an omitted one', 'roles', { hasgroups: true, _claim_names: { groups: 'src1' } }, []],
-  ])('is read if it is %s', (_, name, claims, ...[members, gap]) => {
+    [
+      'missing while another claim is omitted',
+      'roles',
+      { hasgroups: true, _claim_names: { groups: 'src1' } },
+      [],
+    ],
+  ])('is parsed when it is %s', (_, name, claims, ...[members, gap]) => {
     expect(readClaim(claims, name)).toEqual({ members, gap });
   });
 });
@@ -67,7 +72,7 @@ async function statusesOf(sidecar: Governed, ...tokens: Record<string, unknown>[
 }
 
 describe('a sidecar', () => {
-  it('applies a limit to a claim that it cannot read, and logs each cause once, without values', async () => {
+  it('applies a limit even if its claim is unreadable, and logs each cause once without claim values', async () => {
     const lines: unknown[] = [];
     const log = toLog('info', (level, message, { name }) => {
       if (name === 'claim:groups') lines.push([level, message]);
@@ -85,12 +90,12 @@ describe('a sidecar', () => {
     expect(JSON.stringify(lines)).not.toContain('secret');
   });
 
-  it('denies a call, with the cause, under a limit keyed by an omitted claim', async () => {
+  it('denies a call with an explanation if its limit is keyed by a claim that the token omits', async () => {
     const { status, body } = await call(await start(limitOf(PER_GROUP)), await signed(OVERAGE));
     expect([status, body]).toEqual([401, expect.stringContaining('left out of the user token')]);
   });
 
-  it('shows and records only the groups that a limit selects, and for a denial the one that is used up', async () => {
+  it('shows and records only the groups that a limit selects, and only the exhausted group in a denial', async () => {
     const sidecar = await start(limitOf(`${PER_GROUP}, match: {keys: {"claim:groups": ["team-*"]}}`));
     const recorded = async (...groups: string[]) => {
       const { headers } = await call(sidecar, await signed({ groups }));
@@ -122,23 +127,23 @@ describe('a denial under a limit keyed by a list claim', () => {
   it.each([
     ['team-b', '"team-b"'],
     ['研究 "x"', String.raw`"\u7814\u7a76 \"x\""`],
-  ])('names the member %s after the numbers, in ASCII', async (group, quoted) => {
+  ])('names the exhausted group after the amounts, escaped to ASCII: %s', async (group, quoted) => {
     expect(await denialOf([group])).toContain(`requested 1. That is the limit for claim:groups ${quoted}. `);
   });
 
-  it('names each member that the call waits for', async () => {
+  it('names each group that the call must wait for', async () => {
     expect(await denialOf(['a', 'b'], RATE)).toMatch(
       /for claim:groups "[ab]"\..* left of .* for claim:groups "[ab]"\./,
     );
   });
 
-  it('omits a member from a retryable denial if its name would make a framework give up', async () => {
+  it('omits a group from a retryable denial if its name would make a framework stop retrying', async () => {
     expect(await denialOf(['billing'], RATE)).toMatch(/^Rate limit reached(?!.*billing)/);
     expect(await denialOf(['billing'])).toContain('"billing"');
   });
 });
 
-it("the reference's example limits only teams, and its required claim rejects users who are in none", async () => {
+it('the example in the reference docs limits only teams, and rejects users without a team', async () => {
   const page = readFileSync(new URL('../../../docs/reference/policy.md', import.meta.url), 'utf8');
   const [, yaml = '', glob = ''] =
     /## Claims\n.*?```yaml\n(.*?)```.*?--user-required-claim 'groups=(.*?)'/s.exec(page) ?? [];
@@ -158,7 +163,7 @@ describe('two sidecars with a control plane', () => {
     return [await startPod('one'), await startPod('two')];
   }
 
-  it('share the bucket of each group, and charge a denied call to none', async () => {
+  it("share each group's bucket, and charge no group for a denied call", async () => {
     const [one, two] = await startPair(
       limitOf(`${PER_GROUP}, overrides: [{key: {"claim:groups": b}, limit: 2}]`),
     );

@@ -1,4 +1,4 @@
-// Labels, claims and tags reach the calls of every front end of a real sidecar.
+// Tests that labels, claims and tags apply to calls on every front end of a real sidecar.
 
 import { createServer } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -43,7 +43,7 @@ async function viewOf({ url }: Governed, headers = {}): Promise<LimitsView['limi
 }
 
 describe('a tag', () => {
-  it('has one bucket in HTTP, gRPC and Envoy, and calls without it share another', async () => {
+  it('selects the same bucket over HTTP, gRPC and Envoy, and untagged calls share a separate bucket', async () => {
     const world = await startWorld(PER_TAG);
     const reserve = (tags: Record<string, string>) => world.client.reserve({ call: { ...CHAT, tags } });
     const envoy = async (...values: string[]) => {
@@ -65,7 +65,7 @@ describe('a tag', () => {
     expect((await call(world, tagged('c'))).status).toBe(429);
   });
 
-  it('named like an Object.prototype property is missing by default like any other', async () => {
+  it('is treated as missing by default even if it is named like an Object.prototype property', async () => {
     const world = await startWorld(policyOf([oneEach('tag:constructor')]));
     await world.client.reserve({ call: CHAT });
     expect((await call(world)).status).toBe(429);
@@ -123,7 +123,7 @@ describe('a claim', () => {
     'flyball-user-token': await issuer.sign(claims),
   });
 
-  it('is shared by its users, and is missing unless it is a value in a verified token', async () => {
+  it('selects one bucket for all users with the same value, and is read only from a verified token', async () => {
     const world = await start([oneEach('claim:team')]);
     const sent = [
       await signed({ team: 'sales' }),
@@ -138,7 +138,7 @@ describe('a claim', () => {
     ]);
   });
 
-  it("shows its caller the amount of its own key, and no other team's limit", async () => {
+  it('shows the caller the limit for its own key, and not for other teams', async () => {
     const legalKey = 'key: {"claim:team": legal}';
     const world = await start([
       oneEach(

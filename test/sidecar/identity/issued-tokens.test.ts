@@ -118,7 +118,7 @@ const PROVIDERS: readonly Provider[] = [
 
 it.each(
   PROVIDERS,
-)('with tokens of $name, each team has a budget and strangers are denied', async (provider) => {
+)('with $name tokens, each team has its own budget and users of other organizations are denied', async (provider) => {
   const part = `"claim:${provider.team}"`;
   const limit = `{name: teams, match: {keys: {${part}: ["team-*"]}}, per: [${part}], unit: Requests, budget: {limit: 1, period: Total}}`;
   const userRequiredClaims = new Map([[provider.org, ['ours']]]);
@@ -133,7 +133,7 @@ it.each(
   expect([await statusOf('team-b', 'theirs'), await statusOf('team-b')]).toEqual([401, 200]);
 });
 
-it('the claims that the chart requires reach the sidecars of a cluster', async () => {
+it("the required claims set in the Helm chart reach the cluster's sidecars", async () => {
   const sent = { userKeys: KEYS, userRequiredClaims: 'hd=example.com' };
   const context = { egress: DIRECT, clock: createClock(), log: SILENT, signal: AbortSignal.abort() };
   const tokens = toClusterTokens(parseClusterSettings(JSON.stringify(sent)), context);

@@ -1,4 +1,4 @@
-// A name in a header is the same text as in a body, whether the client sends it in UTF-8 or in Latin-1.
+// A name in a header must identify the same user as in a body, whether the client sends it in UTF-8 or Latin-1.
 
 import { once } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';
@@ -61,7 +61,7 @@ it('a user has the same bucket on a WebSocket', async () => {
   }
 });
 
-it('a user finds its task in either encoding', async () => {
+it('a user can fetch their task whether their name is sent as UTF-8 or Latin-1', async () => {
   const { submit, get } = await startTaskWorld();
   const { task } = await submit(headerOf('José', 'utf8'));
   expect((await get(task.links.self, headerOf('José', 'latin1'))).status).toBe(200);

@@ -1,4 +1,4 @@
-// User keys from the URL of an identity provider, which is a server of the test.
+// Tests user keys fetched from an identity provider's URL, which the test serves itself.
 
 import { generateKeyPairSync } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
@@ -57,7 +57,7 @@ async function start(answer: Answer) {
   return { provider, clock, warnings, tokens, accepts };
 }
 
-it('a new key is fetched for its first token, and unknown keys cause one request in 30 seconds', async () => {
+it('a new key is fetched on first use, and unknown keys cause at most one fetch every 30 seconds', async () => {
   const { provider, clock, accepts } = await start(publishing(first.jwk));
   expect([await accepts(first), provider.requests]).toEqual([true, 1]);
   provider.answer = publishing(first.jwk, second.jwk);
@@ -90,7 +90,7 @@ it.each<[string, Answer]>([
   ['a list of 1 to 100 keys', publishing()],
   ['give the URL in its "jwks_uri"', (response) => response.end('{"jwks_uri": "https://id.example/keys"}')],
   ['shared secret', publishing({ kty: 'oct', k: 'c2VjcmV0' })],
-])('keeps the last keys and warns once with "%s"', async (problem, answer) => {
+])('keeps the previous keys and warns once if a refresh fails: "%s"', async (problem, answer) => {
   const { provider, clock, warnings, tokens, accepts } = await start(publishing(first.jwk));
   await accepts(first);
   provider.answer = answer;
@@ -117,11 +117,11 @@ it.each([
   ['http://id.example/keys', 'agents', 'write an https URL'],
   ['https://', 'agents', 'write an https URL'],
   ['https://id.example/keys', undefined, 'give --user-audience'],
-])('--user-keys %s for the audience %s is refused', (userKeys, userAudience, fix) => {
+])('rejects --user-keys %s with the audience %s', (userKeys, userAudience, fix) => {
   expect(() => ownKeysUrl({ userKeys, userAudience })).toThrow(fix);
 });
 
-it('a sidecar takes the URL from its flag, or from the control plane, where it wins over fixed keys', async () => {
+it('a sidecar gets the key set URL from its flag or from the control plane, where a URL overrides static keys', async () => {
   const { url } = await startProvider(publishing(first.jwk));
   const world = new ControlWorld();
   onTestFinished(() => world.close());

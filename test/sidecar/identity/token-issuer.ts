@@ -1,10 +1,10 @@
-// Issuers of user tokens: keys, and tokens that they sign.
+// Test issuers that generate keys and sign user tokens.
 
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { type JWK, type JWTHeaderParameters, SignJWT } from 'jose';
 
 export type TokenIssuer = {
-  /** Its public key, in the form of a key set. */
+  /** The issuer's public key, as an entry of a JSON Web Key Set. */
   readonly jwk: JWK;
   readonly publicKey: KeyObject;
   /**
@@ -21,11 +21,11 @@ export function createIssuer(kid: string, kind: 'ec' | 'rsa' | 'ed25519' = 'ec')
   const { publicKey, privateKey } = generate(kind);
   const alg = { ec: 'ES256', rsa: 'RS256', ed25519: 'EdDSA' }[kind];
   return {
-    jwk: { ...publicKey.export({ format: 'jwk' }), kid } as JWK, // What Node exports is one.
+    jwk: { ...publicKey.export({ format: 'jwk' }), kid } as JWK, // Node exports a valid JWK.
     publicKey,
     sign: (claims = {}, header = {}) =>
       new SignJWT({ sub: 'alice', exp: Math.floor(Date.now() / 1_000) + 3_600, ...claims })
-        .setProtectedHeader({ alg, kid, ...header } as JWTHeaderParameters) // An undefined name is left out.
+        .setProtectedHeader({ alg, kid, ...header } as JWTHeaderParameters) // An undefined `kid` is omitted.
         .sign(privateKey),
   };
 }

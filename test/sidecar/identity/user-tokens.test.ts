@@ -52,7 +52,7 @@ function unsigned(): string {
   return `${encode({ alg: 'none' })}.${encode(CLAIMS)}.`;
 }
 
-/** Signed with the public key as if it were a shared secret. */
+/** Returns a token signed with the public key as if it were a shared secret. */
 function confused(): string {
   const content = `${encode({ alg: 'HS256', kid: 'one' })}.${encode(CLAIMS)}`;
   const secret = issuer.publicKey.export({ type: 'spki', format: 'pem' });
@@ -61,55 +61,51 @@ function confused(): string {
 
 describe('a user token', () => {
   it.each([
-    ['of the first key', () => issuer.sign()],
-    ['of another key', () => other.sign()],
-    ['with PSS', () => other.sign({}, { alg: 'PS256' })],
-    ['behind Bearer', async () => `Bearer ${await issuer.sign()}`],
-    ['that has just ended, by a clock that may be wrong', () => issuer.sign({ exp: inSeconds(-20) })],
-    ['that begins in a moment', () => issuer.sign({ nbf: inSeconds(20) })],
-    ['for any audience where none is asked for', () => issuer.sign({ iss: 'x', aud: 'y' })],
+    ['signed with the first key', () => issuer.sign()],
+    ['signed with another key', () => other.sign()],
+    ['signed with PSS', () => other.sign({}, { alg: 'PS256' })],
+    ['with a Bearer prefix', async () => `Bearer ${await issuer.sign()}`],
+    ['just expired, within the allowed clock skew', () => issuer.sign({ exp: inSeconds(-20) })],
+    ['not yet valid, within the allowed clock skew', () => issuer.sign({ nbf: inSeconds(20) })],
+    ['with any audience if none is required', () => issuer.sign({ iss: 'x', aud: 'y' })],
   ])('authenticates its user: %s', async (_, token) => {
     const { check } = await open();
     expect(await check(await token())).toMatchObject({ kind: 'verified', user: 'alice' });
   });
 
   it.each<[string, () => string | Promise<string>, string]>([
-    ['is no token', () => 'abc', 'is no JSON Web Token that can be read.'],
+    ['is not a JWT', () => 'abc', 'is no JSON Web Token that can be read.'],
     ['is empty', () => '', 'is no JSON Web Token that can be read.'],
     [
-      'is encrypted or cut',
+      'is encrypted or truncated',
       async () => (await issuer.sign()).split('.').slice(0, 2).join('.'),
       'is no JSON Web Token',
     ],
     ['is too long', () => issuer.sign({ pad: 'x'.repeat(37_000) }), 'is longer than 49152 characters.'],
     ['has expired', () => issuer.sign({ exp: inSeconds(-31) }), 'has expired.'],
     ['is not valid yet', () => issuer.sign({ nbf: inSeconds(60) }), 'is not valid yet.'],
-    ['never ends', () => issuer.sign({ exp: undefined }), 'has no claim exp.'],
+    ['has no expiry', () => issuer.sign({ exp: undefined }), 'has no claim exp.'],
+    ['has an invalid expiry', () => issuer.sign({ exp: 'soon' }), 'has a claim exp that cannot be read.'],
+    ['has no user', () => issuer.sign({ sub: undefined }), 'has no claim sub.'],
     [
-      'ends at a time that is none',
-      () => issuer.sign({ exp: 'soon' }),
-      'has a claim exp that cannot be read.',
-    ],
-    ['names nobody', () => issuer.sign({ sub: undefined }), 'has no claim sub.'],
-    [
-      'names the empty user',
+      'has an empty user',
       () => issuer.sign({ sub: '' }),
       'must have in its claim sub a text of 1 to 256 characters.',
     ],
     [
-      'names a user that would be cut',
+      'has a user that would be truncated',
       () => issuer.sign({ sub: 'x'.repeat(257) }),
       'must have in its claim sub',
     ],
-    ['names a user that would be cleaned', () => issuer.sign({ sub: 'a\nb' }), 'must have in its claim sub'],
-    ['names a number', () => issuer.sign({ sub: 5 }), 'must have in its claim sub'],
+    ['has a user that would be sanitized', () => issuer.sign({ sub: 'a\nb' }), 'must have in its claim sub'],
+    ['has a number as its user', () => issuer.sign({ sub: 5 }), 'must have in its claim sub'],
     [
       'is signed with an unknown key',
       () => issuer.sign({}, { kid: 'three' }),
       'is signed with a key that is not among the user keys.',
     ],
     [
-      'is signed with a stranger’s key of a known name',
+      'is signed with an unknown key that has a known key id',
       () => stranger.sign(),
       'has a signature that is not of the user keys.',
     ],
@@ -120,11 +116,11 @@ describe('a user token', () => {
       'is signed with an algorithm that is not accepted.',
     ],
     [
-      'was changed',
+      'was tampered with',
       async () => (await issuer.sign()).replace(/\.[^.]+\./, `.${encode({ ...CLAIMS, sub: 'bob' })}.`),
       'has a signature that is not of the user keys.',
     ],
-  ])('that %s is rejected with the reason', async (_, token, reason) => {
+  ])('is rejected with the reason if it %s', async (_, token, reason) => {
     const { check } = await open();
     const text = await token();
     const checked = await check(text);
@@ -243,7 +239,7 @@ describe('a user token', () => {
     );
   });
 
-  it('counts as several in the cache if it is long', async () => {
+  it('counts as several cache entries if it is long', async () => {
     const { check } = await open();
     const pad = 'x'.repeat(30_000);
     const tokens = await Promise.all(
@@ -267,7 +263,7 @@ describe('a user token', () => {
     expect(await check(token)).toMatchObject({ kind: 'refused', detail: 'The user token has expired.' });
   });
 
-  it('is kept in a cache of a thousand tokens', async () => {
+  it('is cached in a cache limited to a thousand tokens', async () => {
     const { check } = await open();
     const tokens = await Promise.all(Array.from({ length: 1_001 }, (_, n) => issuer.sign({ sub: `u${n}` })));
     for (const token of tokens) await check(token);
@@ -275,7 +271,7 @@ describe('a user token', () => {
     expect([tokens[0], tokens[1], tokens[1_000]].map(isKnown)).toEqual([false, true, true]);
   });
 
-  it('is rejected if there are no keys', async () => {
+  it('is rejected if no keys are configured', async () => {
     const { check } = await open(defaultSettings());
     expect(await check(await issuer.sign())).toEqual({
       kind: 'refused',
@@ -292,22 +288,22 @@ it.each([
   'hd=a,b',
   'hd=a,',
   'claim:hd=a',
-])('the required claims "%s" are invalid', (text) => {
+])('rejects the invalid required claims "%s"', (text) => {
   expect(requiredClaims().parse(text)).toMatchObject({ problem: expect.stringContaining('hd=example.com') });
 });
 
-describe('a file of user keys', () => {
+describe('a user keys file', () => {
   const weak = generateKeyPairSync('rsa', { modulusLength: 1_024 }).publicKey;
   const privateKey = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
   const strange = generateKeyPairSync('x25519').publicKey;
 
   it.each<[string, object | string, string]>([
     ['is empty', '', 'has 0 PEM blocks'],
-    ['is broken JSON', '{', 'is not valid JSON'],
-    ['has no list', {}, 'must have in "keys" a list of 1 to 100 keys'],
+    ['is invalid JSON', '{', 'is not valid JSON'],
+    ['has no key list', {}, 'must have in "keys" a list of 1 to 100 keys'],
     ['has no key', { keys: [] }, 'a list of 1 to 100 keys'],
     ['has too many keys', { keys: Array(101).fill(issuer.jwk) }, 'a list of 1 to 100 keys'],
-    ['has what is no key', { keys: ['x'] }, 'has no key in keys[0]'],
+    ['has an entry that is not a key', { keys: ['x'] }, 'has no key in keys[0]'],
     [
       'has a shared secret',
       { keys: [issuer.jwk, { kty: 'oct', k: 'c2VjcmV0' }] },
@@ -315,7 +311,7 @@ describe('a file of user keys', () => {
     ],
     ['has a private key', { keys: [privateKey.export({ format: 'jwk' })] }, 'in keys[0] holds a private key'],
     [
-      'has a broken key',
+      'has a malformed key',
       { keys: [{ kty: 'EC', crv: 'P-256', x: 'a', y: 'b' }] },
       'has no public key in keys[0] that can be read',
     ],
@@ -325,7 +321,7 @@ describe('a file of user keys', () => {
       'is an RSA key of 1024 bits: use at least 2048',
     ],
     [
-      'has a key that signs nothing',
+      'has a key that cannot sign',
       strange.export({ type: 'spki', format: 'pem' }).toString(),
       'is a key of type x25519',
     ],
@@ -340,18 +336,18 @@ describe('a file of user keys', () => {
       'has 2 PEM blocks',
     ],
     [
-      'has broken PEM',
+      'has malformed PEM',
       '-----BEGIN PUBLIC KEY-----\nabc\n-----END PUBLIC KEY-----\n',
       'is no public key in PEM',
     ],
-  ])('that %s fails startup with the cause', async (_, keys, reason) => {
+  ])('fails startup with the cause if it %s', async (_, keys, reason) => {
     await expect(open(settingsFor(keys))).rejects.toMatchObject({
       code: 'INVALID',
       message: expect.stringContaining(reason),
     });
   });
 
-  it('that is missing fails startup', async () => {
+  it('fails startup if it is missing', async () => {
     await expect(open({ ...defaultSettings(), userKeys: folder.pathOf('none') })).rejects.toMatchObject({
       message: expect.stringContaining('cannot be read'),
     });

@@ -1,4 +1,4 @@
-// What limits are charged for a job that nobody has fetched yet, in combination with other features.
+// Tests what limits are charged for a job whose result has not been fetched yet, in combination with other features.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';
@@ -31,7 +31,7 @@ const untilOpenJob = (state: string) =>
     (job) => job !== undefined,
   );
 
-it('a stream whose client leaves stays charged for the output that it has sent', async () => {
+it('a stream whose client disconnects stays charged for the output already sent', async () => {
   const state = temporaryFolder();
   const policies = policyOf(['{name: out, unit: OutputTokens, budget: {limit: 1M, period: Total}}']);
   const first = await start({ policies, settings: { state } });
@@ -47,7 +47,7 @@ it('a stream whose client leaves stays charged for the output that it has sent',
   expect((await readUsed(await start({ policies, settings: { state } }))).out).toBeGreaterThan(7_800);
 });
 
-it("a payer's strict budget is charged no more than the output cap that it has imposed", async () => {
+it("a delegating caller's strict budget is charged no more than the output cap that it imposed", async () => {
   const [state, agent] = [temporaryFolder(), await startAgent({})];
   const budget =
     '{name: all, match: {agents: [planner]}, unit: USD, reserve: Strict, budget: {limit: "0.50", period: Total}}';

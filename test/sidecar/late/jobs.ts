@@ -12,7 +12,7 @@ import type { Governed } from '../governed.ts';
 export const API_KEY = 'sk-never-stored';
 export const PROMPT = 'Tell me about governors of steam engines.';
 
-/** Pass `parts` to each sidecar. */
+/** Starts a provider that several sidecars can share. Pass the returned `parts` to each sidecar. */
 export async function startSharedProvider() {
   const provider = await createProvider({});
   onTestFinished(() => provider.close());

@@ -32,7 +32,7 @@ function createWorld() {
 
 type Fault = 'none' | 'request lost' | 'reply lost';
 
-/** The store behind a network. `open.calls` counts the requests in flight. */
+/** Wraps a store to simulate an unreliable network. `open.calls` counts the requests in flight. */
 function unreliable(store: LateStore, faults: Fault[], open: { calls: number }): LateStore {
   return new Proxy(store, {
     get:
@@ -57,7 +57,7 @@ const script = fc.record({
   actual: fc.constantFrom(0, 300, ESTIMATE, 5_000),
 });
 
-it('charges and reports the real cost exactly once, whoever sees it and whichever messages are lost', () =>
+it('charges and reports the actual cost exactly once, whichever process sees it and whichever messages are lost', () =>
   fc.assert(
     fc.asyncProperty(script, async ({ faults: drawn, steps, actual }) => {
       const { time, reports, start } = createWorld();
@@ -123,14 +123,14 @@ it('closes the earlier job at its estimate if the provider reuses an id', async 
   ]);
 });
 
-/** Like a control plane of an earlier version. */
+/** A store that rejects requests, as an older control plane does. */
 function refusing(): LateStore {
   const fail = () => Promise.reject(new Problem('UNAVAILABLE', 'no store'));
   const put = async () => ({ kind: 'refused', reason: 'no store' }) as const;
   return { put, capacity: fail, get: fail, close: fail, remember: fail, recall: fail };
 }
 
-it('without a store, settles a live call, and reports other jobs at shutdown', async () => {
+it('without a store, settles a job whose call is still open, and reports the other jobs at shutdown', async () => {
   const { reports, start } = createWorld();
   const late = start(refusing());
   const ends: string[] = [];

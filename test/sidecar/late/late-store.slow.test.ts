@@ -23,8 +23,8 @@ const closing = (claim: string, corrections = [REFUND]) => ({ key: KEY, decision
 describe.each([
   ['a state folder', sqliteWorld],
   ['the control plane', controlWorld],
-])('the store in %s', (_name, open) => {
-  it('lets one claim close a job, and queues its corrections once', async () => {
+])('the job store (%s)', (_name, open) => {
+  it('lets only the first claim close a job, and queues its corrections once', async () => {
     const { store, corrections } = open(clock);
     expect(await store.put(KEY, jobNow('d'))).toEqual({ kind: 'stored' });
     expect(await store.get(KEY)).toEqual(jobNow('d'));
@@ -39,7 +39,7 @@ describe.each([
     expect(await store.close(closing('x'))).toBe(false);
   });
 
-  it('offers a job for closing after its lifetime', async () => {
+  it('lists a job as due for closing once it expires', async () => {
     const { store, refresh } = open(clock);
     const job = jobNow('d');
     await store.put(KEY, job);
@@ -61,14 +61,14 @@ describe.each([
     expect(await store.get(keyOf(2))).toEqual(jobNow('d1'));
   });
 
-  it('keeps the newest notes', async () => {
+  it('evicts the oldest remembered notes at capacity', async () => {
     const { store } = open(clock);
     for (let number = 0; number <= MAX_OPEN_JOBS; number++) await store.remember(keyOf(number), `${number}`);
     expect(await Promise.all([0, 1].map((number) => store.recall(keyOf(number))))).toEqual([undefined, '1']);
   });
 });
 
-describe('the control plane', () => {
+describe("the control plane's job store", () => {
   it('isolates namespaces', async () => {
     const { store, storeOf } = controlWorld(clock);
     const other = storeOf('other');
@@ -109,7 +109,7 @@ describe('the control plane', () => {
 });
 
 describe('late.db', () => {
-  it('is created with the first job, for its owner only', async () => {
+  it('is created with the first job, and is readable only by its owner', async () => {
     const folder = temporaryFolder();
     const store = new SqliteLateStore(folder, clock);
     await store.capacity();

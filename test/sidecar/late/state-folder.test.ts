@@ -67,7 +67,7 @@ it.each(['shared', 'own'] as const)('settles a job after a restart, in a %s stat
   expect([spendOf(first), spendOf(second), listOpenJobs(folder)]).toEqual([[], [['a', billed()]], []]);
 });
 
-it('settles a job once if another agent fetches it while its own process still holds the reservation', async () => {
+it('settles a job once if another agent fetches it while the original process still has its reservation', async () => {
   const { start, billed } = await createMachine();
   const [starter, collector] = [await start('a'), await start('b')];
   const id = await startJob(starter);
@@ -82,7 +82,7 @@ it('settles a job once if another agent fetches it while its own process still h
   expect((await readUsed(await start('a'))).all).toBe(billed());
 });
 
-it('corrects a budget at its next run if the fetching run did not have it', async () => {
+it('applies a correction on the next run that has the budget, if the run that fetched the job did not', async () => {
   const { folder, start, billed } = await createMachine();
   const starter = await start('a');
   const id = await startJob(starter);
@@ -96,7 +96,7 @@ it('corrects a budget at its next run if the fetching run did not have it', asyn
   expect((await readUsed(await start('a'))).all).toBe(billed());
 });
 
-it('without a state folder, reports what the budget was charged as an estimate at shutdown', async () => {
+it('without a state folder, reports at shutdown the estimate that was charged to the budget', async () => {
   const sidecar = await (await createMachine('none')).start('a');
   await startJob(sidecar);
   const { all } = await readUsed(sidecar);
@@ -104,7 +104,7 @@ it('without a state folder, reports what the budget was charged as an estimate a
   expect(sidecar.sidecar.usage()).toMatchObject([{ spendMicros: all, estimatedCalls: 1 }]);
 });
 
-it('at job capacity, denies new jobs only under a budget, until a result is fetched', async () => {
+it('at the open job limit, denies new jobs that a budget applies to until a result is fetched', async () => {
   const { folder, start } = await createMachine();
   const sidecar = await start('a');
   const id = await startJob(sidecar);

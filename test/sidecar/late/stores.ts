@@ -1,4 +1,4 @@
-// Both stores of open jobs behind one interface. The control plane's is reached through its request handler.
+// Wraps both stores of open jobs in one interface. The control plane's store is reached through its request handler.
 
 import { create } from '@bufbuild/protobuf';
 import { onTestFinished } from 'vitest';
@@ -22,7 +22,7 @@ export type StoreWorld = {
   readonly store: LateStore;
   /** Runs the refresh that a replica performs every few seconds. */
   refresh(): Promise<void>;
-  /** The queued corrections of BUCKET. Call it once. */
+  /** Returns the corrections queued for `BUCKET`. Call it only once. */
   corrections(): Promise<Correction[]>;
 };
 

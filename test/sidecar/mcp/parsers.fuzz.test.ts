@@ -1,4 +1,4 @@
-// The readers of tool bodies and MCP messages, against JSON.parse.
+// Fuzzes the parsers for tool bodies and MCP messages against JSON.parse.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -33,7 +33,7 @@ describe('readJson', () => {
     );
   });
 
-  it('builds no document with more keys than its bound', () => {
+  it('never builds a document with more keys than the limit', () => {
     const withKeys = (count: number): Buffer => Buffer.from(`[${'{"a":1},'.repeat(count)}0]`);
     expect(readJson(withKeys(MAX_KEYS))).toBeDefined();
     expect(readJson(withKeys(MAX_KEYS + 1))).toBeUndefined();
@@ -55,7 +55,7 @@ describe('readJson', () => {
 });
 
 describe('readMcp', () => {
-  it('finds the tool that a server would call, or says that it cannot read the body', () => {
+  it('finds the tool that a server would call, or reports the body as unreadable', () => {
     const calls = fc.tuple(fc.string(), anyValue).map(([name, value]) => toolCall(name, { value }));
     fc.assert(
       fc.property(damaged(fc.oneof(calls, fc.json())), (text) => {
@@ -86,7 +86,7 @@ describe('findToolCall', () => {
 });
 
 describe('contradictsBody', () => {
-  it('reads any name of a tool from base64', () => {
+  it('decodes any base64-encoded tool name', () => {
     const names = fc.oneof(fc.string({ unit: 'binary' }), fc.constantFrom('a', '$&', '=?base64?YQ==?='));
     fc.assert(
       fc.property(names, names, (inHeader, tool) => {
@@ -126,7 +126,7 @@ describe('editLists', () => {
     );
   });
 
-  it('lists the limits once, on the last page', () => {
+  it('adds the flyball://limits resource only to the last page', () => {
     const first = Buffer.from(rpcResult({ resources: [], nextCursor: 'a' }));
     const last = hide(Buffer.from(rpcResult({ resources: [], nextCursor: null })));
     expect(hide(first)).toBe(first);

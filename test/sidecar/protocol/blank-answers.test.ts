@@ -21,10 +21,10 @@ describe.each([
 
   it.each([
     ['no body', '', 'application/json'],
-    ['a page', PAGE, 'text/html'],
-    ['a page that says that it is JSON', PAGE, 'application/json'],
+    ['an HTML page', PAGE, 'text/html'],
+    ['an HTML page labelled as JSON', PAGE, 'application/json'],
     ['a stream without events', '', 'text/event-stream'],
-  ])('is blank with %s', (_what, body, contentType) => {
+  ])('is classified as blank if it has %s', (_what, body, contentType) => {
     expect(isBlank(body, contentType)).toBe(true);
   });
 

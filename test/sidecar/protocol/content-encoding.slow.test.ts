@@ -28,7 +28,7 @@ const CODINGS: readonly (readonly [header: string, encode: (body: Buffer) => Buf
 const ZEROS = Buffer.alloc(64 * MIB);
 
 describe('an encoded request body', () => {
-  it.each(CODINGS)('in %s is decoded', async (header, encode) => {
+  it.each(CODINGS)('is decoded from %s', async (header, encode) => {
     expect(await decodeRequestBody(encode(BODY), header, MIB)).toEqual({ kind: 'decoded', body: BODY });
   });
 
@@ -36,7 +36,7 @@ describe('an encoded request body', () => {
     '',
     'identity',
     ' Identity',
-  ])('with no encoding (%j) is returned as the same buffer', async (header) => {
+  ])('is returned as the same buffer if the encoding is %j', async (header) => {
     const decoded = await decodeRequestBody(BODY, header, 1);
     expect(decoded.kind === 'decoded' && decoded.body === BODY).toBe(true);
   });
@@ -47,21 +47,23 @@ describe('an encoded request body', () => {
     'gzip, gzip',
     'aes128gcm',
     'constructor',
-  ])('in %s is invalid, and the problem names the codings', async (header) => {
+  ])('is rejected with a list of supported encodings if its encoding is %s', async (header) => {
     expect(await decodeRequestBody(gzipSync(BODY), header, MIB)).toEqual({
       kind: 'invalid',
       problem: expect.stringContaining('gzip, deflate, br and zstd'),
     });
   });
 
-  it.each(CODINGS)('in %s is invalid if truncated, empty or in another format', async (header, encode) => {
+  it.each(
+    CODINGS,
+  )('is rejected if it is truncated, empty or in another format (%s)', async (header, encode) => {
     const encoded = encode(BODY);
     for (const body of [encoded.subarray(0, encoded.length - 3), Buffer.alloc(0), BODY]) {
       expect(await decodeRequestBody(body, header, MIB)).toMatchObject({ kind: 'invalid' });
     }
   });
 
-  it.each(CODINGS)('in %s is too large when it would exceed the limit', async (header, encode) => {
+  it.each(CODINGS)('is rejected if its decoded size would exceed the limit (%s)', async (header, encode) => {
     const encoded = encode(BODY);
     expect(await decodeRequestBody(encoded, header, BODY.length - 1)).toEqual({ kind: 'too-large' });
     expect(await decodeRequestBody(encoded, header, BODY.length)).toMatchObject({ kind: 'decoded' });
@@ -69,7 +71,7 @@ describe('an encoded request body', () => {
 
   it.each(
     CODINGS,
-  )('in %s that is a decompression bomb is stopped at 100 times its size', async (header, encode) => {
+  )('stops being decoded at 100 times its size if it is a decompression bomb (%s)', async (header, encode) => {
     const bomb = encode(ZEROS);
     expect(bomb.length).toBeLessThan(ZEROS.length / 500);
     const before = process.memoryUsage().arrayBuffers;
@@ -77,14 +79,14 @@ describe('an encoded request body', () => {
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(8 * MIB);
   });
 
-  it('may grow to 64 KiB from a few bytes', async () => {
+  it('may expand from a few bytes to 64 KiB', async () => {
     const body = Buffer.alloc(65_536, 0x20);
     expect(await decodeRequestBody(brotliCompressSync(body), 'br', MIB)).toMatchObject({ kind: 'decoded' });
     const longer = Buffer.alloc(65_537, 0x20);
     expect(await decodeRequestBody(brotliCompressSync(longer), 'br', MIB)).toEqual({ kind: 'too-large' });
   });
 
-  it('with several gzip members decodes to their concatenation', async () => {
+  it('is decoded as the concatenation of its gzip members', async () => {
     const body = Buffer.concat([gzipSync('{"model":'), gzipSync('"m"}', { level: constants.Z_BEST_SPEED })]);
     expect(await decodeRequestBody(body, 'gzip', MIB)).toEqual({
       kind: 'decoded',

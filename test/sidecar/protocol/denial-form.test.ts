@@ -33,7 +33,7 @@ async function denied(limit: string, path: string, client: string, content = 'he
 }
 
 describe('a denial for a client that would hide its message', () => {
-  it('shows Codex what its limit is and when it ends, in the fields that it reads', async () => {
+  it('reports the limit and its reset time in the fields that Codex reads', async () => {
     const { status, headers, error } = await denied(HOURLY, '/openai/v1/responses', CODEX);
     expect([status, error.type, error.code]).toEqual([429, 'usage_limit_reached', 'insufficient_quota']);
     expect(headers.get('x-codex-promo-message')).toBe(
@@ -50,13 +50,13 @@ describe('a denial for a client that would hide its message', () => {
     expect(error.message).toContain('The call is too large for test/small');
   });
 
-  it('shows Claude Code behind a gateway that the limit is its own', async () => {
+  it('sets the unified rate limit headers that Claude Code reads behind a gateway', async () => {
     const { status, headers, error } = await denied(HOURLY, '/anthropic/v1/messages', CLAUDE_CODE);
     expect([status, error.type]).toEqual([429, 'rate_limit_error']);
     expect(headers.get('anthropic-ratelimit-unified-status')).toBe('rejected');
   });
 
-  it('stops Hermes, which is identified only by its instructions', async () => {
+  it('stops Hermes from retrying, identifying it by its prompt', async () => {
     const statusFor = async (content: string) =>
       (await denied(HOURLY, '/openai/v1/chat/completions', 'OpenAI/Python 3.0', content)).status;
     expect([
@@ -65,7 +65,7 @@ describe('a denial for a client that would hide its message', () => {
     ]).toEqual([422, 429]);
   });
 
-  it('stops opencode, which would sleep until the call fits', async () => {
+  it('stops opencode from retrying, since it would sleep until the call fits', async () => {
     const { status, error } = await denied(HOURLY, '/openai/v1/responses', 'opencode/1.19.5 (linux; x64)');
     expect([status, error.type]).toEqual([403, 'insufficient_quota']);
   });

@@ -1,5 +1,5 @@
-// The error class and the message that the official SDKs raise for a denial that they must not retry. Retries take real
-// time, so test/sdk/matrix.system.test.ts shows those.
+// Tests the error class and message that the official SDKs raise for a non-retryable denial. Retries take real time, so
+// they are tested in test/sdk/matrix.system.test.ts.
 
 import { createServer } from 'node:http';
 import Anthropic from '@anthropic-ai/sdk';
@@ -70,7 +70,7 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
     expect(outcome).toBeInstanceOf(errorClass);
     expect(outcome).toMatchObject({ status: answer.status, requestID: CONTEXT.decisionId });
     const { message } = JSON.parse(answer.body).error;
-    const shown = (outcome as Error).message; // an instance of errorClass, see above
+    const shown = (outcome as Error).message; // Checked above to be an errorClass.
     // Anthropic's SDK appends the request's id, path and error type.
     expect(shown.replace(/ \(request_id: [^()]*\)$/, '')).toBe(`${answer.status} ${message}`);
   });

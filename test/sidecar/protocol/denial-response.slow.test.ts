@@ -103,10 +103,10 @@ function toTranscript(name: keyof typeof DIALECTS): string {
   return cases.join('\n');
 }
 
-describe.each(NAMES)('toAnswer of %s', (name) => {
+describe.each(NAMES)('the %s denial response', (name) => {
   const { toDenialResponse } = DIALECTS[name];
 
-  it('renders every class and reason, with limits and without, as in the transcript', () => {
+  it('matches the golden file for every class and reason, with and without limits', () => {
     expectGolden(import.meta.url, `answers-${name}.txt`, toTranscript(name));
   });
 
@@ -151,7 +151,7 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
     }
   });
 
-  it('reads only the denial fields that the contract lists', () => {
+  it('uses only the documented denial fields', () => {
     const canary = 'CANARY-prompt-or-key';
     const violation = {
       ...sampleViolation(),
@@ -246,13 +246,13 @@ describe('the headers of every denial', () => {
     );
   });
 
-  it('list a limit once, though two of its windows were violated', () => {
+  it('list a limit once, even if two of its windows were violated', () => {
     const violations = [sampleViolation(), sampleViolation({ windowSeconds: 3600, quota: 1_000_000 })];
     const headers = headersOf(openai.toDenialResponse(sampleDenial({ violations }), CONTEXT));
     expect(headers['ratelimit-policy']).toBe('"code-review/output";q=50000;qu="flyball:output_tokens";w=60');
   });
 
-  it('give the time of a reset for the binding limit only', () => {
+  it('give a reset time only for the binding limit', () => {
     const headers = headersOf(
       http.toDenialResponse(denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 3), CONTEXT),
     );
@@ -290,7 +290,7 @@ describe('provider rate limit headers', () => {
   const rateHeaders = (answer: HttpResponse) =>
     answer.headers.filter(([header]) => header.includes('-ratelimit-'));
 
-  it("for OpenAI report the first violated limit of each family and the binding limit's reset", () => {
+  it("report the first violated limit of each family and the binding limit's reset time for OpenAI", () => {
     expect(rateHeaders(openai.toDenialResponse(sampleDenial({ violations }), CONTEXT))).toEqual([
       ['x-ratelimit-limit-requests', '5'],
       ['x-ratelimit-remaining-requests', '0'],
@@ -300,7 +300,7 @@ describe('provider rate limit headers', () => {
     ]);
   });
 
-  it('for Anthropic separate input and output tokens, and reset on a whole second', () => {
+  it('separate input and output tokens, and round the reset time to a second, for Anthropic', () => {
     expect(rateHeaders(anthropic.toDenialResponse(sampleDenial({ violations }), CONTEXT))).toEqual([
       ['anthropic-ratelimit-requests-limit', '5'],
       ['anthropic-ratelimit-requests-remaining', '0'],
@@ -312,7 +312,7 @@ describe('provider rate limit headers', () => {
     ]);
   });
 
-  it('for Anthropic omit the reset if there is no wait', () => {
+  it('omit the reset time for Anthropic if there is no wait', () => {
     const denial: Denial = denialOf('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', 1);
     const names = rateHeaders(anthropic.toDenialResponse(denial, CONTEXT)).map(([header]) => header);
     expect(names.some((header) => header.endsWith('-reset'))).toBe(false);
@@ -356,7 +356,7 @@ type Body = {
   readonly error?: {
     readonly type: string;
     readonly code?: string;
-    /** Only in Google's errors. */
+    /** Present only in Google's errors. */
     readonly status?: string;
     readonly message: string;
     readonly flyball?: unknown;

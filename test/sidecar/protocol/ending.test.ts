@@ -34,10 +34,10 @@ function endingOf(endpoint: Endpoint, text: string): ReadonlySet<string | undefi
 
 describe('a response', () => {
   it.each<Case>([
-    ['a chat behind [DONE]', chat, `${dataOf(TEXT)}data: [DONE]\n\n`],
-    ['a message behind message_stop', messages, dataOf(START, DELTA, { type: 'message_stop' })],
-    ['a response that is completed', responses, dataOf({ response: { id: 'a', status: 'completed' } })],
-    ['a whole document', chat, '{"choices":[{"message":{"content":"hi"}}]}'],
+    ['a chat completion after [DONE]', chat, `${dataOf(TEXT)}data: [DONE]\n\n`],
+    ['a message after message_stop', messages, dataOf(START, DELTA, { type: 'message_stop' })],
+    ['a completed response', responses, dataOf({ response: { id: 'a', status: 'completed' } })],
+    ['a complete document', chat, '{"choices":[{"message":{"content":"hi"}}]}'],
     ['a response without an error', responses, '{"id":"a","status":"completed","error":null,"output":[]}'],
     ['vectors', embeddings, '{"data":[{"embedding":[0.5]}]}'],
   ])('is complete: %s', (_what, endpoint, text) => {
@@ -46,16 +46,16 @@ describe('a response', () => {
 
   it.each<Case>([
     ['a document with an error', chat, JSON.stringify({ error: ERROR })],
-    ['an error in one word', chat, '{"error":"overloaded"}'],
-    ['an error in words of its own', chat, '{"code":500,"msg":"overloaded"}'],
-    ['an error beside empty choices', chat, JSON.stringify({ choices: [], error: ERROR })],
-    ['an error for vectors', embeddings, '{"detail":"overloaded"}'],
+    ['an error as a plain string', chat, '{"error":"overloaded"}'],
+    ['an error in a custom format', chat, '{"code":500,"msg":"overloaded"}'],
+    ['an error alongside empty choices', chat, JSON.stringify({ choices: [], error: ERROR })],
+    ['an embeddings error', embeddings, '{"detail":"overloaded"}'],
     ['a response that failed', responses, '{"id":"a","status":"failed","error":{"code":"x"},"output":[]}'],
     ['an error in a chat', chat, `${dataOf(TEXT, { choices: [], error: ERROR })}data: [DONE]\n\n`],
     ['an error in a choice', chat, dataOf({ choices: [{ delta: { content: '' }, error: ERROR }] })],
-    ['an error in a field of its own', chat, dataOf({ choices: [], x_groq: { error: 'overloaded' } })],
+    ['an error in a vendor-specific field', chat, dataOf({ choices: [], x_groq: { error: 'overloaded' } })],
     ['an error in a message', messages, dataOf(START, { type: 'error', error: ERROR })],
-    ['a message that ends before its report', messages, dataOf(START, { type: 'ping' })],
+    ['a message that ends before its usage report', messages, dataOf(START, { type: 'ping' })],
     ['an error event', responses, dataOf({ type: 'error', message: 'Overloaded' })],
     ['the end of a response that failed', responses, dataOf({ response: { id: 'a', status: 'failed' } })],
   ])('has failed: %s', (_what, endpoint, text) => {
@@ -64,9 +64,9 @@ describe('a response', () => {
 
   it.each<Case>([
     ['half a document', chat, '{"choices":[{"message":{"content":"hi"}}]'],
-    ['text that tells of the end', chat, dataOf({ choices: [{ delta: { content: '[DONE]' } }] })],
+    ['text that only mentions the end marker', chat, dataOf({ choices: [{ delta: { content: '[DONE]' } }] })],
     ['a message before message_stop', messages, dataOf(START, DELTA)],
-    ['a response at work', responses, dataOf({ response: { id: 'a', status: 'in_progress' } })],
+    ['a response in progress', responses, dataOf({ response: { id: 'a', status: 'in_progress' } })],
   ])('is unfinished: %s', (_what, endpoint, text) => {
     expect(endingOf(endpoint, text)).toEqual(new Set(['open']));
   });

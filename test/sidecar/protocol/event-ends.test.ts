@@ -6,7 +6,7 @@ import {
   tailAfter,
 } from '../../../sidecar/protocol/event-ends.ts';
 
-/** Every stream of this length over CR, LF and one other byte. */
+/** Generates every stream of this length that consists of CR, LF and one other byte. */
 function streamsOf(length: number): string[] {
   return length === 0
     ? ['']
@@ -26,7 +26,7 @@ function* splitsOf(stream: string): Generator<[first: string, second: string, la
       yield [stream.slice(0, start), stream.slice(start, end), stream.slice(end)];
 }
 
-it('a chunk reports each event that is complete by its last byte, for every split of every short stream', () => {
+it('finds the end of every complete event in a chunk, for every split of every short stream', () => {
   const splits = [0, 1, 2, 3, 4, 5, 6].flatMap(streamsOf).flatMap((stream) => [...splitsOf(stream)]);
   const wrong = splits.filter(([first, second, chunk]) => {
     const stream = first + second + chunk;

@@ -16,7 +16,7 @@ function second(texts: readonly string[], calls: readonly string[] = ['run', 'ru
 const both = (text: string): string[] => ['$1', '$2'].map((side) => text.replace(/‹(.*?)\|(.*?)›/g, side));
 const PAGE = 'A line of a page.\n'.repeat(100);
 
-describe('the result of a repeated call', () => {
+describe('comparing the results of a repeated call', () => {
   it.each([
     '{"ticket":‹100000001|100000038›,"status":"open"}',
     '10.0.‹1.4|2.7›',
@@ -37,11 +37,11 @@ describe('the result of a repeated call', () => {
     'batch ‹70001|70002›: 0 failed, no error',
     'Error: SKU-‹1001|1002› not found',
     'Error: ‹disk full|no route›',
-  ])('%s is new', (text) => {
+  ])('classifies a result as new: %s', (text) => {
     expect(second(both(text))).toBe('new');
   });
 
-  it('a page that differs in its middle is new', () => {
+  it('classifies a page that differs only in the middle as new', () => {
     expect(second(both(`${PAGE}‹1|2›${PAGE}`))).toBe('new');
   });
 
@@ -62,11 +62,11 @@ describe('the result of a repeated call', () => {
     'curl: (7) Failed to connect to 10.0.3.‹4|17›:‹54321|40112›',
     '/bin/bash: line ‹625|640›: javac: command not found',
     'Traceback (most recent call last):\n  File "/w/‹a|b›.py"\nKeyError: <Row at 0x‹7f3a|55e0›>',
-  ])('%s is a repeat', (text) => {
+  ])('classifies a result as a repeat: %s', (text) => {
     expect(second(both(text))).toBe('known');
   });
 
-  it('only the ends of a long successful result are searched for timestamps', () => {
+  it('searches only the start and end of a long successful result for timestamps', () => {
     const [atEnd, within] = [`${PAGE}took ‹1.5|12› s`, `${PAGE}took ‹1.5|12› s\n${PAGE}`];
     expect([second(both(atEnd)), second(both(within))]).toEqual(['known', 'new']);
   });
@@ -77,7 +77,7 @@ describe('the result of a repeated call', () => {
     'Exit code 1\n‹12|11› failed',
     'Error: worker ‹41|97›\nthe lock is already taken',
     'Error: stopped after ‹12000|13000› of 90000 rows',
-  ])('%s is merely similar', (text) => {
+  ])('classifies a result as similar: %s', (text) => {
     expect(second(both(text))).toBe('alike');
   });
 });
@@ -103,6 +103,6 @@ it.each([
   ['git push ‹origin main|--force origin›', 'fatal: the remote end hung up', 'known'],
   ['pnpm ‹add left-pad|i -D left-pad›', 'bash: pnpm: command not found', 'known'],
   ['{"old":"let a = ‹b|c›"}', 'String to replace not found in file: let a = ‹b|c›', 'known'],
-])('after the calls %s, the result %s is %s', (call, text, taken) => {
+])('takes the arguments into account (calls: %s, result: %s, expected: %s)', (call, text, taken) => {
   expect(second(both(text), both(call))).toBe(taken);
 });

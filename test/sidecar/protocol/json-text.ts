@@ -6,7 +6,7 @@ const SPACES = ['', '', '', ' ', '\n', '\t \r\n'];
 
 type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
 
-/** A well-formed document as text. With `plainStrings` no string needs an escape and all is ASCII. */
+/** Generates a well-formed JSON document. With `plainStrings`, all strings are ASCII and need no escapes. */
 export function jsonText({ plainStrings = false } = {}): fc.Arbitrary<string> {
   const string = plainStrings
     ? fc.stringMatching(/^[a-z0-9 {}[\],:]{0,8}$/)

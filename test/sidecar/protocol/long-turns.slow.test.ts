@@ -24,11 +24,11 @@ describe.each([
   'chat',
   'responses',
   'gemini',
-] as const)('with long strings in a history of %s', (api) => {
+] as const)('long strings in the conversation history (%s)', (api) => {
   const read = (step: Partial<Step>, task?: string) =>
     atOnce(stepsOf(historyOf(api, [{ ...POLL, ...step }], task), DIALECTS[api]));
 
-  it('first messages and arguments are distinguished by one letter in the middle', () => {
+  it('distinguishes first messages and arguments that differ by one letter in the middle', () => {
     const [a, again, b] = ['a', 'a', 'b'].map((letter) =>
       read({ args: { text: long(letter) } }, long(letter)),
     );
@@ -37,7 +37,7 @@ describe.each([
     expect(b?.news[0]?.same).not.toBe(a?.news[0]?.same);
   });
 
-  it('results are distinguished by one letter anywhere, but not by a timestamp near the end', () => {
+  it('distinguishes results that differ by one letter anywhere, but ignores a timestamp near the end', () => {
     const printOf = (result: string) => read({ result })?.news[0]?.same;
     expect(printOf(long('a'))).toEqual(expect.any(Number));
     expect(printOf(long('b'))).not.toBe(printOf(long('a')));
@@ -46,18 +46,18 @@ describe.each([
     expect(printOf(long('ab'))).not.toBe(printOf(long('a')));
   });
 
-  it('results with identical ends are distinguished by length', () => {
+  it('distinguishes results with the same start and end by their length', () => {
     const printOf = (length: number) => read({ result: 'x'.repeat(length) })?.news[0]?.same;
     expect(printOf(100_000 + STEP_BYTES)).not.toBe(printOf(100_000));
   });
 
-  it('adding a note leaves them intact', () => {
+  it('preserves long strings when adding a note', () => {
     expect(String(read({ result: long('middle') })?.notes.write({ kept: [], transient: 'note' }))).toContain(
       JSON.stringify(long('middle')).slice(1, -1),
     );
   });
 
-  it('reading them yields to the event loop', () => {
+  it('yields to the event loop while reading long strings', () => {
     const request = historyOf(api, [{ ...POLL, result: long('') }]);
     const pauses = Array.from(stepsOf(request, DIALECTS[api])).length;
     expect(pauses).toBeGreaterThan(toBody(request).length / STEP_BYTES / 2);
@@ -79,7 +79,7 @@ it('a message with very many values counts as new', () => {
   expect(atOnce(stepsOf({ messages }, chat))?.news).toHaveLength(1);
 });
 
-// Quarantines are stored under ids that are made from these numbers.
+// These hashes must not change, because the ids of stored quarantines are derived from them.
 it.each([
   ['a short text', 'Go.', 837_889_966],
   ['a long text', HALF + HALF, -1_934_357_376],
@@ -91,7 +91,7 @@ it.each([
     ],
     71_799_033,
   ],
-])('a first message with %s always has the same hash as in earlier versions', (_, content, hash) => {
+])('the hash of a first message with %s is stable across versions', (_, content, hash) => {
   const opening = () => atOnce(stepsOf({ messages: [{ role: 'user', content }] }, chat))?.opening;
   expect([opening(), opening()]).toEqual([hash, hash]);
 });

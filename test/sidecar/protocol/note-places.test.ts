@@ -1,4 +1,5 @@
-// Retained budget notes in the APIs that the mock provider lacks. The others are in steps/budget-notes/.
+// Tests retained budget notes in the APIs that the mock provider lacks. The other APIs are tested in
+// steps/budget-notes/.
 
 import { expect, it } from 'vitest';
 import { turns as converse } from '../../../sidecar/protocol/bedrock/converse/turns.ts';
@@ -31,7 +32,7 @@ it.each([
       { role: 'tool', content: [{ toolCallId, output: { type: 'text', value: 'ok' } }] },
     ],
   },
-])('a longer history in $field keeps the annotated history as its prefix, even with reasoning', ({
+])('a note stays at the same position as the history in $field grows, even with reasoning', ({
   field,
   dialect,
   toTurn,

@@ -40,13 +40,13 @@ describe.each(kinds)('the official SDK of $name', ({ name, routes }) => {
     expect(paid.filter(({ route }) => READ.test(route))).toEqual([]);
   });
 
-  it('has no paid route that docs/reference/routes.md lacks', () => {
+  it('has all of its paid routes listed in docs/reference/routes.md', () => {
     const section = PAGE.split('\n## ').find((text) => text.startsWith(`${name}\n`)) ?? '';
     expect(paid.filter(({ route }) => !section.includes(`| \`${route}\` |`))).toEqual([]);
   });
 });
 
-it('a denial has room for the whole reason', () => {
+it('the explanation for each unmetered route fits in a denial without truncation', () => {
   expect(UNMETERED_ROUTES.filter(({ why }) => `The limit counts OutputTokens. ${why}`.length > 200)).toEqual(
     [],
   );

@@ -1,4 +1,4 @@
-// Every kind of request, and scans that read it in steps of a chosen size.
+// The endpoint for every kind of request, and helpers that scan a request in steps of a given size.
 
 import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
 import { messages } from '../../../sidecar/protocol/anthropic/messages/endpoint.ts';

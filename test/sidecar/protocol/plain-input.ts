@@ -3,7 +3,7 @@
 import fc from 'fast-check';
 import type { InputFeatures } from '../../../core/estimate/features.ts';
 
-/** The features as sums that need no sampling: all text by its bytes, whatever its class. */
+/** The input features that can be counted without sampling. All text is counted in bytes, regardless of its class. */
 type PlainInput = Pick<InputFeatures, 'messages' | 'media' | 'tools' | 'references'> & {
   readonly textBytes: number;
 };
@@ -49,7 +49,7 @@ export function countContent(value: unknown): { textBytes: number; media: number
   return counted;
 }
 
-/** The members of an object in any order. */
+/** Generates the same object with its members in arbitrary order. */
 export function reorder<Value extends object>(value: fc.Arbitrary<Value>): fc.Arbitrary<Value> {
   return value.chain((object) => {
     const entries = Object.entries(object);

@@ -154,19 +154,19 @@ function isKept(route: Route): boolean {
   return route.kind === 'invalid' || (route.kind === 'unparsed' && route.paid);
 }
 
-// The catalog's other providers share the protocol of DeepSeek.
+// Omit the catalog's other providers, which use the same protocol as DeepSeek.
 const DISTINCT = PROVIDERS.filter(
   ({ name, catalog }) => catalog?.protocol || !catalog || name === 'deepseek',
 );
 
-describe.each<Provider>(DISTINCT)('a route of $name', (provider) => {
+describe.each<Provider>(DISTINCT)('a $name route', (provider) => {
   const table = TABLES[provider.name] ?? [];
 
-  it.each(table)('%s %s', (method, path, expected) => {
+  it.each(table)('is classified correctly: %s %s', (method, path, expected) => {
     expect(routeOf(provider, method, path)).toEqual(expected);
   });
 
-  // At a provider of the catalog, any prefix may precede an endpoint.
+  // For a catalog provider, any path prefix may precede an endpoint.
   it.each(
     TRICKS.filter((path) => !(provider.catalog && path === '/v1/v1/responses')),
   )('is never free for a POST to %s', (path) => {
@@ -185,7 +185,7 @@ describe.each<Provider>(DISTINCT)('a route of $name', (provider) => {
 });
 
 describe('a model in the path', () => {
-  const gemini = PROVIDERS.find(({ name }) => name === 'gemini') as Provider; // It is one of them.
+  const gemini = PROVIDERS.find(({ name }) => name === 'gemini') as Provider; // Gemini is always in the list.
 
   it.each([
     ['/v1beta/models/gemini-4-neon:generateContent', 'gemini-4-neon', false],
@@ -200,7 +200,7 @@ describe('a model in the path', () => {
   });
 });
 
-describe('a route of any other service', () => {
+describe('a route of a non-model service', () => {
   it('is a plain call that costs no tokens', () => {
     for (const method of ['GET', 'POST', 'DELETE']) {
       expect(routeOf(OTHER_SERVICE, method, '/send_email')).toEqual({

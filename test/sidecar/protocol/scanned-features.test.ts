@@ -41,7 +41,7 @@ describe.each(CLASSES)('the features of %s requests', (corpusClass) => {
     expect(Math.abs(sum.digits - sum.recordedDigits)).toBeLessThan(0.25 * sum.recordedDigits);
   });
 
-  it.each(CORPUS.tokenizers)('estimate %s within 15 % (median) after 50 calls', (tokenizer) => {
+  it.each(CORPUS.tokenizers)('estimate %s token counts within 15 % (median) after 50 calls', (tokenizer) => {
     const estimator = new Estimator();
     const errors = samplesOf(corpusClass, STRIDE).flatMap((sample, index) => {
       const call = toCall(scan(sample), MODEL_OF[tokenizer]);

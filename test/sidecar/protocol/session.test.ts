@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { IN_BODY, OTHER_SERVICE, PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { sessionOf } from '../../../sidecar/protocol/session.ts';
 
-/** In order of precedence. */
+/** The sources of the session id, in order of precedence. */
 const NAMES = {
   openai: 'x-claude-code-session-id session-id session_id x-session-id flyball-session body mcp-session-id',
   anthropic:

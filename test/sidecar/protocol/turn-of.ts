@@ -1,4 +1,4 @@
-// The turn of a request, read as a sidecar does: from the bounds that its endpoint has recorded.
+// Reads the latest turn of a request as a sidecar does, using the offsets that its endpoint recorded.
 
 import { atOnce, type Steps } from '../../../lib/runtime/slices.ts';
 import type { TurnDialect } from '../../../sidecar/protocol/turns/turn-dialect.ts';

@@ -10,7 +10,12 @@ import { readTurn } from './turn-of.ts';
 const DIALECTS = { anthropic, chat, responses, gemini };
 const toBody = (request: object): Buffer => Buffer.from(JSON.stringify(request, null, 1));
 
-describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history of %s', (api) => {
+describe.each([
+  'anthropic',
+  'chat',
+  'responses',
+  'gemini',
+] as const)('reading a conversation history (%s)', (api) => {
   const read = (steps: readonly Step[], task?: string) =>
     readTurn(toBody(historyOf(api, steps, task)), DIALECTS[api]);
 
@@ -30,7 +35,7 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history 
     expect(read([], 'Another task.')?.opening).not.toBe(read([])?.opening);
   });
 
-  it("pairs a message with the model's text, or only with its action", () => {
+  it("identifies a user message by the model's preceding text, or only by its code block if it has one", () => {
     const reply = (said: string) => {
       const [[field = '', [task] = []] = []] = Object.entries(historyOf(api, [], 'yes'));
       const answer =
@@ -41,7 +46,7 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history 
     expect(reply('I look.\n```\nls\n```')).toBe(reply('Once more.\n```\nls\n```'));
   });
 
-  it('accepts an appended note and preserves earlier content', () => {
+  it('appends a note and preserves earlier content', () => {
     const [items = []] = Object.values(historyOf(api, [POLL]));
     const text = '[Flyball] a "note"';
     const last = {
@@ -59,7 +64,7 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history 
     expect(readTurn(body, DIALECTS[api])?.news).toEqual([]);
   });
 
-  it('may have any shape', () => {
+  it('handles a history of any shape', () => {
     const keys = fc.constantFrom(
       'role',
       'type',
@@ -151,7 +156,7 @@ it.each([
   ['chat', { role: 'assistant', content: null }],
   ['responses', { role: 'assistant', content: [] }],
   ['gemini', { role: 'model', parts: [] }],
-] as const)('a history of %s that ends with %j adds nothing, and so gets no note', (api, last) => {
+] as const)('a history that ends with an assistant message has no new input (%s, %j)', (api, last) => {
   const [[field = '', items = []] = []] = Object.entries(historyOf(api, [POLL]));
   expect(readTurn(toBody({ [field]: [...items, last] }), DIALECTS[api])?.news).toEqual([]);
 });
@@ -163,7 +168,7 @@ it.each([
   [{ thinking: { type: 'adaptive' } }, 'text', false],
   [{ thinking: { type: 'disabled' } }, 'text', true],
   [{ thinking: null }, 'text', true],
-])('a request to Anthropic with %j and a block of %s accepts a note: %s', (more, type, isNoted) => {
+])('adds a note to an Anthropic request only if it uses no thinking or server tools (fields: %j, block: %s, added: %s)', (more, type, isNoted) => {
   const answer = { role: 'assistant', content: [{ type }] };
   const messages = [{ role: 'user', content: 'Go.' }, answer, { role: 'user', content: 'On.' }];
   expect(
@@ -178,7 +183,7 @@ it('a result that is neither text nor a list is not replaced by a note', () => {
   expect(readTurn(body, chat)?.notes.write({ kept: [], transient: 'x' })).toBe(body);
 });
 
-it('ignores a result whose call is stored at the provider', () => {
+it('ignores a tool result whose call is stored at the provider', () => {
   const input = [{ type: 'function_call_output', call_id: 'c', output: 'ok' }];
   expect(readTurn(toBody({ previous_response_id: 'r', input }), responses)?.news).toEqual([]);
 });

@@ -21,7 +21,7 @@ function readPlain(endpoint: Endpoint, answer: object): Reading {
   return readThrough(endpoint.createUsageReader(factsWith(), PLAIN), [Buffer.from(JSON.stringify(answer))]);
 }
 
-describe('a zero or missing count in a later report does not reduce usage', () => {
+describe('a zero or missing count in a later usage report', () => {
   const COUNTED = { inputTokens: 40, cacheReadTokens: 10, outputTokens: 7 };
 
   it.each<[string, Endpoint, (input?: number, cached?: number, output?: number) => object]>([
@@ -46,7 +46,7 @@ describe('a zero or missing count in a later report does not reduce usage', () =
         usageMetadata: { promptTokenCount, cachedContentTokenCount, candidatesTokenCount },
       }),
     ],
-  ])('in %s', (_api, endpoint, report) => {
+  ])('does not reduce the usage: %s', (_api, endpoint, report) => {
     for (const reports of [
       [report(50, 10, 7), report(0, 0, 0)],
       [report(50, 10, 1), report(0, 0, 7)],
@@ -57,8 +57,8 @@ describe('a zero or missing count in a later report does not reduce usage', () =
   });
 });
 
-describe('usage is read', () => {
-  it('for web searches that a message reports separately', () => {
+describe('the usage reader', () => {
+  it('reads web searches that a message reports separately', () => {
     const { usage } = readEvents(messages, [
       { usage: { input_tokens: 50, output_tokens: 7 } },
       { usage: { server_tool_use: { web_search_requests: 2 } } },
@@ -69,7 +69,7 @@ describe('usage is read', () => {
   it.each([
     'cached_tokens',
     'prompt_cache_hit_tokens',
-  ])('for cached tokens reported as %s separately from the prompt', (name) => {
+  ])('reads cached tokens reported as %s separately from the prompt', (name) => {
     const { usage } = readPlain(chat, { usage: { prompt_tokens: 50, completion_tokens: 7, [name]: 10 } });
     expect(usage).toMatchObject({ inputTokens: 40, cacheReadTokens: 10 });
   });
@@ -77,7 +77,7 @@ describe('usage is read', () => {
   it.each([
     { total_tokens: 50 },
     { prompt_tokens: 0, total_tokens: 50 },
-  ])('as input from embeddings that report %j', (usage) => {
+  ])('reads input tokens from embeddings that report %j', (usage) => {
     expect(readPlain(embeddings, { data: [], usage }).usage).toMatchObject({
       inputTokens: 50,
       outputTokens: 0,
@@ -89,7 +89,7 @@ describe('usage is read', () => {
     { input_tokens: 50, output_tokens: 7, input_tokens_details: { cached_tokens: 10 } },
     { prompt_tokens: 50, completion_tokens: 7, cached_tokens: 10, input_tokens: 0, output_tokens: 0 },
     { prompt_tokens: 50, completion_tokens: 7, cached_tokens: 10, input_tokens: 50, output_tokens: 7 },
-  ])('from a chat or a response that reports %j', (usage) => {
+  ])('reads a chat completion or response that reports %j', (usage) => {
     for (const reading of [
       readPlain(chat, { usage }),
       readEvents(chat, [{ usage }]),
@@ -111,13 +111,13 @@ describe('usage is read', () => {
       x_groq: { usage },
       usage: null,
     }),
-  ])('next to text, even if a null field with the same name follows (%#)', (toChunk) => {
+  ])('reads usage next to text, even if a null field with the same name follows (%#)', (toChunk) => {
     const first = { choices: [{ delta: { content: 'a' } }], usage: null };
     const { usage } = readEvents(chat, [first, toChunk({ prompt_tokens: 50, completion_tokens: 7 })]);
     expect(usage).toMatchObject({ inputTokens: 50, outputTokens: 7 });
   });
 
-  it('from a response whose tools and metadata reuse the usage field names', () => {
+  it('is not confused by tools and metadata that reuse the usage field names', () => {
     const response = {
       tools: [{ parameters: { properties: { delta: { description: 'how far' } } } }],
       metadata: { response: 'short' },
@@ -129,7 +129,7 @@ describe('usage is read', () => {
     });
   });
 
-  it('with a model and tier that appear only in text chunks', () => {
+  it('reads a model and tier that appear only in text chunks', () => {
     const { usage } = readEvents(chat, [
       { model: '', choices: [] },
       { model: 'gpt-5-mini', service_tier: 'flex', choices: [{ delta: { content: 'Yes' } }] },
@@ -139,16 +139,24 @@ describe('usage is read', () => {
   });
 });
 
-describe('the web searches of a response', () => {
+describe('the web search count of a response', () => {
   const search = (type: string): object => ({ type: 'web_search_call', action: { type } });
   const output = [search('search'), search('open_page'), search('find_in_page'), { type: 'web_search_call' }];
   const response = { output, usage: { input_tokens: 50, output_tokens: 7 } };
 
   it.each([
-    ['those of its items that search, where it does not count them', response, 2],
-    ['the same behind a long text', { instructions: 'a'.repeat(70_000), ...response }, 2],
-    ['what it counts itself', { ...response, tool_usage: { web_search: { num_requests: 0 } } }, 0],
-  ])('are %s', (_rule, answer, webSearches) => {
+    ['the number of search items if the response reports no count', response, 2],
+    [
+      'the number of search items even after a long string',
+      { instructions: 'a'.repeat(70_000), ...response },
+      2,
+    ],
+    [
+      'the reported count if there is one',
+      { ...response, tool_usage: { web_search: { num_requests: 0 } } },
+      0,
+    ],
+  ])('is %s', (_rule, answer, webSearches) => {
     for (const chunks of coarseAndFine(Buffer.from(JSON.stringify(answer))))
       expect(readThrough(responses.createUsageReader(factsWith(), PLAIN), chunks).usage).toMatchObject({
         webSearches,
@@ -159,7 +167,7 @@ describe('the web searches of a response', () => {
   });
 });
 
-describe('the text of an event that is too long to buffer counts as output', () => {
+describe('the text of an event that is too long to buffer', () => {
   const text = 'a'.repeat(100_000);
 
   it.each<[string, Endpoint, object]>([
@@ -168,7 +176,7 @@ describe('the text of an event that is too long to buffer counts as output', () 
     ['completions', chat, { choices: [{ text }] }],
     ['responses', responses, { type: 'response.output_text.delta', delta: text }],
     ['messages', messages, { type: 'content_block_delta', delta: { type: 'text_delta', text } }],
-  ])('in %s', (_api, endpoint, event) => {
+  ])('counts as output: %s', (_api, endpoint, event) => {
     expect(readEvents(endpoint, [event]).outputBytes).toBe(text.length);
   });
 });
@@ -188,7 +196,7 @@ describe.each([
     [true, 'application/json'],
     [true, 'text/plain'],
     [false, 'text/event-stream'],
-  ])('is parsed by its actual format, with stream set to %s and content type %s', (stream, contentType) => {
+  ])('is parsed by its actual format, not its declared one (stream: %s, content type: %s)', (stream, contentType) => {
     expect(labelled.usage).toBeDefined();
     for (const chunks of coarseAndFine(body)) {
       const reader = endpoint.createUsageReader(factsWith({ stream }), { ...head, contentType });

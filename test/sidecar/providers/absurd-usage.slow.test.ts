@@ -1,4 +1,4 @@
-// A faulty server may report anything. No report may put a budget into a debt that it never pays off.
+// A faulty server may report any usage. No report may put a budget into a debt that can never be repaid.
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -69,7 +69,7 @@ async function start() {
   return { governed, call };
 }
 
-it.each(REPORTS)('%s charges no absurd count in %s', async (path, answer) => {
+it.each(REPORTS)('does not charge implausible token counts reported at %s: %s', async (path, answer) => {
   const { governed, call } = await start();
   expect(await call(path, answer, '7')).toMatchObject({ estimated: false });
   const before = await readUsed(governed);
@@ -82,7 +82,7 @@ it.each(REPORTS)('%s charges no absurd count in %s', async (path, answer) => {
   expect(usd).toBeLessThan(10_000_000);
 });
 
-it('a report of more than a billion tokens is replaced by the estimate, and one of a billion is charged', async () => {
+it('a reported count above a billion tokens is replaced by the estimate, but exactly a billion is charged', async () => {
   const { call } = await start();
   const [[path, answer]] = REPORTS;
   expect(await call(path, answer, '1000000001')).toMatchObject({ estimated: true });

@@ -32,7 +32,7 @@ function namedOf(text: string | undefined) {
   return parsed?.kind === 'valid' ? parsed.value : undefined;
 }
 
-/** Where a sidecar with this environment sends a request for this URL. Nothing is sent. */
+/** Returns where a sidecar with this environment would send a request for this URL, without sending it. */
 function destinationOf(url: string, sidecarEnv: Env): string {
   const found = allUpstreams(sidecarEnv, Number(sidecarEnv.FLYBALL_CONTAINERS ?? 0));
   const settings = { ...defaultSettings(), upstreams: namedOf(sidecarEnv.FLYBALL_UPSTREAMS) };
@@ -122,8 +122,10 @@ const CALLS: readonly (readonly [Env, string, string, string, string?])[] = [
   ],
 ];
 
-describe.each([onLaptop, inPod, fromSecret])('%o', (govern) => {
-  it.for(CALLS)('with %j, %s + %s goes through the sidecar to %s', ([
+describe.each([onLaptop, inPod, fromSecret])('provider addresses with %o', (govern) => {
+  it.for(
+    CALLS,
+  )('routes a provider address through the sidecar (environment: %j, request: %s + %s, destination: %s)', ([
     env,
     variable,
     path,
@@ -136,7 +138,7 @@ describe.each([onLaptop, inPod, fromSecret])('%o', (govern) => {
   });
 });
 
-/** The environment, the variable that stays as it is, and `--upstream`. */
+/** The environment, the variable that must stay unchanged, and `--upstream`. */
 const UNTOUCHED: readonly (readonly [Env, string, string?])[] = [
   [{}, 'GROQ_BASE_URL'],
   [{ AZURE_OPENAI_API_KEY: 'k' }, 'AZURE_OPENAI_ENDPOINT'],
@@ -148,8 +150,12 @@ const UNTOUCHED: readonly (readonly [Env, string, string?])[] = [
   [{ OLLAMA_HOST: '0.0.0.0:11434' }, 'OLLAMA_HOST'],
 ];
 
-describe.each([onLaptop, inPod])('%o', (govern) => {
-  it.for(UNTOUCHED)('with %j, leaves %s alone', ([env, variable, flag]) => {
+describe.each([onLaptop, inPod])('provider addresses with %o', (govern) => {
+  it.for(UNTOUCHED)('leaves a variable unchanged (environment: %j, variable: %s)', ([
+    env,
+    variable,
+    flag,
+  ]) => {
     expect(govern(env, flag).agent[variable]).toBe(env[variable]);
   });
 });
@@ -163,7 +169,7 @@ it('an ambiguous address triggers a warning but does not fail the run', () => {
   expect(inPod(env).warnings).toEqual([expect.stringMatching(/to vllm are not governed.*vllm=vllm\+URL$/)]);
 });
 
-it('a plain upstream with the name of a provider gets a hint', () => {
+it('a plain upstream named like a provider triggers a hint', () => {
   expect(describeUnclearProviders({}, namedOf('groq=https://gw.test'))).toContain('write groq=groq+URL');
   expect(describeUnclearProviders({}, namedOf('groq=groq+https://gw.test'))).toBe('');
 });
@@ -181,7 +187,7 @@ it("only the sidecar gets the Azure key, bound to the container's endpoint", () 
   expect(sidecar.FLYBALL_PROVIDER_KEYS).toMatch(/^azure\.1=.*llm\/AZURE_OPENAI_API_KEY$/);
 });
 
-it('an unknown API is rejected with the nearest known one', () => {
+it('an unknown API name is rejected with the closest known name as a suggestion', () => {
   expect(() => inPod({}, 'fast=vlm+http://gpu')).toThrow(
     /unknown API .*vlm.*did you mean .*vllm.*providers\.md/,
   );
@@ -193,7 +199,7 @@ it.each([
   ['/v1/projects/p/locations/global/x', 'aiplatform.googleapis.com'],
   ['/v1beta1/publishers/google/models/x', 'aiplatform.googleapis.com'],
   ['/v1/projects/p/locations/other.test/x', 'aiplatform.googleapis.com'],
-])('a request to Vertex AI for %s goes to %s', (target, host) => {
+])('a Vertex AI request for %s is routed to %s', (target, host) => {
   const hosts: string[] = [];
   const open = (url: URL) => ({ dispatch: () => hosts.push(url.host) }) as unknown as Dispatcher;
   new RegionalDispatcher(REGIONS.originOf, open).dispatch(

@@ -125,7 +125,7 @@ export function claudeAnswer({ model, callsTool }: Turn): Answer {
   };
 }
 
-/** `isChat` is false for /api/generate. */
+/** Builds an Ollama response. `isChat` is false for /api/generate. */
 export function ollamaAnswer({ model, callsTool }: Turn, isChat: boolean): Answer {
   const line = (content: string, rest: object, more: object = {}): object => ({
     model,

@@ -1,5 +1,5 @@
-// Billing details that providers report in addition to token counts, through a real sidecar. The prices are the test's
-// own.
+// Tests the billing details that providers report in addition to token counts, through a real sidecar with
+// test-specific prices.
 
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -99,7 +99,7 @@ const RESPONSE_FORMS = [
   { stream: true, form: (response: object) => events({ type: 'response.completed', response }) },
 ];
 
-describe('the model in an Azure header', () => {
+describe('the model named in an Azure response header', () => {
   const PATH = '/azure/openai/v1/responses';
   const SERVED = { 'X-Ms-Served-Model': 'small-2026-01-01' };
 
@@ -126,7 +126,7 @@ describe('the model in an Azure header', () => {
   it.each([
     ['start', SERVED, {}],
     ['poll', {}, SERVED],
-  ])('sets the price of a background response, if its %s has it', async (id, atStart, atPoll) => {
+  ])('sets the price of a background response if it appears in the %s response', async (id, atStart, atPoll) => {
     const sent = post(governed.url + PATH, { model: id, background: true });
     const started = await answer(sent, plain({ id, status: 'queued', model: id }), atStart);
     await answer(fetch(`${governed.url}${PATH}/${id}`), plain(responseOf(id, USAGE, id)), atPoll);
@@ -145,7 +145,7 @@ function generated(more: object = {}): object {
   return { candidates: [{ content: { parts: [{ text: 'ok' }] }, finishReason: 'STOP' }], usageMetadata };
 }
 
-describe('the tier that served a call', () => {
+describe('the service tier that served a call', () => {
   const FLEX = { 'x-gemini-service-tier': 'flex' };
   const OPTIMIZED = { 'X-Amzn-Bedrock-PerformanceConfig-Latency': 'optimized' };
   const converse = { usage: { inputTokens: 1_000, outputTokens: 100 } };
@@ -186,7 +186,7 @@ describe('the tier that served a call', () => {
       plain({ usage: USAGE }),
       { 'X-Amzn-Bedrock-Service-Tier': 'priority' },
     ],
-  ])('sets its price: %s, %d times the standard', async (path, times, given, headers) => {
+  ])('sets the price (%s: %d times the standard price)', async (path, times, given, headers) => {
     expect(await microsOf(path, { model: 'small' }, given, headers)).toBe(times * STANDARD);
   });
 });
@@ -209,7 +209,7 @@ describe('a strict limit', () => {
       { 'X-Amzn-Bedrock-PerformanceConfig-Latency': 'optimized' },
     ],
     [`/bedrock/model/${CLAUDE}/converse`, CONVERSE, { performanceConfig: { latency: 'optimized' } }],
-  ])('reserves the tier that is asked for: %s %j %j %j', async (path, body, more, headers) => {
+  ])('reserves the price of the requested tier: %s %j %j %j', async (path, body, more, headers) => {
     const capOf = async (sent: Promise<Response>): Promise<number> =>
       Number((await answer(sent, plain({ error: {} }))).headers.get('flyball-output-cap') ?? 100_000);
     expect(await capOf(strictly(path, body))).toBe(100_000);
@@ -234,7 +234,7 @@ it.each<[string, Answer]>([
   ['/publishers/anthropic/models/small:rawPredict', plain({ usage: USAGE })],
   ['/publishers/mistralai/models/small:rawPredict', plain({ usage: CHAT_USAGE })],
   ['/endpoints/openapi/chat/completions', plain({ usage: CHAT_USAGE })],
-])('a call at Vertex AI has the regional surcharge, except at `global`: %s', async (path, given) => {
+])('a Vertex AI call incurs the regional surcharge, except in the `global` region: %s', async (path, given) => {
   const costs = [];
   for (const location of ['global', 'europe-west1', 'us'])
     costs.push(await microsOf(vertexAt(location) + path, { model: 'small' }, given));
@@ -256,7 +256,7 @@ describe("OpenRouter's reported cost", () => {
     ['messages', true, 700, events(start, ...end)],
     ['responses', false, 700, plain(responseOf('small', usage))],
     ['responses', true, 700, events({ type: 'response.completed', response: responseOf('small', usage) })],
-  ])('is the cost of /%s (stream: %s): %d', async (path, stream, micros, given) => {
+  ])('is charged for /%s (stream: %s): %d', async (path, stream, micros, given) => {
     expect(await microsOf(`/openrouter/v1/${path}`, { model: 'small', stream }, given)).toBe(micros);
   });
 
@@ -267,7 +267,7 @@ describe("OpenRouter's reported cost", () => {
     );
   });
 
-  it('is ignored for other sellers', async () => {
+  it('is ignored for other providers', async () => {
     expect(await microsOf('/anthropic/v1/messages', { model: 'small' }, plain({ usage }))).toBe(STANDARD);
   });
 });
@@ -299,14 +299,14 @@ describe('a refusal before any output', () => {
     [`${vertexAt('us')}/publishers/anthropic/models/small:streamRawPredict`, events(...stream)],
     [`/bedrock/model/${CLAUDE}/invoke`, whole],
     [`/bedrock/model/${CLAUDE}/invoke-with-response-stream`, frames(...stream.map(chunkOf))],
-  ])('counts its tokens and costs nothing: %s', async (path, given) => {
+  ])('has its tokens counted but costs nothing: %s', async (path, given) => {
     const response = await answer(post(governed.url + path, { model: 'small' }), given);
     const { settle } = await readRecord(governed, response);
     expect(settle).toMatchObject({ costMicros: 0, estimated: false, inputTokens: 1_000 });
   });
 });
 
-it('what Google Search retrieves counts as tokens, and only its queries cost dollars', async () => {
+it('content retrieved by Google Search counts as tokens, but only the queries are charged in USD', async () => {
   const candidates = [{ finishReason: 'STOP', groundingMetadata: { webSearchQueries: ['a', 'b'] } }];
   const given = plain({ ...generated({ toolUsePromptTokenCount: 20_000 }), candidates });
   const response = await answer(post(`${governed.url}${GEMINI}:generateContent`, {}), given);

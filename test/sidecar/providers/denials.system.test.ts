@@ -52,7 +52,7 @@ const NEVER_RETRIES = /^(?:Gemini|Ollama)/;
 /** Timers may fire a little early. */
 const EARLY_MS = 20;
 
-/** The names in denied.py. */
+/** The SDK names used in denied.py. */
 const IN_PYTHON = [
   ...['Gemini on Vertex', 'Claude on Vertex', 'Azure', 'Groq', 'Mistral'],
   ...['OpenRouter', 'xAI', 'vLLM', 'OpenAI on Ollama'],
@@ -75,7 +75,7 @@ async function arrange(): Promise<(denyClass: DenyClass) => World> {
   return (denyClass) => (denyClass === 'UNAVAILABLE' ? waiting : world);
 }
 
-/** Takes the only call or slot that the user has. */
+/** Uses up the user's only call or slot. */
 async function useUp({ url }: World, agent: string, user: Record<string, string>): Promise<void> {
   const messages = [{ role: 'user', content: 'please stall' }];
   const asked = { model: 'qwen3', messages, stream: agent === 'throttled' };

@@ -1,6 +1,6 @@
-// One mock for Vertex AI, Azure and the compatible servers, each below a path of its own. It knows their paths, keys
-// and quirks, and records every call. A prompt with "delete" gets a tool call, one with "stall" never ends, and one
-// with "hang up" gets no response.
+// One mock for Vertex AI, Azure and the compatible servers, each under its own path prefix. It implements their paths,
+// keys and quirks, and records every call. A prompt with "delete" gets a tool call, one with "stall" never ends, and
+// one with "hang up" gets no response.
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -39,7 +39,7 @@ export type Hosts = {
   close(): Promise<void>;
 };
 
-/** `named` is what the path names: a model or a deployment. */
+/** `named` is the model or deployment in the request path. */
 type Asked = {
   readonly json: Readonly<Record<string, unknown>>;
   readonly named: string;

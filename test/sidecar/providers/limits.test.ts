@@ -36,7 +36,7 @@ describe('ComputeSeconds', () => {
     expect([denied.status, await denied.text()]).toEqual([429, expect.stringContaining('compute seconds')]);
   });
 
-  it('count nothing for a hosted model', async () => {
+  it('do not accrue for a hosted model', async () => {
     const world = await startWorld({ policies: policyOf([GPU]) });
     await (await post(`${world.env.XAI_API_BASE}/chat/completions`, chat('hi'))).text();
     await untilNothingOpen(world);
@@ -45,7 +45,7 @@ describe('ComputeSeconds', () => {
 });
 
 describe('a cheaper model', () => {
-  it('is chosen by the prices of the provider that is called', async () => {
+  it('is chosen by the prices of the provider being called', async () => {
     const [dear, cheap] = ['llama-3.3-70b-versatile', 'llama-3.1-8b-instant'];
     const cheaper = `cheaperModels: [{fromSpentPercent: 1, replace: ${dear}, with: ${cheap}}]`;
     const budget = `{name: all, unit: USD, budget: {limit: "0.005", period: Total}, ${cheaper}}`;
@@ -59,14 +59,14 @@ describe('a cheaper model', () => {
   });
 });
 
-describe('an upstream with the name of an optional provider', () => {
+describe('an upstream named like an optional provider', () => {
   const NO_TOOL =
     '{name: x, match: {tools: [chat]}, per: [], unit: ToolCalls, rates: [{limit: 0, window: 1h}]}';
 
   it.each([
     ['groq=MOCK/groq/openai/v1', 403],
     ['groq=groq+MOCK/groq/openai/v1', 200],
-  ])('%s is a tool server unless it names its API', async (named, status) => {
+  ])('is treated as a tool server unless its API is specified: %s', async (named, status) => {
     const world = await startWorld({ policies: policyOf([NO_TOOL]), named });
     expect((await post(`${world.url}/upstream/groq/chat/completions`, chat('hi'))).status).toBe(status);
   });
@@ -76,7 +76,7 @@ it.each([
   ['togther/v1', 'Unknown provider: did you mean \\"together\\"?'],
   ['v1', 'Known paths'],
   ['models', 'Known paths'],
-])('a call to /%s is denied with a hint', async (path, hint) => {
+])('a call to the unknown path /%s is denied with a hint', async (path, hint) => {
   const world = await startWorld({
     policies: policyOf(['{name: x, unit: Requests, rates: [{limit: 9, window: 1h}]}']),
   });
@@ -94,7 +94,7 @@ it('the OpenAI upstream can use another API and is then priced accordingly', asy
   expect(world.sidecar.usage()).toMatchObject([{ upstream: 'openai', spendMicros: 48 }]);
 });
 
-describe('a strict limit lowers the output cap of Ollama', () => {
+describe('a strict limit', () => {
   it.each([
     undefined,
     null,
@@ -102,7 +102,7 @@ describe('a strict limit lowers the output cap of Ollama', () => {
     { seed: 1 },
     { num_predict: -1 },
     { num_predict: 0 },
-  ])('with the options %j', async (options) => {
+  ])("lowers Ollama's output cap, given the options %j", async (options) => {
     const strict =
       '{name: out, per: [], unit: OutputTokens, reserve: Strict, budget: {limit: 900, period: Total}}';
     const world = await startWorld({ policies: policyOf([strict]) });
@@ -113,7 +113,7 @@ describe('a strict limit lowers the output cap of Ollama', () => {
   });
 });
 
-it('a stop ends a stream of Ollama with an error that its client shows', async () => {
+it('a stop ends an Ollama stream with an error that its client shows', async () => {
   const world = await startWorld({ policies: policyOf([TOKENS]) });
   const lines = await new Ollama({ host: world.env.OLLAMA_HOST ?? '' }).chat({
     ...chat('please stall'),
@@ -128,7 +128,7 @@ it('a stop ends a stream of Ollama with an error that its client shows', async (
 
 it.each(
   SDKS.filter(({ name }) => /^(?:Groq|Azure with a key|.* in global)$/.test(name)),
-)('$name waits out a throttled call', async (sdk) => {
+)('the $name SDK completes a throttled call after waiting', async (sdk) => {
   const rate = '{name: x, per: [], unit: Requests, rates: [{limit: 1, window: 1s}], onLimit: {action: Deny}}';
   const world = await startWorld({ policies: policyOf([rate]) });
   const ask = () => sdk.said({ env: world.env, prompt: 'hi', stream: false });

@@ -8,7 +8,7 @@ it.each([
   'azure',
   'bedrock',
   'ollama',
-])('a call to %s names the flag that gives it an address', async (name) => {
+])('a call to %s without a configured address is denied with the flag that sets one', async (name) => {
   const governed = await startGoverned({
     policies: policyOf(['{name: slots, unit: Concurrency, max: 1}']),
     settings: { upstreams: new Map([['ollama', new URL('http://127.0.0.1:9')]]) },

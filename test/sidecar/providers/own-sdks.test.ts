@@ -8,7 +8,7 @@ import { post, startWorld } from './world.ts';
 
 const ASKED = { model: 'qwen3', messages: [] };
 
-it('a throttled call of Ollama or Mistral is held for more than the usual 2 s, because they never retry', async () => {
+it('a throttled call from the Ollama or Mistral SDK is held beyond the usual 2 s, because they never retry', async () => {
   const world = await startWorld({
     policies: policyOf(['{name: x, per: [upstream], unit: Requests, rates: [{limit: 1, window: 15s}]}']),
   });
@@ -27,7 +27,7 @@ it.each([
   ['speakeasy-sdk/python 1.3.277 2.950.13 1.0.0 openrouter', [403, 401]],
   ['speakeasy-sdk/typescript 1.3.19 2.914.0 1.0.0 @openrouter/sdk', [403, 401]],
   ['OpenAI/Python 3.57.0', ['permission_denied', 'identity_invalid']],
-])('%s gets the codes %j from OpenRouter, as its schema of errors demands', async (userAgent, codes) => {
+])("OpenRouter denials match the client's error schema (client: %s, codes: %j)", async (userAgent, codes) => {
   const { url } = await startWorld({
     policies: policyOf(['{name: x, unit: Requests, rates: [{limit: 0, window: 1h}]}']),
     workload: { agents: new Set(['known']) },

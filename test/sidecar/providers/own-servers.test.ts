@@ -1,4 +1,4 @@
-// What model servers on the user's own machines do differently from the providers whose APIs they copy.
+// Tests the ways in which self-hosted model servers differ from the providers whose APIs they imitate.
 
 import { describe, expect, it } from 'vitest';
 import { renderUsageTable } from '../../../cli/terminal/usage-table.ts';
@@ -27,7 +27,7 @@ describe('a strict limit', () => {
     [UNNAMED, { max_completion_tokens: 15, stream: true }],
     [UNNAMED, { max_completion_tokens: 15, max_tokens: null }],
     [UNNAMED, { max_completion_tokens: 15, max_tokens: -1 }],
-  ])('is enforced at Ollama as %s with %j', async (named, body) => {
+  ])('is enforced at Ollama (upstream: %s, request: %j)', async (named, body) => {
     const server = await startOwnServer(ollama, named, strict(20));
     await server.ask(body);
     expect(server.usage()).toMatchObject([{ outputTokens: 15 }]);
@@ -49,7 +49,7 @@ describe('a strict limit', () => {
     ['chat/completions', { max_tokens: '5' }],
     ['responses', { max_output_tokens: 5, n_predict: -1 }],
     ['responses', { max_output_tokens: 5, max_completion_tokens: -1 }],
-  ])('is enforced at llama-server in %s with %j', async (path, body) => {
+  ])('is enforced at llama-server (route: %s, request: %j)', async (path, body) => {
     const server = await startOwnServer(llamaServer, UNNAMED, strict(20));
     await server.ask(body, `/openai/v1/${path}`);
     expect(server.usage()).toMatchObject([{ outputTokens: 5 }]);
@@ -77,14 +77,14 @@ describe('a strict limit', () => {
     expect(server.usage().map(({ outputTokens }) => outputTokens)).toEqual([10, 5, 5]);
   });
 
-  it('keeps the second cap for small calls at a server that has rejected it for its size', async () => {
+  it('still sends the second cap field for small caps after the server rejected a large one', async () => {
     const smallContext: StandIn = (body, path) => (Number(body.max_tokens) > 100 ? 400 : ollama(body, path));
     const server = await startOwnServer(smallContext, UNNAMED, strict(900));
     for (const cap of [500, 15]) await server.ask({ max_completion_tokens: cap });
     expect(server.usage()).toMatchObject([{ outputTokens: UNCAPPED + 15 }]);
   });
 
-  it('keeps the second cap at a server that rejects only the usage option', async () => {
+  it('still sends the second cap field to a server that rejects only the usage option', async () => {
     const withoutOption: StandIn = (body, path) => (body.stream_options ? 400 : ollama(body, path));
     const server = await startOwnServer(withoutOption, UNNAMED, strict(20));
     await server.ask({ max_completion_tokens: 15, stream: true });
@@ -92,15 +92,15 @@ describe('a strict limit', () => {
     expect(server.usage()).toMatchObject([{ outputTokens: 15, estimatedCalls: 1 }]);
   });
 
-  it('is the only reason to add a cap', async () => {
+  it('is the only kind of limit that adds a cap field to the request', async () => {
     const server = await startOwnServer(ollama, 'openai=ollama+URL/v1', TOKENS);
     await server.ask({ max_completion_tokens: 15 });
     expect(server.seen[0]?.body).toEqual({ model: 'smol', max_completion_tokens: 15 });
   });
 });
 
-describe('several choices', () => {
-  it.each([{ n: 3 }, { n_cmpl: 3 }])('are summed in a stream of llama-server with %j', async (choices) => {
+describe('the output tokens of multiple choices', () => {
+  it.each([{ n: 3 }, { n_cmpl: 3 }])('are summed in a llama-server stream with %j', async (choices) => {
     const server = await startOwnServer(llamaServer, UNNAMED, TOKENS);
     const { text } = await server.ask({ ...choices, max_tokens: 8, stream: true });
     expect(text).not.toContain('"choices":[]');
@@ -125,7 +125,7 @@ describe('several choices', () => {
   it.each([
     ['once', [16]],
     ['cumulatively', [8, 16]],
-  ])('count once at a server that reports them together, %s', async (_how, counts) => {
+  ])('are counted once if the server reports their total %s', async (_how, counts) => {
     const together: StandIn = () => counts.map((tokens) => ({ choices: [], usage: usageOf(tokens) }));
     const server = await startOwnServer(together, UNNAMED, TOKENS);
     await server.ask({ n: 2, stream: true });
@@ -134,7 +134,7 @@ describe('several choices', () => {
 });
 
 describe('a stream without a token limit', () => {
-  it('is counted exactly at a named server', async () => {
+  it('is counted exactly if the server type is configured', async () => {
     const server = await startOwnServer(ollama, 'openai=ollama+URL/v1', REQUESTS);
     await server.ask({ stream: true });
     expect(renderUsageTable(server.usage())).toMatch(/ 22 +73 +[\d.]+\n$/);
@@ -149,7 +149,7 @@ describe('a stream without a token limit', () => {
   it.each([
     ['may ignore', 'smol'],
     ['has ignored', 'gpt-3.5-turbo'],
-  ])('is estimated above a cap that the server %s', async (_how, model) => {
+  ])('is estimated above its output cap if the server %s the cap', async (_how, model) => {
     const server = await startOwnServer(ollama, UNNAMED, REQUESTS);
     await server.ask({ model, stream: true, max_completion_tokens: 5 });
     expect(server.usage()[0]?.outputTokens).toBeGreaterThanOrEqual(UNCAPPED);
@@ -163,7 +163,7 @@ describe('a URL without /v1', () => {
     ['ollama', ollama, ['/completions', '/v1/completions', '/v1/completions']],
     ['vllm', atRoot, ['/completions', '/completions']],
     ['llamacpp', llamaServer, ['/v1/completions', '/v1/completions']],
-  ])('reaches the API of OpenAI at %s', async (api, standIn, paths) => {
+  ])('reaches the OpenAI-compatible API at %s', async (api, standIn, paths) => {
     const server = await startOwnServer(standIn, `openai=${api}+URL`, TOKENS);
     for (const prompt of ['a', 'b']) await server.ask({ prompt }, '/openai/v1/completions');
     expect(server.seen.map(({ path }) => path)).toEqual(paths);
@@ -184,7 +184,7 @@ describe('llama.cpp', () => {
     ]);
   });
 
-  it('does not claim a tool server with the same name', async () => {
+  it('does not take over a tool server with the same name', async () => {
     const noTool = '{name: x, match: {tools: [tokenize]}, unit: ToolCalls, rates: [{limit: 0, window: 1h}]}';
     const server = await startOwnServer(llamaServer, 'llamacpp=URL', noTool);
     expect((await server.ask({}, '/upstream/llamacpp/tokenize')).status).toBe(403);

@@ -1,4 +1,4 @@
-// Stand-ins for Ollama 0.24 and llama-server 9222, with their quirks, and a sidecar in front of one.
+// Fakes of Ollama 0.24 and llama-server 9222, with their quirks, and a sidecar in front of one of them.
 
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -19,7 +19,7 @@ export type StandIn = (body: Body, path: string) => number | Body | Body[];
 /** The length of an uncapped response. */
 export const UNCAPPED = 73;
 export const PROMPT_TOKENS = 22;
-/** One token, with more bytes than an estimate assumes. */
+/** A single token that is longer than the estimator assumes. */
 const WORD = ' wonderful';
 
 export function usageOf(outputTokens: number): Body {
@@ -44,13 +44,13 @@ function answerOf(body: Body, choices: number, tokens: number, report: Body): Bo
   ]);
 }
 
-/** Serves only below `/v1`, and obeys one cap in each API. */
+/** A fake Ollama. It serves only paths under `/v1`, and honours only one cap field in each API. */
 export const ollama: StandIn = (body, path) => {
   const tokens = lengthUnder(path === '/v1/responses' ? body.max_output_tokens : body.max_tokens);
   return path.startsWith('/v1/') ? answerOf(body, 1, tokens, { usage: usageOf(tokens) }) : 404;
 };
 
-/** Prefers its own cap fields, and reports usage separately for each choice. */
+/** A fake llama-server. It prefers its own cap fields, and reports usage separately for each choice. */
 export const llamaServer: StandIn = (body) => {
   const tokens = lengthUnder(
     body.n_predict ?? body.max_completion_tokens ?? body.max_output_tokens ?? body.max_tokens,
@@ -61,7 +61,7 @@ export const llamaServer: StandIn = (body) => {
 
 export type OwnServer = {
   readonly origin: string;
-  /** What the stand-in has received. */
+  /** The requests that the fake server has received. */
   readonly seen: readonly { readonly path: string; readonly body: Body }[];
   /** Calls the model `smol` at this path of the sidecar, and waits until the call is settled. */
   ask(body: Body, path?: string): Promise<{ readonly status: number; readonly text: string }>;
@@ -70,12 +70,15 @@ export type OwnServer = {
   usage(): readonly UsageRow[];
 };
 
-/** `named` is the text of `--upstream`, with URL for the stand-in. Everything is stopped when the test ends. */
+/**
+ * `named` is the value of `--upstream`, with URL as a placeholder for the fake server. Everything is stopped when the
+ * test ends.
+ */
 export async function startOwnServer(standIn: StandIn, named: string, limit: string): Promise<OwnServer> {
   const seen: { path: string; body: Body }[] = [];
   const server = createServer(async (request, response) => {
     const decoded = request.headers['content-encoding'] === 'gzip' ? request.pipe(createGunzip()) : request;
-    const call = { path: request.url ?? '', body: (await json(decoded)) as Body }; // The tests send objects.
+    const call = { path: request.url ?? '', body: (await json(decoded)) as Body }; // The tests send only JSON objects.
     seen.push(call);
     const answer = standIn(call.body, call.path);
     if (typeof answer === 'number') response.writeHead(answer).end();

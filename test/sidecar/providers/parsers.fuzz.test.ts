@@ -1,4 +1,4 @@
-// The readers of Ollama's own API, of Vertex AI's embeddings and of reported costs, against JSON.parse.
+// Fuzzes the parsers for Ollama's native API, Vertex AI embeddings and reported costs against JSON.parse.
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -71,7 +71,12 @@ it("reads Ollama's usage from the last line, for any chunking", () => {
   );
 });
 
-it.each(['"12"', '-1', '1.5', 'null'])('an Ollama response whose count is %s reports no usage', (count) => {
+it.each([
+  '"12"',
+  '-1',
+  '1.5',
+  'null',
+])('an Ollama response with the token count %s reports no usage', (count) => {
   const text = `{"response":"a","done":true,"prompt_eval_count":3,"eval_count":${count}}`;
   expect(read(generate, [Buffer.from(text)]).usage()).toBeUndefined();
 });
@@ -102,7 +107,7 @@ const predictions = fc.array(fc.nat(9_999), { minLength: 1, maxLength: 5 }).map(
   return { sum: counts.reduce((a, b) => a + b), text: JSON.stringify({ predictions: items }) };
 });
 
-it('the usage of predict is the sum of its embeddings, for any chunking', () => {
+it('the usage of a predict response is the sum over its embeddings, for any chunking', () => {
   fc.assert(
     fc.property(withCuts(predictions), ({ chunks, sum }) => {
       expect(read(predictEmbeddings('m'), chunks).usage()?.inputTokens).toBe(sum);
@@ -116,7 +121,7 @@ const costs = fc.record({ micros: fc.nat(), upstream: fc.nat(), is_byok: fc.bool
   return { ...cost, text: JSON.stringify({ data: [], usage }) };
 });
 
-it("a reported cost is exact, and includes what the user's own key is billed", () => {
+it("a reported cost is parsed exactly, and includes the amount billed to the user's own key", () => {
   fc.assert(
     fc.property(withCuts(costs), ({ chunks, micros, upstream, is_byok }) => {
       expect(read(embeddings, chunks).usage()?.reportedMicros).toBe(micros + (is_byok ? upstream : 0));
@@ -158,7 +163,7 @@ const requests = fc.record(
   { requiredKeys: ['model'] },
 );
 
-it('a request to Ollama gets its output cap, and keeps its other fields', () => {
+it('setting the output cap of an Ollama request preserves its other fields', () => {
   fc.assert(
     fc.property(requests, (request) => {
       const body = Buffer.from(JSON.stringify(request));

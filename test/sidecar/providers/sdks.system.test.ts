@@ -28,7 +28,7 @@ async function spentIn(world: World): Promise<readonly number[]> {
   );
 }
 
-describe.each(SDKS)('$name', (sdk) => {
+describe.each(SDKS)('the $name SDK', (sdk) => {
   it("gets the same response as without Flyball, and is charged the provider's tokens and price", async () => {
     const world = await startWorld({ policies: policyOf(BUDGETS) });
     const { calls } = world.hosts;
@@ -58,7 +58,7 @@ describe.each(SDKS)('$name', (sdk) => {
   });
 });
 
-it('embeddings, generate and responses are charged what the provider counts', async () => {
+it("embeddings, generate and responses calls are charged the provider's token counts", async () => {
   const world = await startWorld({ policies: policyOf(BUDGETS) });
   const { env } = world;
   const ollama = new Ollama({ host: env.OLLAMA_HOST ?? '' });
@@ -86,7 +86,7 @@ it('embeddings, generate and responses are charged what the provider counts', as
   expect((await spentIn(world))[0]).toBe(100 * calls.length);
 });
 
-it('AzureOpenAI, which prefers the OPENAI_BASE_URL that Flyball sets, still reaches Azure', async () => {
+it('AzureOpenAI still reaches Azure even though it prefers the OPENAI_BASE_URL that Flyball sets', async () => {
   const providers = PROVIDERS.map((each) =>
     each.name === 'openai' ? { ...each, url: DEAD_UPSTREAM, isKnownByHost: true } : each,
   );
@@ -107,7 +107,7 @@ it.each([
     '/projects/acme/locations/europe-west4',
   ],
   [{ GOOGLE_API_KEY: KEY }, ''],
-])("Google's Python SDK with only %j keeps its path, and is metered", async (variables, project) => {
+])("Google's Python SDK keeps its request path and is metered when configured with only %j", async (variables, project) => {
   const world = await startWorld({ policies: policyOf(BUDGETS) });
   const own = { ...variables, GOOGLE_GENAI_USE_VERTEXAI: 'true', NO_GCE_CHECK: 'true' };
   const env = governedEnvironment(own, world.url, overriddenProviders(own));
@@ -122,7 +122,7 @@ it.each([
   expect(await spentIn(world)).toEqual([200, 40, 160]);
 });
 
-it('a call of the Gemini API stays there, although a variable selects Vertex AI', async () => {
+it('a Gemini API call is not rerouted even if an environment variable selects Vertex AI', async () => {
   const world = await startWorld({ policies: policyOf(BUDGETS), named: 'gemini=MOCK/gemini' });
   const own = { GOOGLE_CLOUD_PROJECT: 'acme', GOOGLE_GENAI_USE_VERTEXAI: 'true' };
   const env = governedEnvironment(own, world.url, overriddenProviders(own));

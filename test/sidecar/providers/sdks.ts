@@ -1,4 +1,5 @@
-// A call of each official SDK, given only the variables that it reads. It resolves to the text and the tool calls.
+// Makes a call with each official SDK, given only the environment variables that it reads. Each call resolves to the
+// text and the tool calls.
 
 import { AnthropicVertex } from '@anthropic-ai/vertex-sdk';
 import { GoogleGenAI } from '@google/genai';

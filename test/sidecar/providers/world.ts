@@ -24,7 +24,10 @@ export function ownVariables(url: string): NodeJS.ProcessEnv {
   };
 }
 
-/** `named` is the text of `--upstream`, with MOCK for the URL of the mock. Everything is stopped when the test ends. */
+/**
+ * `named` is the value of `--upstream`, with MOCK as a placeholder for the mock's URL. Everything is stopped when the
+ * test ends.
+ */
 export async function startWorld(options: GovernedOptions & { readonly named?: string }): Promise<World> {
   const hosts = await startHosts();
   const own = ownVariables(hosts.url);

@@ -1,4 +1,4 @@
-// The sum of an argument, in every protocol that carries one.
+// Tests limits on the sum of a tool argument, in every protocol that carries arguments.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { describeDecision } from '../../../cli/explain/explain.ts';
@@ -70,7 +70,7 @@ it('counts a model-requested call once when the agent sends it, and withholds on
   expect([left('s'), left('one')]).toEqual([40, 100]);
 });
 
-it('denies a call without arguments, although a model has asked for one of that name', async () => {
+it('denies a call without arguments, even if a model has requested a call to the same tool', async () => {
   const governed = await startScripted(policyOf([sum('amount')]));
   void governed.answer({ content: [{ type: 'tool_use', id: 't', name: 'refund', input: { amount: 1 } }] });
   await ask(governed, PLAIN.anthropic);
@@ -81,7 +81,7 @@ it('denies a call without arguments, although a model has asked for one of that 
   expect(await readUsed(governed)).toEqual({ amount: 1 });
 });
 
-it('logs neither the argument nor the remainder, which would reveal it', async () => {
+it('logs neither the argument nor the remaining amount, which would reveal the argument', async () => {
   const world = await startWorld(policyOf([sum('amount')]), { upstreams });
   for (const amount of [61.25, 47.75, 813.5]) {
     const answer = await refund(world, { amount });

@@ -12,7 +12,10 @@ import { until } from '../until.ts';
 
 type Headers = Record<string, string>;
 
-/** What each client sends for the agent `id` of a session. The main agent has the id of the session, and no parent. */
+/**
+ * The headers that each client sends for the agent `id` of a session. The main agent uses the session's id and has no
+ * parent.
+ */
 const CLIENTS: Record<string, (session: string, id: string, parent?: string) => Headers> = {
   'Claude Code': (session, id, parent) => ({
     'x-claude-code-session-id': session,
@@ -48,10 +51,10 @@ async function explain({ url }: Governed, headers: globalThis.Headers): Promise<
   return describeDecision((await entry.json()) as LogEntry);
 }
 
-describe.each(Object.entries(CLIENTS))('%s', (_, as) => {
+describe.each(Object.entries(CLIENTS))('a session of %s', (_, as) => {
   const line = [as('s', 's'), as('s', 'a', 's'), as('s', 'b', 'a'), as('s', 'c', 'b')];
 
-  it('spends from one budget with its subagents at every depth', async () => {
+  it('shares one budget with its subagents at every depth', async () => {
     const governed = await start({ policies: cap('Requests', 3) });
     const reasons = await reasonsOf(governed, [...line, as('t', 't')]);
     expect(reasons).toEqual([null, null, null, 'BUDGET_EXHAUSTED', null]);
@@ -62,7 +65,7 @@ describe.each(Object.entries(CLIENTS))('%s', (_, as) => {
     expect(await reasonsOf(governed, [...line, as('t', 't')])).toEqual([...line.map(() => 'STOPPED'), null]);
   });
 
-  it.each([0, 1, 2])('has subagents no deeper than %d', async (depth) => {
+  it.each([0, 1, 2])('has subagents denied beyond maxSubagentDepth %d', async (depth) => {
     const governed = await start({ policies: bounded(`sessions: {maxSubagentDepth: ${depth}}`) });
     const expected = line.map((_, at) => (at > depth ? 'SUBAGENT_TOO_DEEP' : null));
     expect(await reasonsOf(governed, [...line, ...line])).toEqual([...expected, ...expected]);
@@ -80,8 +83,8 @@ it('tracks a bounded number of subagents per agent', () => {
   expect(depthOf('x', 'c', 'b')).toBe(1);
 });
 
-describe('the id in a base URL', () => {
-  it('is the session of calls that name none, and does not reach the provider', async () => {
+describe('a session id in the base URL', () => {
+  it('is the default session for calls, and is not forwarded to the provider', async () => {
     const governed = await start({ policies: cap('Requests', 1) });
     const statuses: number[] = [];
     for (const [path, headers] of [
@@ -112,7 +115,9 @@ describe('spec.sessions', () => {
   const headers = { 'x-claude-code-agent-id': 'a' };
   const WHY = 'The policy default/test allows subagents to a depth of 0, and this one is at depth 1.';
 
-  it.each(Object.values(PLAIN))('denies in the error format of $name, with an explanation', async (form) => {
+  it.each(
+    Object.values(PLAIN),
+  )('denies a call in the $name error format, with an explanation', async (form) => {
     const governed = await start({ policies: bounded('sessions: {maxSubagentDepth: 0}') });
     const answer = await post(governed, form, {}, { headers });
     expect([answer.status, await answer.json()]).toMatchObject([
@@ -130,7 +135,7 @@ describe('spec.sessions', () => {
     expect(await explain(governed, answer.headers)).toMatch(/would have denied it[\s\S]*is at depth 1/);
   });
 
-  it('ends a session by the wall clock', async () => {
+  it('expires a session by wall-clock time', async () => {
     const governed = await start({ policies: bounded('sessions: {maxAge: 1h}') });
     const named = [{ 'session-id': 's' }, { 'session-id': 't' }];
     expect(await reasonsOf(governed, named.slice(0, 1))).toEqual([null]);
@@ -140,12 +145,12 @@ describe('spec.sessions', () => {
   });
 });
 
-describe('the cap of a session', () => {
+describe('a per-session cap', () => {
   it.each([
     ['Requests', 20, 20, 'admitted'],
     ['OutputTokens', 500, 500, 'outputTokens'],
     ['USD', '"0.002"', 2_000, 'spendMicros'],
-  ] as const)('in %s stops eight subagents within one call of the cap', async (unit, limit, steps, field) => {
+  ] as const)('stops eight subagents within one call of the cap (unit: %s)', async (unit, limit, steps, field) => {
     const governed = await start({ policies: cap(unit, limit, ', onLimit: {maxWait: 60s}') });
     const loop = async (id: number): Promise<void> => {
       const headers = { 'x-claude-code-session-id': 's', 'x-claude-code-agent-id': `a${id}` };

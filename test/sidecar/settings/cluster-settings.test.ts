@@ -45,7 +45,7 @@ const firstPrice = (sidecar: Governed): Promise<number | undefined> =>
     (dollars) => dollars !== undefined,
   );
 
-describe('the prices of the control plane', () => {
+describe('prices from the control plane', () => {
   it('apply from the first call and follow changes on the replicas', async () => {
     const { world, replica } = await startReplica({ prices: pricesOf(1) });
     const { replica: next } = await startReplica({ prices: pricesOf(1) }, world);
@@ -73,7 +73,7 @@ describe('the prices of the control plane', () => {
     expect(await dollarsPerThousand(await startControlled([replica.address], options))).toBe(1);
   });
 
-  it('do not replace those of --prices', async () => {
+  it('do not override prices from --prices', async () => {
     const folder = createFolder({ 'prices.json': pricesOf(3) });
     onTestFinished(folder.remove);
     const { replica } = await startReplica({ prices: pricesOf(1) });
@@ -107,7 +107,7 @@ describe('an agent that no policy selects', () => {
   it.each([
     ['the cluster has no policy', ''],
     ['the policies select others', selecting('other')],
-  ])('is denied under withoutPolicy=deny, exactly while %s', async (_case, policies) => {
+  ])('is denied under withoutPolicy=deny only while %s', async (_case, policies) => {
     const { replica, sidecar, first } = await start(policies, { withoutPolicy: 'deny' });
     expect(first).toMatchObject({
       status: 403,
@@ -133,7 +133,7 @@ describe('an agent that no policy selects', () => {
   });
 });
 
-it('the user keys of the control plane verify users, with its header, claim and issuer', async () => {
+it('verifies users with the keys, header, claim and issuer from the control plane', async () => {
   const userKeys = JSON.stringify({ keys: [issuer.jwk] });
   const { replica } = await startReplica({
     userKeys,

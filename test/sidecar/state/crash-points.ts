@@ -3,7 +3,7 @@
 
 import { DatabaseSync } from 'node:sqlite';
 
-/** Crash points in a write. The folder does not change between them. */
+/** The crash points during a write. The state folder does not change between them. */
 export const WRITE_POINTS = ['before a write', 'inside a write', 'after a write'] as const;
 
 /** Crash points between a call's writes. The test triggers these, since it is both the caller and the upstream. */

@@ -24,17 +24,17 @@ function start(crash?: Crash): Promise<SidecarProcess> {
   return startSidecarProcess(POLICIES, { tool: upstream.url }, settings, crash && { crash });
 }
 
-/** Up to seven sidecars start one after the other, each of which takes many seconds on a busy machine. */
+/** Up to seven sidecars start in sequence, and each start can take many seconds on a busy machine. */
 const LIMIT_MS = 240_000;
 
-describe('a budget of a sidecar that is killed', { timeout: LIMIT_MS }, () => {
+describe('a budget after the sidecar is killed', { timeout: LIMIT_MS }, () => {
   const writes = WRITE_POINTS.flatMap((point) =>
     [1, 2, 9].map((at) => [`${point} (number ${at})`, { point, at }] as const),
   );
 
   it.each(
     writes,
-  )('%s is never overspent, and loses at most one save step plus open reservations', async (_, crash) => {
+  )('is never overspent, and loses at most one save step plus open reservations: killed %s', async (_, crash) => {
     const isStarted = await start(crash).then(
       async (sidecar) => {
         expect(await drain(sidecar)).toBe('gone');
@@ -54,7 +54,7 @@ describe('a budget of a sidecar that is killed', { timeout: LIMIT_MS }, () => {
 
   it.each(
     CALL_POINTS,
-  )('%s is never overspent, and loses at most one save step plus open reservations', async (point) => {
+  )('is never overspent, and loses at most one save step plus open reservations: killed %s', async (point) => {
     const first = await start();
     const dieAt = (count: number): void => {
       if (count === 50) first.kill();
@@ -71,7 +71,7 @@ describe('a budget of a sidecar that is killed', { timeout: LIMIT_MS }, () => {
     expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - chunkOf(LIMIT) - PARALLEL);
   });
 
-  it('repeatedly is never overspent, and loses at most one save step plus open reservations each time', async () => {
+  it('is never overspent after repeated kills, and loses at most one save step plus open reservations each time', async () => {
     const crashes = 6;
     for (let i = 1; i <= crashes; i++) {
       const sidecar = await start();
@@ -91,7 +91,7 @@ describe('a budget of a sidecar that is killed', { timeout: LIMIT_MS }, () => {
 
   it.each(
     WRITE_POINTS,
-  )('%s during shutdown is never overspent, and loses at most one save step', async (point) => {
+  )('is never overspent, and loses at most one save step: killed during shutdown, %s', async (point) => {
     const first = await start({ point, at: 'stop' });
     for (let i = 0; i < 40; i++) await (await fetch(`${first.url}/upstream/tool/run`)).text();
     first.terminate();

@@ -20,7 +20,7 @@ let sidecar: SidecarProcess;
 beforeEach(async () => {
   folder = createFolder();
   await new Promise<void>((resolve) => upstream.listen(0, '127.0.0.1', resolve));
-  const { port } = upstream.address() as AddressInfo; // It listens on a port.
+  const { port } = upstream.address() as AddressInfo; // A TCP server's address is an AddressInfo.
   sidecar = await startSidecarProcess(
     POLICIES,
     { tool: `http://127.0.0.1:${port}` },
@@ -36,7 +36,7 @@ afterEach(async () => {
   folder.remove();
 });
 
-/** The disk as the process sees it. */
+/** Returns the filler file's path in the process's mount namespace. */
 function fillerPath(): string {
   return `/proc/${sidecar.pid}/root${folder.path}/filler`;
 }
@@ -50,7 +50,7 @@ async function call(tool: string): Promise<{ readonly status: number; readonly t
   return { status: response.status, text: await response.text() };
 }
 
-describe('a disk that is full', () => {
+describe('with a full disk, the sidecar', () => {
   it('denies only calls that would exceed the persisted budget usage, until space is free', async () => {
     expect((await call('paid')).status).toBe(200);
     await fillDisk();

@@ -27,8 +27,8 @@ function taught(...agents: readonly string[]): Estimator {
   return estimator;
 }
 
-describe('the learned response length data', () => {
-  it('persists for the next process, merged with data from other processes', () => {
+describe('learned response lengths', () => {
+  it('persist for the next process, merged with data from other processes', () => {
     writeLearned(folder.path, taught('a', 'b').learnedAnswers());
     writeLearned(folder.path, taught('c').learnedAnswers());
     const next = new Estimator();
@@ -41,18 +41,18 @@ describe('the learned response length data', () => {
 
   it.each([
     ['missing', undefined],
-    ['cut off', '{"format":1,"answers":[{"agent"'],
-    ['of another format', '{"format":2,"answers":[]}'],
-    ['no list', '{"format":1,"answers":{}}'],
-    ['full of other things', '{"format":1,"answers":[7,{"agent":"a","model":"m"},null]}'],
-  ])('is discarded and rewritten if the file is %s', (_, text) => {
+    ['truncated', '{"format":1,"answers":[{"agent"'],
+    ['in another format', '{"format":2,"answers":[]}'],
+    ['missing its list', '{"format":1,"answers":{}}'],
+    ['full of invalid entries', '{"format":1,"answers":[7,{"agent":"a","model":"m"},null]}'],
+  ])('are discarded and rewritten if the file is %s', (_, text) => {
     if (text !== undefined) folder.write('learned.json', text);
     expect(readLearned(folder.path)).toEqual([]);
     writeLearned(folder.path, taught('a').learnedAnswers());
     expect(readLearned(folder.path)).toHaveLength(1);
   });
 
-  it('is kept for the 256 most recent agent-model pairs', () => {
+  it('are kept for the 256 most recent agent-model pairs', () => {
     const agents = Array.from({ length: 300 }, (_, i) => `a${i}`);
     const estimator = new Estimator();
     for (const agent of agents) estimator.learn(callOf(agent), USAGE);
@@ -62,7 +62,7 @@ describe('the learned response length data', () => {
     expect(readFileSync(folder.pathOf('learned.json')).length).toBeLessThan(256 * 1_024);
   });
 
-  it("is stored with the sidecar's state", async () => {
+  it("are stored with the sidecar's state", async () => {
     const provider = await createProvider();
     const policies = policyOf(['{name: day, unit: TotalTokens, budget: {limit: 100k, period: Day}}']);
     const upstreams = { openai: provider.openaiBaseUrl };

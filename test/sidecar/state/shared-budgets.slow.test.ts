@@ -219,7 +219,7 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
   },
 );
 
-describe('a budget that several processes spend', () => {
+describe('a budget shared by several processes', () => {
   it('is never overspent, and loses only the open reservations of killed processes', () => {
     let run = 0;
     fc.assert(
@@ -283,7 +283,7 @@ describe('a budget that several processes spend', () => {
     expect(reasonOf()).toBe('DEFERRED');
   });
 
-  it('allows one final call in total, not one per process', () => {
+  it('allows one last call that may exceed it in total, not one per process', () => {
     const rules = [ruleOf('day', budgetOf(100))];
     const [first, second] = [new Process(rules), new Process(rules)];
     // A call reserves 80, and typically uses 10.
@@ -300,9 +300,9 @@ describe('a budget that several processes spend', () => {
   });
 
   it.each([
-    ['its own process', 0],
-    ['another one', 1],
-  ])('gets no refund from a call that was open during a reset, whichever process spends first: %s', (_, next) => {
+    ["the call's own process", 0],
+    ['another process', 1],
+  ])('gets no refund from a call that spanned a reset, whichever process spends first: %s', (_, next) => {
     const rules = [ruleOf('day', budgetOf(100))];
     const processes = [new Process(rules), new Process(rules)];
     const open = processes[0]?.call(90) ?? -1;
@@ -315,7 +315,7 @@ describe('a budget that several processes spend', () => {
     expect(processes[0]?.call(95)).toBeDefined();
   });
 
-  it("does not refund debt that was reset before the previous period's call ended", () => {
+  it("does not refund the previous period's debt if the budget was reset before that call ended", () => {
     const process = new Process([ruleOf('hour', budgetOf(100))]);
     const open = process.call(50) ?? -1;
     process.governor.topUp(open, amounts({ TotalTokens: 150 }));
@@ -419,14 +419,14 @@ describe('a budget that several processes spend', () => {
 describe('a budget shared by several runs under clock jumps', () => {
   const rules = [ruleOf('budget', budgetOf(LIMIT))];
   const YEAR_MS = 365 * 24 * HOUR_MS;
-  /** How many halves of the budget the process can spend. */
+  /** Returns how many calls of half the budget the process can make. */
   const spend = (process: Process): number =>
     [0, 1, 2].filter(() => {
       const reservation = process.call(LIMIT / 2);
       return reservation !== undefined && process.governor.settle(reservation, undefined);
     }).length;
 
-  it('is not handed out again to each run, and resets by the corrected clock', () => {
+  it('is not granted again to each run, and resets according to the corrected clock', () => {
     const startMs = clock.wallMs();
     const spent = [0, YEAR_MS, 0, YEAR_MS, 0, HOUR_MS].map((aheadMs) => {
       endAll();
@@ -436,7 +436,7 @@ describe('a budget shared by several runs under clock jumps', () => {
     expect(spent).toEqual([2, 2, 0, 0, 0, 2]);
   });
 
-  it('is not forgotten by a run that makes no call while the clock is ahead', () => {
+  it('keeps its usage in a run that is idle while the clock is ahead', () => {
     const startMs = clock.wallMs();
     spend(new Process(rules));
     endAll();
@@ -462,7 +462,7 @@ describe('a budget shared by several runs under clock jumps', () => {
   });
 });
 
-it("does not forecast a runaway from another process's earlier spending on a key", () => {
+it("the runaway forecast ignores another process's earlier spending on a key", () => {
   const rules = [ruleOf('day', budgetOf(100))];
   const [here, other] = [new Process(rules), new Process(rules)];
   const spend = (process: Process, amount: number, user: string): void => {

@@ -28,7 +28,7 @@ export class Upstream {
   });
 
   get url(): string {
-    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`; // It listens on a port.
+    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`; // A TCP server has an AddressInfo.
   }
 
   listen(): Promise<void> {

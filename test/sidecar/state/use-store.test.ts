@@ -118,7 +118,7 @@ describe('the SQLite usage store', () => {
     ]);
   });
 
-  it('saves nothing while its file is not where the next run looks for it', () => {
+  it('refuses to save while its file is moved, deleted or replaced', () => {
     const store = openStore();
     store.save({ forgotten: [], records: [RECORD] });
     renameSync(folder.pathOf('state/use.db'), folder.pathOf('state/moved.db'));
@@ -141,7 +141,7 @@ describe('the SQLite usage store', () => {
     expect(reopened().load()).toEqual([{ ...RECORD, used: 6 }]);
   });
 
-  it('belongs to one process at a time', () => {
+  it('can be opened by only one process at a time', () => {
     openStore();
     expect(() => openSqliteUseStore(folder.pathOf('state'))).toThrow(
       /in use by another flyball; give each its own --state DIR/,
@@ -157,7 +157,7 @@ const DAMAGES: readonly (readonly [string, (file: string) => void, RegExp])[] = 
     /is damaged; put back a copy/,
   ],
   [
-    'a damaged page in the middle',
+    'a corrupt page in the middle',
     (file) => {
       const handle = openSync(file, 'r+');
       writeSync(handle, Buffer.alloc(2_000, 0x5a), 0, 2_000, PAGE_BYTES);
@@ -166,7 +166,7 @@ const DAMAGES: readonly (readonly [string, (file: string) => void, RegExp])[] = 
     /is damaged; put back a copy, or move the file away/,
   ],
   [
-    'a database of somebody else',
+    "another program's database",
     (file) => edit(file, 'PRAGMA application_id = 7'),
     /is not a state file of flyball; put back a copy, or move the file away/,
   ],
@@ -181,11 +181,11 @@ const DAMAGES: readonly (readonly [string, (file: string) => void, RegExp])[] = 
     /was written by an older flyball \(format 0, this one reads 1\)/,
   ],
   [
-    'a key that is no list',
+    'a key that is not a list',
     (file) => edit(file, `UPDATE bucket_use SET key = '{"a":1}'`),
     /has an invalid row/,
   ],
-  ['use below zero', (file) => edit(file, 'UPDATE bucket_use SET used = -1'), /has an invalid row/],
+  ['negative usage', (file) => edit(file, 'UPDATE bucket_use SET used = -1'), /has an invalid row/],
 ];
 
 function edit(file: string, statement: string): void {
@@ -195,7 +195,7 @@ function edit(file: string, statement: string): void {
 }
 
 describe('a state file', () => {
-  it.each(DAMAGES)('with %s is rejected with a fix', (_, damage, message) => {
+  it.each(DAMAGES)('is rejected with a hint if it has %s', (_, damage, message) => {
     openStore().save({ forgotten: [], records: [RECORD] });
     for (const store of open) store.close();
     open = [];
@@ -203,12 +203,12 @@ describe('a state file', () => {
     expect(() => openStore().load()).toThrow(message);
   });
 
-  it('that cannot be opened is rejected with the reason and an alternative', () => {
+  it('is rejected with the reason and an alternative if it cannot be opened', () => {
     mkdirSync(folder.pathOf('state/use.db'), { recursive: true });
     expect(() => openStore()).toThrow(/use\.db cannot be used: .+; give as --state DIR a directory that/);
   });
 
-  it('at an invalid path is rejected with the reason', () => {
+  it('is rejected with the reason if its path is invalid', () => {
     folder.write('file', '');
     for (const place of ['file', 'file/state'])
       expect(() => openSqliteUseStore(folder.pathOf(place))).toThrow(

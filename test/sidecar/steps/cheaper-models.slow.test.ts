@@ -70,7 +70,7 @@ async function modelOf(asked: Promise<Response>): Promise<string | number> {
   return answer.ok ? model : answer.status;
 }
 
-/** Spends the given cents, plus a few millionths of a dollar, on a model that no entry replaces. */
+/** Spends the given cents, plus a few micro-dollars, on a model that no `cheaperModels` entry replaces. */
 async function spend(governed: Governed, cents: number): Promise<void> {
   // Use two calls, because the model generates at most 64,000 tokens.
   for (const tokens of [1_000 * cents, 1_000 * cents]) {
@@ -148,7 +148,7 @@ describe('the official SDKs', () => {
 });
 
 describe('a call under a budget with cheaper models', () => {
-  it('gets the model of the highest threshold reached', async () => {
+  it('is switched to the model for the highest threshold reached', async () => {
     const governed = await start([budgetOf(LADDER)]);
     const models = [];
     for (const cents of [29, 1, 29, 1]) {
@@ -163,7 +163,7 @@ describe('a call under a budget with cheaper models', () => {
     ]);
   });
 
-  it('reports the switch in a header, a metric and its explanation', async () => {
+  it("has the switch reported in a header, a metric and the decision's explanation", async () => {
     const governed = await start([budgetOf(LADDER)]);
     expect((await ask(governed, OPUS)).headers.get('flyball-model')).toBeNull();
     await spend(governed, 35);
@@ -200,7 +200,7 @@ describe('a call under a budget with cheaper models', () => {
     expect(await modelOf(ask(governed, OPUS))).toBe(OPUS);
   });
 
-  it('gets the most expensive model that fits instead of a denial', async () => {
+  it('is switched to the most expensive model that fits instead of being denied', async () => {
     const governed = await start([budgetOf(LADDER, 'reserve: Strict')], { settings: { strictCaps: 'keep' } });
     expect(await modelOf(ask(governed, OPUS, { max_tokens: 50_000 }))).toBe(SONNET);
     await spend(governed, 28);
@@ -208,7 +208,7 @@ describe('a call under a budget with cheaper models', () => {
     expect(sumUsage(governed.sidecar.usage()).refused).toBe(0);
   });
 
-  it('gets a model that fits before approval is requested', async () => {
+  it('is switched to a model that fits before any approval is requested', async () => {
     const budget = budgetOf(LADDER, 'reserve: Strict, onLimit: {action: Ask}');
     const governed = await start([budget], { settings: { strictCaps: 'keep' } });
     await spend(governed, 28);
@@ -251,7 +251,7 @@ describe('a call under a budget with cheaper models', () => {
   });
 });
 
-it("a call ahead of the budget's pace gets a model that fits, or a denial that cites the pace", async () => {
+it("a call ahead of the budget's pace is switched to a model that fits, or denied with the pace as the reason", async () => {
   const day = `period: Day, timeZone: "${middayZone()}", pace: {headStartPercent: 10}`;
   const governed = await start([budgetOf([entry(90, OPUS, HAIKU)], 'reserve: Strict', day)], {
     settings: { strictCaps: 'keep' },
@@ -263,38 +263,38 @@ it("a call ahead of the budget's pace gets a model that fits, or a denial that c
   expect(describeDecision(await readRecord(governed, answer))).toContain('the budget is not used up');
 });
 
-describe('a call keeps its model', () => {
+describe('a call', () => {
   const limitOf = (model: string, limit: number): string =>
     `{name: other, match: {models: [${model}]}, unit: Requests, budget: {limit: ${limit}, period: Total}}`;
 
   it.each([
     ['is forbidden', [budgetOf(LADDER), limitOf(SONNET, 0)], {}],
-    ['is dearer', [budgetOf([entry(30, OPUS, 'claude-opus-4-1')])], {}],
+    ['is more expensive', [budgetOf([entry(30, OPUS, 'claude-opus-4-1')])], {}],
     ['has no price', [budgetOf([entry(30, OPUS, 'nobody-knows')])], {}],
     [
-      'has no room for its thinking',
+      'cannot fit its thinking budget',
       [budgetOf(LADDER)],
       { max_tokens: 90_000, thinking: { budget_tokens: 64_000 } },
     ],
-  ])('if the cheaper model %s', async (_, limits, body) => {
+  ])('keeps its model if the cheaper model %s', async (_, limits, body) => {
     const governed = await start(limits);
     await spend(governed, 30);
     expect(await modelOf(ask(governed, OPUS, body))).toBe(OPUS);
   });
 
-  it("if the cheaper model's budget is exhausted", async () => {
+  it("keeps its model if the cheaper model's budget is exhausted", async () => {
     const governed = await start([budgetOf(LADDER), limitOf(SONNET, 1)]);
     await spend(governed, 30);
     expect([await modelOf(ask(governed, OPUS)), await modelOf(ask(governed, OPUS))]).toEqual([SONNET, OPUS]);
   });
 
-  it('and is denied if that model is forbidden', async () => {
+  it('is denied rather than switched if its requested model is forbidden', async () => {
     const governed = await start([budgetOf(LADDER), limitOf(OPUS, 0)]);
     await spend(governed, 30);
     expect(await modelOf(ask(governed, OPUS))).toBe(403);
   });
 
-  it('if its prompt is too long for the cheaper model', async () => {
+  it('keeps its model if its prompt is too long for the cheaper model', async () => {
     const governed = await start([budgetOf([entry(1, '*', HAIKU)]).replace('1.00', '10.00')]);
     await spend(governed, 10);
     const promptOf = (words: number) => ({ messages: [{ role: 'user', content: 'word '.repeat(words) }] });
@@ -302,13 +302,13 @@ describe('a call keeps its model', () => {
     expect(await modelOf(ask(governed, OPUS, promptOf(220_000)))).toBe(OPUS);
   });
 
-  it('if it requests a tier that the cheaper model lacks', async () => {
+  it('keeps its model if it requests a tier that the cheaper model lacks', async () => {
     const governed = await start([budgetOf(LADDER)]);
     await spend(governed, 30);
     expect(await modelOf(ask(governed, 'claude-opus-4-8', { speed: 'fast' }))).toBe('claude-opus-4-8');
   });
 
-  it('if it lists fallbacks, which the cheaper model may reject', async () => {
+  it('keeps its model if it lists fallbacks, which the cheaper model may reject', async () => {
     const governed = await start([budgetOf([entry(1, '*', HAIKU)])]);
     await spend(governed, 1);
     const modelFor = async (fallbacks: unknown): Promise<string | null> =>
@@ -319,7 +319,7 @@ describe('a call keeps its model', () => {
     ]);
   });
 
-  it('if it references content that Google cached for that model', async () => {
+  it('keeps its model if it references content that Google cached for that model', async () => {
     const governed = await start([budgetOf([entry(1, 'gemini-*', 'gemini-4-hydrogen')])]);
     await spend(governed, 1);
     const modelFor = async (more: object): Promise<string | null> => {
@@ -333,7 +333,7 @@ describe('a call keeps its model', () => {
     ]);
   });
 
-  it('if it is an embeddings call', async () => {
+  it('keeps its model if it is an embeddings call', async () => {
     const governed = await start([budgetOf([entry(1, 'text-*', 'text-embedding-3-small')])]);
     await spend(governed, 1);
     const body = { model: 'text-embedding-3-large', input: 'hello' };
@@ -379,7 +379,7 @@ describe('under a control plane', () => {
   it.each([
     ['a budget', budgetOf(LADDER)],
     ['a budget with a pace', budgetOf(LADDER, '', 'period: Month, pace: {headStartPercent: 99}')],
-  ])("a sidecar's first call accounts for what others have spent of %s", async (_, limit) => {
+  ])("a sidecar's first call accounts for other sidecars' spending under %s", async (_, limit) => {
     const world = new ControlWorld();
     onTestFinished(() => world.close());
     const { address, shares } = await world.start(policyOf([limit]));

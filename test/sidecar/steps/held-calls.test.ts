@@ -36,7 +36,7 @@ async function startBusy(rest = '', others: string[] = []) {
   return { ...governed, person: personAt(governed.url), untilHeld, rule, free, payment };
 }
 
-describe('a rule that arrives while a model call is held', () => {
+describe('a tool rule added while a model call is held', () => {
   it.each([
     ['a restriction', '  restrictedTools: [delete_file]\n'],
     ['a stop', '  stops: [{tool: delete_file}]\n'],
@@ -51,7 +51,7 @@ describe('a rule that arrives while a model call is held', () => {
     expect(await answering).not.toContain('"tool_use"');
   });
 
-  it('hides a tool in its compressed request, and a lifted rule leaves the request unchanged', async () => {
+  it('hides a tool in the compressed request, while a rule removed during the hold leaves the request unchanged', async () => {
     const HIDES = '  restrictedTools: [delete_file]\n  hideRestrictedTools: true\n';
     const tools = ['delete_file', 'read_file'].map((name) => ({ name, input_schema: {} }));
     const body = gzipSync(JSON.stringify({ ...PLAIN.anthropic.body, tools }));
@@ -73,7 +73,7 @@ describe('a rule that arrives while a model call is held', () => {
   });
 });
 
-it('a rule that arrives while a call is in flight withholds the tool call in its response', async () => {
+it('a tool rule added while a call is in flight withholds the tool call in its response', async () => {
   const governed = await startScripted(policyOf([ALONE]));
   const answering = ask(governed, PLAIN.anthropic);
   await until(() => governed.upstream.calls, Boolean);
@@ -92,7 +92,7 @@ describe('the model of a held call', () => {
   const askOpus = (busy: { url: string }) =>
     post(busy, PLAIN.anthropic, { model: OPUS }, { headers: PATIENT });
 
-  it('reflects spending during the hold', async () => {
+  it('is chosen according to the spending during the hold', async () => {
     const busy = await startBusy('', [budget(30)]);
     await busy.free();
     const first = askOpus(busy);
@@ -112,7 +112,7 @@ describe('the model of a held call', () => {
   it.each([
     [HAIKU, 200],
     [OPUS, 403],
-  ])('is chosen again when %s is forbidden', async (model, status) => {
+  ])('is re-evaluated if %s becomes forbidden during the hold', async (model, status) => {
     const busy = await startBusy('', [budget(30)]);
     await busy.free();
     await Promise.all([askOpus(busy), busy.answer(spent)]);
@@ -134,7 +134,7 @@ describe('the model of a held call', () => {
 });
 
 describe('a held tool call', () => {
-  it('waits for approval under a new requireApproval', async () => {
+  it('waits for approval if requireApproval is added during the hold', async () => {
     const busy = await startBusy();
     const paying = busy.payment({ amount: 500 });
     await busy.untilHeld();
@@ -144,7 +144,7 @@ describe('a held tool call', () => {
     expect([await paying, busy.upstream.calls]).toEqual(['APPROVAL_DENIED', 1]);
   });
 
-  it('is judged by its arguments under a new rule that reads them', async () => {
+  it('has its arguments checked by a rule added during the hold', async () => {
     const busy = await startBusy();
     const paying = busy.payment({ amount: 500 });
     await busy.untilHeld();

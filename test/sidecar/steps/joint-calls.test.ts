@@ -1,4 +1,4 @@
-// The calls of one request under a limit on the sum of an argument.
+// Tests several calls in one request under a limit on the sum of an argument.
 
 import { expect, it } from 'vitest';
 import { arriving, planOf, requestOf } from '../../core/action/tool-calls.ts';
@@ -16,7 +16,7 @@ const SUM = {
 it.each([
   [[300, 300], 'allowed'],
   [[500, 500], 'REQUEST_EXCEEDS_LIMIT'],
-])('a request is told to wait only if its sums can ever fit together: %j', (amounts, expected) => {
+])('a request with several calls is told to wait only if their argument sum can ever fit: %j', (amounts, expected) => {
   const { governor, submit } = startAdmitting(createFakeClock());
   governor.apply(planOf({ limits: [SUM] }));
   const results: string[] = [];

@@ -56,7 +56,7 @@ function startWindow(spec: object = { restrictedTools: ['other'] }) {
   return { governor, results, send, pass };
 }
 
-it('the example in the documentation of AdmissionStep is the step that is tested here', () => {
+it('the example in the AdmissionStep documentation matches the step tested here', () => {
   const contract = readFileSync(new URL('../../../sidecar/call/admission-step.ts', import.meta.url), 'utf8');
   const example = /```ts\n(.*?) \* ```/s.exec(contract)?.[1]?.replaceAll(/^ \* /gm, '');
   const tested = /^function deployWindow.*?^}\n/ms.exec(readFileSync(import.meta.filename, 'utf8'))?.[0];
@@ -64,7 +64,7 @@ it('the example in the documentation of AdmissionStep is the step that is tested
   expect(example).toBe(tested);
 });
 
-it('a new step holds and denies, and other calls pass immediately', () => {
+it('a custom step can hold and deny calls, while other calls are allowed immediately', () => {
   const { results, send, pass } = startWindow();
   send(['deploy']);
   send(['deploy'], 5_000);

@@ -1,4 +1,4 @@
-// Limits on the fallbacks and helpers of a request, through a real sidecar. The prices are the test's own.
+// Tests limits on a request's fallback and helper models, through a real sidecar with test-specific prices.
 
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -74,7 +74,7 @@ const BUDGETS = [
 const HI = { model: 'small', max_tokens: 100, messages: [{ role: 'user' as const, content: 'hi' }] };
 const ADVISOR = { type: 'advisor_20260301', name: 'advisor', model: 'large' } as const;
 
-/** Makes a chat completion that `served` generates, and waits until it is settled. */
+/** Makes a chat completion call that the model `served` handles, and waits until it is settled. */
 async function chat(governed: Governed, fields: object, served = 'small') {
   reply = { model: served, choices: [], usage: { prompt_tokens: 1_000, completion_tokens: 100 } };
   const response = await post(`${governed.url}/openai/v1/chat/completions`, { ...HI, ...fields });
@@ -95,7 +95,7 @@ function claudeAt({ url }: Governed): Anthropic['beta']['messages'] {
 }
 
 describe('a model that a limit of 0 forbids', () => {
-  it('does not run as a fallback, and the denial names it', async () => {
+  it('is not run as a fallback, and is named in the denial', async () => {
     const governed = await start(NO_LARGE, '{name: calls, unit: Requests, budget: {limit: 9, period: Day}}');
     const { status, body } = await chat(governed, { models: ['small', 'large'] });
     expect([status, received.length]).toEqual([403, 0]);
@@ -108,13 +108,13 @@ describe('a model that a limit of 0 forbids', () => {
     { tools: [ADVISOR] },
     { fallbacks: [{ model: 'large' }] },
     { fallbacks: 'default' as const },
-  ])('does not run for the SDK of Anthropic: %j', async (fields) => {
+  ])("is not run for a request from Anthropic's SDK: %j", async (fields) => {
     const call = claudeAt(await start(NO_LARGE)).create({ ...HI, ...fields });
     await expect(call).rejects.toMatchObject({ status: 403 });
     expect(received).toEqual([]);
   });
 
-  it('does not run if the limit selects it by an expression', async () => {
+  it('is not run if the limit selects it by an expression', async () => {
     const governed = await start(budget('no', '0', `match: {when: 'call.model == "large"'}`));
     expect((await chat(governed, { models: ['large'] })).status).toBe(403);
   });
@@ -143,7 +143,7 @@ describe('the cost of a request with several models', () => {
     expect([await outputOf('small'), await outputOf('large')]).toEqual([100, 100]);
   });
 
-  it('is charged in full to the limits of a helper whose usage is not reported', async () => {
+  it('is charged in full to the limits of a helper model whose usage is not reported', async () => {
     const governed = await start(...BUDGETS);
     await chat(governed, { tools: [{ type: 'openrouter:advisor', parameters: { model: 'large' } }] });
     expect(await readUsed(governed)).toEqual({ all: SMALL, small: SMALL, large: SMALL });
@@ -157,7 +157,7 @@ describe('the cost of a request with several models', () => {
     expect((await readUsed(governed)).large).toBe(LARGE);
   });
 
-  it('exhausts the bucket of the fallback under a limit per model, which then denies the request', async () => {
+  it("exhausts the fallback's bucket under a per-model limit, which then denies the request", async () => {
     const governed = await start(budget('each', '0.01', 'per: [model]'));
     expect((await chat(governed, { models: ['large'] }, 'large')).status).toBe(200);
     expect((await chat(governed, { models: ['large'] })).reason).toBe('BUDGET_EXHAUSTED');
@@ -165,7 +165,7 @@ describe('the cost of a request with several models', () => {
   });
 });
 
-describe('a limit in dollars', () => {
+describe('a USD limit', () => {
   it('denies a fallback without a price, and names it', async () => {
     const { reason, body } = await chat(await start(budget('all', '9.00')), { models: ['mystery'] });
     expect(reason).toBe('MODEL_WITHOUT_PRICE');
@@ -189,7 +189,7 @@ describe('a limit in dollars', () => {
   });
 });
 
-describe('the limits of a fallback', () => {
+describe('the limits of a fallback model', () => {
   const ONE_EACH = 'name: each, per: [model], unit: Requests, budget: {limit: 1, period: Day}';
   const send = async ({ openaiBaseUrl }: Pick<Governed, 'openaiBaseUrl'>, fields: object, headers = {}) => {
     const response = await post(`${openaiBaseUrl}/chat/completions`, { ...HI, ...fields }, headers);
@@ -197,7 +197,7 @@ describe('the limits of a fallback', () => {
     return response.headers.get('flyball-reason') ?? 'served';
   };
 
-  it('are shared between sidecars, and refunded if it did not run', async () => {
+  it('are shared between sidecars, and refunded if the fallback did not run', async () => {
     const [one, two] = (await startFleet(policyOf([`{${ONE_EACH}}`]))).sidecars;
     expect(await send(one, { model: 'gpt-4o-mini', models: ['gpt-4o'], stream: true })).toBe('served');
     await until(
@@ -215,7 +215,7 @@ describe('the limits of a fallback', () => {
     expect(await result).toBe('served');
   });
 
-  it('include those of an agent that pays for the call', () => {
+  it('include the limits of a delegating agent that pays for the call', () => {
     const { governor, submit } = startAdmitting(createFakeClock());
     const match = { agents: ['boss'], models: ['large'] };
     governor.apply(

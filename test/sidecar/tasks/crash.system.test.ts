@@ -20,7 +20,7 @@ import {
   WEBHOOK_KEY,
 } from './world.ts';
 
-/** `slow` queues the task behind a call of `gate`. */
+/** The limit `slow` queues the task behind a call to `gate`. */
 const withBudget = (calls: number) =>
   taskPolicy({
     limits: [
@@ -30,7 +30,7 @@ const withBudget = (calls: number) =>
   });
 
 /**
- * Room for the task and one more call. With --state any crash also costs the one unit that was persisted in advance.
+ * Budgets for the task and one more call. With --state, a crash also costs the one unit that was persisted in advance.
  */
 const POLICIES = { etcd: withBudget(2), state: withBudget(3) };
 
@@ -75,8 +75,10 @@ function succeeds(when: string, write: TaskWrite): boolean {
   );
 }
 
-describe.each(['--state', 'etcd'])('with %s', (store) => {
-  test.each(POINTS)('a sidecar killed $when "$write" loses no task and charges nothing twice', async ({
+describe.each(['--state', 'etcd'])('tasks stored with %s', (store) => {
+  test.each(
+    POINTS,
+  )('no task is lost or charged twice if the sidecar is killed $when the "$write" write', async ({
     when,
     write,
   }) => {
@@ -136,7 +138,7 @@ describe.each(['--state', 'etcd'])('with %s', (store) => {
   });
 });
 
-test('a task that ends while etcd is dead is stored once etcd is back', async () => {
+test('a task that ends during an etcd outage is stored once etcd recovers', async () => {
   const { tool, submit, ended, metrics } = await startWorld({ settings: { control } });
   const { task } = await submit();
   const { response } = await tool.call();

@@ -16,7 +16,7 @@ const onePer = (window: string, terms = 'after: 0s') => ({
   }),
 });
 
-describe('the handshake', () => {
+describe('the task lifecycle over HTTP', () => {
   test('a long-running tool call returns 202, and the task has its result', async () => {
     const { tool, submit, get, ended, idle } = await startWorld({
       policies: taskPolicy({ terms: 'after: 20ms' }),
@@ -48,11 +48,11 @@ describe('the handshake', () => {
   });
 
   test.each([
-    ['that does not ask for a task', { prefer: '' }, 'report', 4],
-    ['of another tool', {}, 'search', 4],
-    ['that ends in time', PATIENT, 'report', 4],
-    ['that ends in time with more than a task can keep', PATIENT, 'report', 20_000_000],
-  ])('a call %s gets its response, and leaves no task', async (_, headers, name, bytes) => {
+    ['that does not request a task', { prefer: '' }, 'report', 4],
+    ['to another tool', {}, 'search', 4],
+    ['that finishes in time', PATIENT, 'report', 4],
+    ['that finishes in time with a result too large for a task', PATIENT, 'report', 20_000_000],
+  ])('a call %s gets a normal response and creates no task', async (_, headers, name, bytes) => {
     const { tool, submit, get, idle } = await startWorld();
     const answer = submit(headers, '{}', name);
     (await tool.call()).response.writeHead(200, { 'x-own': '1' }).end('x'.repeat(bytes));
@@ -94,13 +94,13 @@ describe('the handshake', () => {
     expect((await get('/v1/tasks')).tasks).toMatchObject([{ taskId: task.taskId, status: 'running' }]);
   });
 
-  test('another run of the agent finds its task', async () => {
+  test('another run of the same agent can fetch the task', async () => {
     const { submit, get } = await startWorld();
     const { task } = await submit();
     expect((await get('/run/later/v1/tasks')).tasks).toMatchObject([{ taskId: task.taskId }]);
   });
 
-  test('fetching a result explains how to wait for a running task, or that a cancelled one has none', async () => {
+  test('fetching a missing result explains that the task is still running or was cancelled', async () => {
     const { submit, get, cancel } = await startWorld();
     const { task } = await submit();
     const running = { status: 404, detail: expect.stringMatching(/still running.*Prefer: wait=N/) };
@@ -109,7 +109,7 @@ describe('the handshake', () => {
     expect((await get(task.links.result)).body).toContain('has no result');
   });
 
-  test('a large result has a link, and one beyond 8 MiB fails the task', async () => {
+  test('a large result is served at a link, and a result over 8 MiB fails the task', async () => {
     const { tool, submit, get, ended } = await startWorld();
     const { task } = await submit();
     (await tool.call()).response.end('x'.repeat(1_000_000));
@@ -138,7 +138,7 @@ describe('the handshake', () => {
     ]);
   });
 
-  test('a failed task says whether the tool may have run', async () => {
+  test('a failed task reports whether the tool may have run', async () => {
     const { tool, submit, ended } = await startWorld();
     const { task } = await submit();
     (await tool.call()).response.destroy();
@@ -261,7 +261,7 @@ describe('an idempotency key', () => {
     });
   });
 
-  test.each([303, 307])('goes through a redirect with %i, and its call still runs once', async (status) => {
+  test.each([303, 307])('survives a %i redirect, and its call still runs only once', async (status) => {
     const tool = await startRecorder((response) =>
       response.req.url === '/report'
         ? response.writeHead(status, { location: '/new' }).end()
@@ -286,7 +286,7 @@ describe('an idempotency key', () => {
 });
 
 describe('a throttled call', () => {
-  test('is queued, and starts by itself when its slot is free', async () => {
+  test('is queued, and starts automatically when a slot is free', async () => {
     const limits = ['{name: one, unit: Concurrency, max: 1, onLimit: {action: Deny}}'];
     const { tool, submit, ended } = await startWorld({ policies: taskPolicy({ limits }) });
     await submit();
@@ -297,7 +297,7 @@ describe('a throttled call', () => {
     expect((await ended(task)).result?.body).toBe('second');
   });
 
-  test('that is cancelled while it is held is neither run nor charged', async () => {
+  test('is neither run nor charged if it is cancelled while held', async () => {
     const limits = [
       '{name: one, unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}',
       '{name: two, unit: ToolCalls, budget: {limit: 2, period: Total}}',
@@ -361,7 +361,7 @@ test('a waiting caller gets the full result of a task that finishes within --gra
 });
 
 describe('with --state', () => {
-  test('a sidecar that stops stores which tasks ran', async () => {
+  test('a sidecar records at shutdown which tasks had started', async () => {
     const options = { ...onePer('30m'), settings: { state: createState() } };
     const first = await startWorld(options);
     const [running, queued] = [await first.submit(), await first.submit()];
@@ -375,7 +375,7 @@ describe('with --state', () => {
     expect(await ended(queued.task)).toMatchObject({ status: 'rejected', executed: false });
   });
 
-  test('no credential, argument, key or user is stored, and only the owner reads the rest', async () => {
+  test('no credential, argument, key or user is stored, and the files are readable only by their owner', async () => {
     const state = createState();
     const { tool, submit, ended } = await startWorld({ settings: { state } });
     const headers = { authorization: 'canary', 'idempotency-key': 'canary', 'flyball-user': 'canary' };
@@ -390,7 +390,7 @@ describe('with --state', () => {
     for (const file of files) expect(statSync(file).mode & 0o077).toBe(0);
   });
 
-  test('a damaged task is dropped, and its key is free', async () => {
+  test('a corrupt task is dropped, and its idempotency key can be reused', async () => {
     const settings = { state: createState() };
     const first = await startWorld({ settings });
     await first.submit(KEY);
@@ -401,7 +401,7 @@ describe('with --state', () => {
     expect((await (await startWorld({ settings })).submit(KEY)).status).toBe(202);
   });
 
-  test('if storage fails, a call with a key is denied and one without runs normally', async () => {
+  test('if storage fails, a call with an idempotency key is denied and one without runs normally', async () => {
     const state = createState();
     writeFileSync(join(state, 'tasks.db'), 'no database');
     const { tool, submit } = await startWorld({ settings: { state } });

@@ -41,7 +41,7 @@ function createTool() {
   };
 }
 
-describe('revision 2025-11-25', () => {
+describe('MCP revision 2025-11-25', () => {
   async function connect() {
     const tool = createTool();
     const server = new CoreServer(INFO);
@@ -91,12 +91,12 @@ describe('revision 2025-11-25', () => {
     expect([messages[0], messages.at(-1)]).toMatchObject([{ type: 'taskCreated' }, { result: DONE }]);
   });
 
-  test('a call that asks for no task gets its result', async () => {
+  test('a call that does not request a task gets its result directly', async () => {
     const { tool, client } = await connect();
     expect((await Promise.all([client.callTool(REPORT), tool.finish()]))[0]).toEqual(DONE);
   });
 
-  test('cancelling reaches the tool, and is an error the second time', async () => {
+  test('a cancellation reaches the tool, and a second cancellation is an error', async () => {
     const { tool, submit, tasks } = await connect();
     const id = await submit('report');
     await until(() => tool.runs.length, Boolean);
@@ -105,7 +105,7 @@ describe('revision 2025-11-25', () => {
     await expect(tasks.cancelTask(id)).rejects.toMatchObject({ code: -32_602 });
   });
 
-  test('a task gets the result from a server that closes its stream to be polled', async () => {
+  test('a task gets its result from a server that closes the stream and expects polling', async () => {
     const { tool, submit, tasks } = await connect();
     const result = tasks.getTaskResult(await submit('report_polled'), CallToolResultSchema);
     await tool.finish();
@@ -120,7 +120,7 @@ describe('revision 2025-11-25', () => {
     });
   });
 
-  test('a denial is a result that the model gets', async () => {
+  test('a denial is returned as a tool result for the model', async () => {
     const { tool, submit, tasks } = await connect();
     const id = await submit('delete_all');
     expect(JSON.stringify(await tasks.getTaskResult(id, CallToolResultSchema))).toContain('TOOL_RESTRICTED');
@@ -156,7 +156,7 @@ describe('the tasks extension', () => {
     return { tool, client, tasks, submit, sidecar };
   }
 
-  test('a long call becomes one task, however often it is sent with its key', async () => {
+  test('a long call creates one task, however often it is sent with the same idempotency key', async () => {
     const { tool, client, tasks, submit } = await connect();
     expect(client.getServerCapabilities()?.extensions).toHaveProperty([tasks.id]);
     const id = await submit();
@@ -169,12 +169,12 @@ describe('the tasks extension', () => {
     expect(tool.runs).toHaveLength(1);
   });
 
-  test('a call that ends in time gets its result', async () => {
+  test('a call that finishes in time gets its result directly', async () => {
     const { tool, tasks } = await connect({ policies: taskPolicy({ terms: 'after: 30s' }) });
     expect((await Promise.all([tasks.callTool(REPORT), tool.finish()]))[0]).toMatchObject({ result: DONE });
   });
 
-  test('a task can be cancelled, and an unknown one is an error', async () => {
+  test('a task can be cancelled, and an unknown task id is an error', async () => {
     const { tasks, submit } = await connect();
     const id = await submit();
     await tasks.update(id, {});
@@ -183,7 +183,7 @@ describe('the tasks extension', () => {
     await expect(tasks.get(`fbt_${'0'.repeat(32)}`)).rejects.toMatchObject({ code: -32_602 });
   });
 
-  test('the task of a stopped sidecar has failed, and says that it may have run', async () => {
+  test('a task fails when its sidecar shuts down, and reports that the tool may have run', async () => {
     const settings = { state: createState() };
     const { tool, submit, sidecar } = await connect({ settings });
     const id = await submit();
@@ -199,7 +199,7 @@ describe('a request in the tasks extension', () => {
   const DECLARED = { _meta: { 'io.modelcontextprotocol/clientCapabilities': EXTENSIONS } };
   const LONG_ID = '9007199254740993';
 
-  /** A task whose call has reached its server. Every request has `LONG_ID`. */
+  /** Starts a task and waits until its call has reached the server. Every request uses `LONG_ID`. */
   async function start() {
     const { tool, send, idle } = await startWorld();
     const ask = async (method: string, params: object, more = {}) => {
@@ -213,7 +213,7 @@ describe('a request in the tasks extension', () => {
     return { tool, idle, ask, created, task, response: (await tool.call()).response };
   }
 
-  test('keeps its id exactly, and so does a request of the server', async () => {
+  test('has its id echoed exactly, as does a request from the server', async () => {
     const { tool, idle, ask, created, task, response } = await start();
     response.writeHead(200, { 'content-type': 'text/event-stream' });
     response.write(`data: ${withId(rpc('ping'), '2.0')}\n\n`);
@@ -226,7 +226,7 @@ describe('a request in the tasks extension', () => {
     for (const { body } of [created, ended]) expect(body).toContain(`"id":${LONG_ID},`);
   });
 
-  test('does nothing if its headers contradict it, or it lacks the extension', async () => {
+  test('has no effect if its headers contradict its body or it does not declare the extension', async () => {
     const { tool, ask, task } = await start();
     for (const answer of [
       await ask('tasks/cancel', task, { 'mcp-name': 'other' }),
@@ -250,7 +250,7 @@ describe('a request in the tasks extension', () => {
     ['has no tasks', 404, { error: { code: -32_601 } }, { status: 200, error: { code: -32_602 } }],
     ['has lost the session', 404, { error: { code: -32_001 } }, { status: 404, error: { code: -32_001 } }],
     ['has that task', 200, { result: { taskId: 'own' } }, { status: 200, result: { taskId: 'own' } }],
-  ])('with a foreign task id is handled on behalf of a server that %s', async (_, status, reply, expected) => {
+  ])("is forwarded if its task id is not the sidecar's, and gets a valid response if the server %s", async (_, status, reply, expected) => {
     const { tool, ask } = await start();
     const answer = ask('tasks/get', { taskId: 'own', ...DECLARED });
     (await tool.call(1)).response.writeHead(status).end(withId(JSON.stringify({ id: 1, ...reply }), LONG_ID));
@@ -258,11 +258,11 @@ describe('a request in the tasks extension', () => {
   });
 });
 
-describe('the response of a server', () => {
+describe("an MCP server's response", () => {
   const EVENTS = { 'content-type': 'text/event-stream' };
   const ANSWER = JSON.stringify({ jsonrpc: '2.0', id: 1, result: DONE });
 
-  /** A task, and the response to its call, which has not begun. */
+  /** Starts a task, and returns the server's response object before anything is written to it. */
   async function start() {
     const { tool, send, idle } = await startWorld();
     const ask = async (method: string, params: object) => {
@@ -282,17 +282,17 @@ describe('the response of a server', () => {
       (response) => response.writeHead(200, EVENTS).write(`data: ${ANSWER}\n\n`, () => response.destroy()),
     ],
     [
-      'is compressed unasked',
+      'is unexpectedly compressed',
       (response) => response.writeHead(200, { 'content-encoding': 'gzip' }).end(gzipSync(ANSWER)),
     ],
-  ])('yields its result even though it %s', async (_, respond) => {
+  ])('yields its result even if it %s', async (_, respond) => {
     const { response, ask, idle } = await start();
     respond(response);
     expect(await ask()).toMatchObject({ result: DONE });
     await idle();
   });
 
-  test('that asks for input fails the task, with a hint to call without a task', async () => {
+  test('fails the task if it asks for input, with a hint to call without a task', async () => {
     const { response, ask } = await start();
     response.end(JSON.stringify({ id: 1, result: { resultType: 'input_required' } }));
     expect((await ask()).error).toMatchObject({
@@ -301,7 +301,7 @@ describe('the response of a server', () => {
     });
   });
 
-  test('that comes in time reaches its caller with all its events, as it was sent', async () => {
+  test('is forwarded unchanged with all its events if it arrives in time', async () => {
     const { tool, send } = await startWorld({ policies: taskPolicy({ terms: 'after: 30s' }) });
     const _meta = {
       'io.modelcontextprotocol/clientCapabilities': { extensions: { 'io.modelcontextprotocol/tasks': {} } },
@@ -329,7 +329,7 @@ describe('the response of a server', () => {
     await idle();
   });
 
-  test('that cannot be resumed fails the task, which may have run', async () => {
+  test('fails the task, which may have run, if it cannot be resumed', async () => {
     const { tool, response, ask, idle } = await start();
     response.writeHead(200, EVENTS).end('id: 1\nretry: 0\ndata:\n\n');
     (await tool.call(1)).response.writeHead(404).end();
@@ -337,7 +337,7 @@ describe('the response of a server', () => {
     await idle();
   });
 
-  test('that was resumed is closed when its task is cancelled', async () => {
+  test('is closed when its task is cancelled, even after being resumed', async () => {
     const { tool, response, ask } = await start();
     response.writeHead(200, EVENTS).end('id: 1\nretry: 0\ndata:\n\n');
     const resumed = await tool.call(1);
@@ -350,7 +350,7 @@ describe('the response of a server', () => {
     [307, 'UPSTREAM_REDIRECTED'],
     [401, 'UPSTREAM_DENIED'],
     [404, 'UPSTREAM_DENIED'],
-  ])('with the status %i says that the tool did not run', async (status, reason) => {
+  ])('marks the tool as not run if its status is %i', async (status, reason) => {
     const { response, ask } = await start();
     response.writeHead(status).end();
     expect((await ask()).error.data).toEqual({ reason, executed: false, status });

@@ -60,7 +60,7 @@ test('removing the task field from a call preserves its arguments and numbers ex
   );
 });
 
-test('the result of a call is found after any other events', () => {
+test("finds a call's result after any number of other events", () => {
   fc.assert(
     fc.property(fc.array(fc.json()), fc.constantFrom('\n\n', '\r\n\r\n'), fc.json(), (others, gap, json) => {
       const answer = `{"id":"ours","result":{"content":${json}}}`;

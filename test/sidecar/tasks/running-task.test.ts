@@ -76,15 +76,15 @@ test('a queued call starts once its expired lease is renewed', async () => {
   expect(running.task.state).toBe('succeeded');
 });
 
-test('a throttled call is queued even if other tasks have taken all memory', async () => {
+test('a throttled call is queued even if other tasks use all the memory', async () => {
   expect((await run([WAIT], { freeBytes: 0 })).running.task.state).toBe('queued');
 });
 
-test('a call with a key still runs if its caller disconnects while the task is being stored', async () => {
+test('a call with an idempotency key still runs if its caller disconnects while the task is being stored', async () => {
   expect((await run([], { isOpen: false })).running.task.state).toBe('succeeded');
 });
 
-test('a result in memory does not keep the larger response that it was part of', () => {
+test('a result kept in memory does not retain the larger response buffer that it came from', () => {
   const spool = new Spool();
   spool.keep('id', Buffer.alloc(8_000_000).subarray(0, 300_000), 1);
   expect(spool.get('id')?.buffer.byteLength).toBe(300_000);

@@ -16,7 +16,7 @@ const STORES: Record<string, (clock: Clock) => TaskStore & { sweep(): Promise<vo
   },
 };
 
-describe.each(Object.entries(STORES))('tasks in %s', (_, open) => {
+describe.each(Object.entries(STORES))('the task store (%s)', (_, open) => {
   const clock = createFakeClock();
   const ended = (number: number) => sampleTask(number, clock.wallMs(), { state: 'succeeded' });
 
@@ -30,7 +30,7 @@ describe.each(Object.entries(STORES))('tasks in %s', (_, open) => {
     expect(await store.list(task.caller)).toMatchObject([{ task, revision }]);
   });
 
-  test('a result stays through later writes, and is deleted before its task', async () => {
+  test('a result survives later writes, and is deleted before its task', async () => {
     const [store, task] = [open(clock), ended(1)];
     await store.put(task, (await store.put(task, 0, Buffer.from('done'))) ?? 0);
     const keptAfter = async (ms: number) => {
@@ -101,7 +101,7 @@ describe('the quota for results in etcd', () => {
     const { clock, shared, put } = open();
     const putAfter = async (ms: number) => {
       clock.advance(ms);
-      // The first sweep deletes, and the second counts.
+      // The first sweep deletes the results, and the second updates the count.
       await shared.sweep();
       await shared.sweep();
       return put(FITTING);

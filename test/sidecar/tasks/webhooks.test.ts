@@ -9,7 +9,7 @@ import { createState, startRecorder, startWorld, WEBHOOK_KEY } from './world.ts'
 const KEYS = [WEBHOOK_KEY, Buffer.alloc(24, 1)];
 const allowing = (url: URL) => ({ taskWebhooks: [url], taskWebhookKeys: new Secret(KEYS) });
 
-test('posts task completion without the result, signed with each key', async () => {
+test("posts the task's completion without its result, signed with each key", async () => {
   const receiver = await startRecorder((response) => response.end());
   const { tool, submit } = await startWorld({ settings: allowing(receiver.url) });
   const { task } = await submit({ 'flyball-callback': receiver.url.href });
@@ -50,7 +50,7 @@ test('a redirect is not followed, and the same event is sent again later', async
   expect(other.calls).toHaveLength(0);
 });
 
-test('the warning of a failed delivery names its task', async () => {
+test('the warning for a failed delivery names its task', async () => {
   const receiver = await startRecorder((response) => response.writeHead(500).end());
   const warnings: unknown[] = [];
   const log = { ...SILENT, warn: (_message: string, fields?: object) => warnings.push(fields) };

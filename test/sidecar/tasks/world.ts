@@ -13,7 +13,7 @@ export const WEBHOOK_KEY = Buffer.alloc(32, 7);
 
 const WIDE = '{name: calls, unit: ToolCalls, rates: [{limit: 1M, window: 1s}]}';
 
-/** `report` and `delete_all` are long tools, and the second is restricted. */
+/** A policy in which `report` and `delete_all` are long-running tools, and `delete_all` is restricted. */
 export function taskPolicy({ limits = [WIDE], terms = 'after: 0s' } = {}): string {
   return policyOf(
     limits,
@@ -33,7 +33,7 @@ export async function serve(listener: RequestListener): Promise<URL> {
   return new URL(`http://127.0.0.1:${await listen(server, '127.0.0.1', 0)}/`);
 }
 
-/** A tool, or a receiver of webhooks. */
+/** Starts a server that records its requests, for use as a tool or a webhook receiver. */
 export async function startRecorder(answer?: (response: ServerResponse) => void) {
   const calls: Received[] = [];
   const url = await serve(async (request, response) => {

@@ -5,7 +5,10 @@ import { MaskedResponse } from '../../../sidecar/upstream/keyed-dispatcher.ts';
 
 const KEY = 'sk-sk-0123456789sk';
 
-/** What the caller gets: the fields, and each piece of the body. The last piece comes with the end. */
+/**
+ * Returns the headers and body chunks that the caller receives. The last chunk is sent together with the end of the
+ * body.
+ */
 function pass(pieces: readonly string[], { status = 200, key = KEY, fields = [] as Fields } = {}) {
   const got = { fields, pieces: [] as string[] };
   const take = (data: Buffer): void => void got.pieces.push(data.toString('latin1'));
@@ -23,7 +26,7 @@ function pass(pieces: readonly string[], { status = 200, key = KEY, fields = [] 
   return got;
 }
 
-it('masks the key in a body for any chunking', () => {
+it('masks the API key in a body for any chunking', () => {
   const parts = fc.array(fc.constantFrom(KEY, KEY.slice(0, -1), KEY.slice(2), 'sk-', 's', '\xff', '\n'));
   fc.assert(
     fc.property(parts, fc.array(fc.nat(100)), (chosen, cuts) => {
@@ -40,7 +43,7 @@ it('forwards a stream event without waiting for the next', () => {
   expect(pass(['data: sk-\n\n', 'data: 2\n\n', '']).pieces).toEqual(['data: sk-\n\n', 'data: 2\n\n', '']);
 });
 
-it('a key that is a plain word is masked in errors but not in model output', () => {
+it('an API key that is an ordinary word is masked in errors but not in model output', () => {
   const bodies = [200, 401].map((status) => pass(['say anything'], { status, key: 'anything' }).pieces);
   expect(bodies).toEqual([['say anything'], ['say ********']]);
 });

@@ -56,7 +56,7 @@ async function start(path: string) {
 it.each([
   ['a file', 'ca.pem'],
   ['a folder', '.'],
-])('a CA in %s is trusted from when it is written until it is removed', async (_what, path) => {
+])('a CA in %s is trusted only while its file exists', async (_what, path) => {
   const { folder, logged, ask } = await start(path);
   expect(await ask()).toEqual(UNTRUSTED);
   expect(logged).toContainEqual(expect.stringContaining('no CA certificate can be read'));

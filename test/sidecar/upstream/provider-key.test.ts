@@ -51,8 +51,8 @@ async function startScripted() {
   return { ...started, upstream };
 }
 
-describe('the placeholder', () => {
-  it('of each official SDK becomes the key of its provider', async () => {
+describe('the API key placeholder', () => {
+  it("is replaced by the provider's key for each official SDK", async () => {
     const { governed, accounts } = await start();
     const apiKey = KEY_PLACEHOLDER;
     const messages = [{ role: 'user' as const, content: 'Go on.' }];
@@ -68,7 +68,7 @@ describe('the placeholder', () => {
     expect(accounts()).toEqual(['openai', 'anthropic', 'anthropic', 'gemini'].map(keyOf));
   });
 
-  it('is replaced by the new key from the next call on, and any other key passes', async () => {
+  it('is replaced by a rotated key from the next call on, and other keys are forwarded unchanged', async () => {
     const { chat, folder, accounts } = await start();
     await chat();
     folder.write('llm/openai', 'sk-$&-rotated');
@@ -77,7 +77,7 @@ describe('the placeholder', () => {
     expect(accounts()).toEqual([keyOf('openai'), 'sk-$&-rotated', 'sk-of-a-customer']);
   });
 
-  it('is replaced at the base URL that the key is for, and nowhere else', async () => {
+  it('is replaced only for the base URL that the key belongs to', async () => {
     const upstreams = { 'openai.1': '/gateway/v1', 'openai.2': '/gateway/v1/', mail: '/gateway/v1' };
     const { governed, accounts } = await start({ policies: '', upstreams }, ['openai.1']);
     for (const path of ['openai.1/v1', 'openai.2/v1', 'openai/v1', 'upstream/mail', 'anthropic/v1'])
@@ -85,7 +85,7 @@ describe('the placeholder', () => {
     expect(accounts()).toEqual([keyOf('openai'), keyOf('openai'), ...Array(3).fill(KEY_PLACEHOLDER)]);
   });
 
-  it("moves from Gemini's query string to its header, and is not replaced elsewhere", async () => {
+  it("is removed from Gemini's query string and sent as a key header, and is not replaced in other headers", async () => {
     const { governed, upstream } = await startScripted();
     const headers = { 'x-goog-user-project': KEY_PLACEHOLDER };
     const answer = fetch(`${governed.geminiBaseUrl}/v1beta/models?key=${KEY_PLACEHOLDER}&pageSize=1`, {
@@ -103,7 +103,7 @@ describe('the placeholder', () => {
   });
 });
 
-it('an error that quotes the key reaches the agent without it', async () => {
+it('the key is masked in a provider error that quotes it', async () => {
   const { chat, upstream } = await startScripted();
   const answer = chat();
   const body = `Consumer 'api_key:${keyOf('openai')}' has been suspended.`;
@@ -123,7 +123,7 @@ it.each([
   [undefined, 'create the Secret llm with the entry openai in the namespace of the pod'],
   ['', 'the entry openai of the Secret llm must hold the key alone'],
   ['sk-one\r\nx-other: sk-two', 'the entry openai of the Secret llm must hold the key alone'],
-])('with the entry %j nothing is sent or charged, and agent and log get the fix', async (text, fix) => {
+])('with a missing or invalid Secret entry (%j), nothing is sent or charged, and the agent and the log get a hint', async (text, fix) => {
   const { governed, chat, folder, accounts, logged } = await start();
   if (text === undefined) rmSync(folder.pathOf('llm/openai'));
   else folder.write('llm/openai', text);

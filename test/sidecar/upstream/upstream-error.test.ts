@@ -5,15 +5,20 @@ function failure(fields: object): Error {
   return Object.assign(new Error('SECRET of the system'), fields);
 }
 
-describe('an upstream that did not respond', () => {
+describe('a failure to get an upstream response', () => {
   it.each([
-    ['an unknown name', { code: 'ENOTFOUND' }, 'UPSTREAM_UNREACHABLE', 'cannot be resolved'],
+    ['an unknown host name', { code: 'ENOTFOUND' }, 'UPSTREAM_UNREACHABLE', 'cannot be resolved'],
     ['a closed port', { code: 'ECONNREFUSED' }, 'UPSTREAM_UNREACHABLE', 'nothing listens'],
     ['a slow connection', { code: 'UND_ERR_CONNECT_TIMEOUT' }, 'UPSTREAM_UNREACHABLE', '--connect-timeout'],
-    ['a private authority', { code: 'SELF_SIGNED_CERT_IN_CHAIN' }, 'UPSTREAM_UNREACHABLE', '--upstream-ca'],
-    ['an old certificate', { code: 'CERT_HAS_EXPIRED' }, 'UPSTREAM_UNREACHABLE', 'expired'],
-    ['an early certificate', { code: 'CERT_NOT_YET_VALID' }, 'UPSTREAM_UNREACHABLE', 'certificate'],
-    ['a CA that is none', { code: 'INVALID_PURPOSE' }, 'UPSTREAM_UNREACHABLE', 'certificate'],
+    ['a private CA', { code: 'SELF_SIGNED_CERT_IN_CHAIN' }, 'UPSTREAM_UNREACHABLE', '--upstream-ca'],
+    ['an expired certificate', { code: 'CERT_HAS_EXPIRED' }, 'UPSTREAM_UNREACHABLE', 'expired'],
+    [
+      'a certificate that is not yet valid',
+      { code: 'CERT_NOT_YET_VALID' },
+      'UPSTREAM_UNREACHABLE',
+      'certificate',
+    ],
+    ['an invalid CA certificate', { code: 'INVALID_PURPOSE' }, 'UPSTREAM_UNREACHABLE', 'certificate'],
     ['no TLS', { code: 'EPROTO' }, 'UPSTREAM_UNREACHABLE', 'http://'],
     [
       'only HTTP/2',
@@ -22,13 +27,13 @@ describe('an upstream that did not respond', () => {
       'HTTP/1.1',
     ],
     ['a proxy that fails', { message: 'Proxy response (502) !== 200' }, 'UPSTREAM_UNREACHABLE', 'NO_PROXY'],
-    ['whatever else went wrong before', { code: 'EMFILE' }, 'UPSTREAM_UNREACHABLE', 'No connection'],
+    ['any other connection error', { code: 'EMFILE' }, 'UPSTREAM_UNREACHABLE', 'No connection'],
     ['silence', { code: 'UND_ERR_HEADERS_TIMEOUT' }, 'UPSTREAM_TIMEOUT', 'in time'],
     ['another protocol', { code: 'HPE_INVALID_CONSTANT' }, 'UPSTREAM_BROKEN', 'no HTTP/1.1'],
     ['a slow handshake', { code: 'CONNECT_TIMEOUT' }, 'UPSTREAM_UNREACHABLE', '--connect-timeout'],
-    ['a malformed head', { code: 'MALFORMED_RESPONSE' }, 'UPSTREAM_BROKEN', 'no HTTP/1.1'],
+    ['malformed response headers', { code: 'MALFORMED_RESPONSE' }, 'UPSTREAM_BROKEN', 'no HTTP/1.1'],
     ['a reset', { code: 'ECONNRESET' }, 'UPSTREAM_BROKEN', 'broke off'],
-    // A refusal may follow an earlier use of the connection, so it is unknown what was sent.
+    // A connection may be refused after an earlier one was used, so it is unknown whether the request was sent.
     ['a refusal after the request', { code: 'ECONNREFUSED' }, 'UPSTREAM_BROKEN', 'broke off'],
   ])('is reported with the cause: %s', (_cause, fields, reason, text) => {
     const denial = upstreamFailed(failure(fields), reason !== 'UPSTREAM_UNREACHABLE');

@@ -26,7 +26,7 @@ describe('an upstream', () => {
   it.each([
     ['oai', 'https://api.openai.com/v1', 'name it openai'],
     ['claude', 'https://api.anthropic.com', 'name it anthropic'],
-  ])('%s that is a provider under another name is rejected, since its tokens would not be counted', async (name, url, text) => {
+  ])('is rejected if it is a provider under another name (%s), since its tokens would not be counted', async (name, url, text) => {
     const start = startGoverned({
       policies: POLICIES,
       settings: { upstreams: new Map([[name, new URL(url)]]) },
@@ -38,7 +38,7 @@ describe('an upstream', () => {
     ['google', '', gemini],
     // Gemini's host serves both APIs.
     ['openai', '/v1beta/openai', openai],
-  ])("%s at Gemini's host is still accepted for backward compatibility", async (name, path, protocol) => {
+  ])("is still accepted at Gemini's host for backward compatibility: %s", async (name, path, protocol) => {
     const url = new URL(`https://generativelanguage.googleapis.com${path}`);
     const { upstreams, close } = openUpstreams(defaultSettings(), PROVIDERS, new Map([[name, url]]), SILENT);
     expect(upstreams.get(name)?.service.protocol).toBe(protocol);
@@ -48,7 +48,7 @@ describe('an upstream', () => {
   it.each([
     '/openai.1/v1/chat/completions',
     '/upstream/openai.1/v1/chat/completions',
-  ])('that is an additional address of a provider uses its limits and error format: %s', async (path) => {
+  ])("uses a provider's limits and error format if it is an additional address of that provider: %s", async (path) => {
     governed = await startGoverned({
       policies: policyOf([
         '{name: calls, match: {upstreams: [openai]}, unit: Requests, rates: [{limit: 1, window: 744h}]}',
@@ -87,7 +87,7 @@ describe('an upstream', () => {
     ['https://far.example', 407, '(407): write them into HTTPS_PROXY'],
     ['http://far.example', 407, '(407): write them into HTTPS_PROXY'],
     ['https://far.example', 403, 'denies connections to the upstream (403): ask its owner'],
-  ])('at %s behind a proxy that returns %i is rejected with the fix', async (address, status, fix) => {
+  ])('fails with a hint if its proxy refuses the request (%s, status %i)', async (address, status, fix) => {
     const proxy = createProxy((_request, response) => response.writeHead(status).end());
     proxy.on('connect', (_request, socket) => socket.end(`HTTP/1.1 ${status} No\r\n\r\n`));
     await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
@@ -106,7 +106,7 @@ describe('an upstream', () => {
     proxy.closeAllConnections();
   });
 
-  it('with a certificate from a private CA is trusted only if that CA is configured', async () => {
+  it("is trusted with a private CA's certificate only if that CA is configured", async () => {
     const folder = createFolder();
     const { keyFile: key, certFile: cert } = await createCertificate(folder, 'private', 'DNS:localhost');
     const server = createServer({ key: readFileSync(key), cert: readFileSync(cert) }, (_request, response) =>

@@ -1,5 +1,5 @@
-// The CAs and the proxy of outbound requests. Every address here leads to this machine: 0.0.0.0 stands for a public
-// host, and a mapped loopback address for a private one.
+// Tests the CAs and the proxy used for outbound requests. Every address here is local: 0.0.0.0 simulates a public host,
+// and an IPv4-mapped loopback address simulates a private one.
 
 import { globSync, readFileSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
@@ -40,8 +40,8 @@ async function get(egress: Egress, url: string, more: Partial<OutboundRequest> =
   return (await collect(response, 100)).toString();
 }
 
-describe('certificates', () => {
-  it('of a private CA are trusted only if it is configured, or among the current CAs of the pod', async () => {
+describe('certificate verification', () => {
+  it("trusts a private CA only if it is configured or is one of the pod's current CAs", async () => {
     const url = `https://127.0.0.1:${await startTls()}`;
     const podCas = { certificates: [] as string[] };
     await expect(get({ ...DIRECT, podCas }, url)).rejects.toThrow(/certificate/);
@@ -50,7 +50,7 @@ describe('certificates', () => {
     expect(await get({ ...DIRECT, cas: [ca] }, url)).toBe('served');
   });
 
-  it('must match the host, even through a proxy', async () => {
+  it('checks the host name, even through a proxy', async () => {
     const port = await startTls();
     const proxy = await startHttpProxy(port);
     await expect(
@@ -66,7 +66,7 @@ describe('a request over TLS', () => {
     ['HTTP_PROXY', 'http://ADDRESS', ''],
     ['HTTPS_PROXY', 'http://ann:50%25%off@ADDRESS', ' ann:50%%off'],
     ['HTTPS_PROXY', 'https://ADDRESS', ''],
-  ])('goes through %s=%s', async (name, form, login) => {
+  ])('uses the proxy set by %s=%s', async (name, form, login) => {
     const port = await startTls();
     const proxy = await startHttpProxy(port, form.startsWith('https') ? { tls } : {});
     const egress = behind({ [name]: form.replace('ADDRESS', `127.0.0.1:${proxy.port}`) });
@@ -84,7 +84,7 @@ describe('a request over TLS', () => {
   it.each([
     'refuse',
     'hang',
-  ] as const)('goes directly to a private address if the proxy does %s', async (fault) => {
+  ] as const)('falls back to a direct connection to a private address if the proxy fails: %s', async (fault) => {
     const port = await startTls();
     const proxy = await startHttpProxy(port, { fault });
     expect(await get(behind({ HTTPS_PROXY: `127.0.0.1:${proxy.port}` }), `https://127.0.0.1:${port}`)).toBe(
@@ -95,7 +95,7 @@ describe('a request over TLS', () => {
   it.each([
     [PUBLIC, false],
     ['127.0.0.1', true],
-  ])('to %s fails with the status of a proxy that refuses, with isProxyOnly: %s', async (host, isProxyOnly) => {
+  ])("fails with the proxy's status if the proxy refuses it (host: %s, isProxyOnly: %s)", async (host, isProxyOnly) => {
     const port = await startTls();
     const proxy = await startHttpProxy(port, { fault: 'refuse' });
     const egress = behind({ HTTPS_PROXY: `ann:secret@127.0.0.1:${proxy.port}` });
@@ -113,8 +113,8 @@ describe('a request over TLS', () => {
   });
 });
 
-describe('a plain request', () => {
-  it.each(['http', 'https'])('goes to an %s proxy with its absolute URL', async (scheme) => {
+describe('a plain HTTP request', () => {
+  it.each(['http', 'https'])('is sent to an %s proxy with an absolute URL', async (scheme) => {
     const port = await startPlain();
     const proxy = await startHttpProxy(port, scheme === 'https' ? { tls } : {});
     const egress = behind({ HTTP_PROXY: `${scheme}://ann:pw@127.0.0.1:${proxy.port}` });
@@ -122,14 +122,14 @@ describe('a plain request', () => {
     expect(proxy.seen).toEqual([`GET http://${PUBLIC}:${port}/a ann:pw`]);
   });
 
-  it.each(['127.0.0.1', PRIVATE])('goes directly to %s', async (host) => {
+  it.each(['127.0.0.1', PRIVATE])('bypasses the proxy for %s', async (host) => {
     const port = await startPlain();
     const proxy = await startHttpProxy(port);
     const egress = behind({ HTTP_PROXY: `127.0.0.1:${proxy.port}` });
     expect([await get(egress, `http://${host}:${port}`), proxy.seen]).toEqual(['served', []]);
   });
 
-  it('to a private receiver that is down fails, and does not reveal its credentials to the proxy', async () => {
+  it('fails without revealing credentials to the proxy if a private receiver is down', async () => {
     const proxy = await startHttpProxy(await startPlain());
     const receiver = createServer(serve);
     const url = `http://${PRIVATE}:${await listen(receiver)}`;
@@ -140,7 +140,7 @@ describe('a plain request', () => {
     expect(proxy.seen).toEqual([]);
   });
 
-  it('for prices goes through the proxy even to a private address', async () => {
+  it('uses the proxy to download prices, even from a private address', async () => {
     const port = await startPlain();
     const proxy = await startHttpProxy(port);
     const egress = behind({ HTTP_PROXY: `127.0.0.1:${proxy.port}` });
@@ -153,7 +153,7 @@ describe('a plain request', () => {
 it.each([
   ['http', startPlain],
   ['https', startTls],
-])('a request by %s goes through a SOCKS proxy', async (scheme, start) => {
+])('sends an %s request through a SOCKS proxy', async (scheme, start) => {
   const port = await start();
   const proxy = await startSocksProxy(port);
   const egress = behind({ HTTP_PROXY: `socks5h://ann:pw@127.0.0.1:${proxy.port}` });
@@ -161,7 +161,7 @@ it.each([
   expect(proxy.seen).toEqual([`SOCKS ${PUBLIC}:${port} ann:pw`]);
 });
 
-it('webhooks and telemetry use the CAs and the proxy', async () => {
+it('webhooks and telemetry use the configured CAs and proxy', async () => {
   const { OTLPTraceExporter } = await import('@opentelemetry/exporter-trace-otlp-proto');
   const port = await startTls();
   const proxy = await startHttpProxy(port);
@@ -173,7 +173,7 @@ it('webhooks and telemetry use the CAs and the proxy', async () => {
   const send = collector.open<never[]>('traces', OTLPTraceExporter);
   expect([posted.isDelivered, await send([]), await send([])]).toEqual([true, true, true]);
   await collector.close([]);
-  // The exports share a connection.
+  // The telemetry exports share one connection.
   expect(proxy.seen).toEqual([`CONNECT ${url.host}`, `CONNECT ${url.host}`]);
 });
 
@@ -203,8 +203,8 @@ const OPENS_CLIENT = [
 
 const opensClient = (source: string): boolean => OPENS_CLIENT.some((pattern) => pattern.test(source));
 
-describe('outbound HTTP', () => {
-  it('has one client: use sendRequest or createAgent of lib/runtime/outbound/client.ts', () => {
+describe('the check for outbound HTTP clients', () => {
+  it('finds none besides sendRequest and createAgent in lib/runtime/outbound/client.ts', () => {
     const files = globSync('{core,lib,sidecar,operator,cli,web/server}/**/*.ts', {
       exclude: ['**/node_modules'],
     });
@@ -220,7 +220,7 @@ describe('outbound HTTP', () => {
     "const { request } = await import('node:https');",
     "const { get } = process.getBuiltinModule('node:http');",
     "const { Client } = await import('undici');",
-  ])('is recognized in %j', (source) => {
+  ])('detects a client in the source code %j', (source) => {
     expect(opensClient(source)).toBe(true);
   });
 });

@@ -14,7 +14,7 @@ import { onTestFinished } from 'vitest';
 
 export type TestProxy = {
   readonly port: number;
-  /** Each request as `METHOD TARGET`, followed by the login if it has one. */
+  /** Each request as `METHOD TARGET`, followed by its proxy credentials if it has any. */
   readonly seen: string[];
 };
 
@@ -33,7 +33,7 @@ export async function listen(server: TcpServer): Promise<number> {
     server.close();
     for (const socket of sockets) socket.destroy();
   });
-  return (server.address() as AddressInfo).port; // A server on a port has such an address.
+  return (server.address() as AddressInfo).port; // A TCP server's address is an AddressInfo.
 }
 
 export async function startHttpProxy(to: number, { tls, fault }: ProxyOptions = {}): Promise<TestProxy> {

@@ -83,7 +83,7 @@ describe('a sidecar', () => {
 
   it.each([
     ['is for another address', { listen: { host: '127.0.0.2', port: 0 } }, () => authority],
-    ['was signed by somebody else', {}, () => stranger],
+    ['was signed by another CA', {}, () => stranger],
   ])('rejects a replica whose certificate %s', async (_, replica, trusted) => {
     const sidecar = await startSidecar(replica, { controlCa: trusted().certFile });
     expect(await isConnected(sidecar)).toBe(false);

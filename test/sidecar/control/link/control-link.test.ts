@@ -10,7 +10,7 @@ import { readiness, startControlled, startScripted } from '../controlled.ts';
 const POLICY = policyOf(['{name: l, unit: Requests, rates: [{limit: 9, window: 1s}]}']);
 
 describe('a sidecar', () => {
-  it('finds every replica through the one that is configured', async () => {
+  it('discovers all replicas through the configured one', async () => {
     const world = new ControlWorld();
     onTestFinished(() => world.close());
     const { address } = await world.start(POLICY);
@@ -35,7 +35,7 @@ describe('a sidecar', () => {
   });
 });
 
-it('a sidecar that has never reached a replica makes no claims about shared limits', async () => {
+it('reports the status of shared limits as unknown until it has reached a replica', async () => {
   const sidecar = await startControlled(['127.0.0.1:1']);
   expect(await readiness(sidecar)).toMatchObject({
     status: 503,
@@ -47,7 +47,7 @@ it('a sidecar that has never reached a replica makes no claims about shared limi
 });
 
 describe('reconnect backoff', () => {
-  it('is random up to a bound that doubles with each failure until the maximum', () => {
+  it('is jittered, with an upper bound that doubles on each failure up to the maximum', () => {
     const most = (replica: 'known' | 'unknown') =>
       [1, 2, 3, 4, 5, 50].map((failures) => backoffMs(failures, 1 - 1e-9, replica));
     expect(most('known')).toEqual([999, 1_999, 3_999, 5_000, 5_000, 5_000]);
@@ -57,7 +57,7 @@ describe('reconnect backoff', () => {
 
   it.each([
     10_000, 60_000, 600_000,
-  ])('brings 2,000 sidecars back within 5 s after %i ms without a replica, and not all at once', (outageMs) => {
+  ])('spreads the reconnects of 2,000 sidecars over at most 5 s after an outage of %i ms', (outageMs) => {
     const { between } = createChoices(1);
     const bySecond = [0, 0, 0, 0, 0];
     for (let i = 0; i < 2_000; i++) {
@@ -68,7 +68,7 @@ describe('reconnect backoff', () => {
       bySecond[second] = (bySecond[second] ?? 0) + 1;
     }
     expect(bySecond).toHaveLength(5);
-    // An even pace is 400 a second.
+    // A perfectly even spread would be 400 reconnects per second.
     expect(Math.max(...bySecond)).toBeLessThan(600);
   });
 });

@@ -6,22 +6,25 @@ import { lockInstance } from '../../../../sidecar/control/link/instance-lock.ts'
 import { createFolder, type Folder } from '../../../folder.ts';
 import { until } from '../../until.ts';
 
-it.runIf(process.platform === 'linux')('only one process can hold a name, until it exits', async () => {
-  const name = `default/${process.pid}`;
-  const first = await lockInstance(name);
-  expect(first.id).not.toBe('');
-  expect((await lockInstance(name)).id).toBe('');
-  const other = await lockInstance(`${name}-other`);
-  expect(other.id).toBe(first.id);
-  first.close();
-  const next = await until(
-    () => lockInstance(name),
-    ({ id }) => id !== '',
-  );
-  expect(next.id).toBe(first.id);
-  other.close();
-  next.close();
-});
+it.runIf(process.platform === 'linux')(
+  'a process holds the lock on an instance name exclusively until it exits',
+  async () => {
+    const name = `default/${process.pid}`;
+    const first = await lockInstance(name);
+    expect(first.id).not.toBe('');
+    expect((await lockInstance(name)).id).toBe('');
+    const other = await lockInstance(`${name}-other`);
+    expect(other.id).toBe(first.id);
+    first.close();
+    const next = await until(
+      () => lockInstance(name),
+      ({ id }) => id !== '',
+    );
+    expect(next.id).toBe(first.id);
+    other.close();
+    next.close();
+  },
+);
 
 it('a state folder keeps its identity across a reboot, but a copy does not', async () => {
   const [folder, copy] = [createFolder(), createFolder()];

@@ -35,7 +35,7 @@ class Owner {
   }
 }
 
-it("reserves again from an owner whose grant had to wait for another owner's", () => {
+it('releases and repeats a reservation at one owner after waiting for a slower owner', () => {
   const clock = createFakeClock();
   const [quick, slow] = [new Owner(), new Owner()];
   const answers: string[] = [];
@@ -60,7 +60,7 @@ it("reserves again from an owner whose grant had to wait for another owner's", (
   expect([answers, slow.asked]).toEqual([['granted'], [30_000]]);
 });
 
-it('tells the owner when the client will not retry a denied call', () => {
+it('notifies the owner when the client will not retry a denied call', () => {
   const wanted: unknown[] = [];
   const shardClient = {
     reserve: (request: unknown) => wanted.push(request),

@@ -11,7 +11,7 @@ import { call, readiness, startControlled, startScripted } from '../controlled.t
 
 const FILE = 'control-policies.jsonl';
 
-/** One call, and no reserve request: a pod is limited by its own sidecar. */
+/** Allows one call. The limit is per pod, so the sidecar enforces it without a reserve request. */
 const ONE = policyOf([
   '{name: l, unit: Requests, per: [pod], rates: [{limit: 1, window: 744h}], onLimit: {action: Deny}}',
 ]);
@@ -30,7 +30,7 @@ function stateFolder(files: Readonly<Record<string, string>> = {}): Folder {
   return folder;
 }
 
-/** The revision in the file; 0 while there is none. */
+/** Returns the revision in the saved policies file, or 0 if there is none yet. */
 function savedRevision(path: string): number {
   try {
     return JSON.parse(readFileSync(path, 'utf8').split('\n')[0] ?? '').revision;
@@ -39,13 +39,13 @@ function savedRevision(path: string): number {
   }
 }
 
-/** A log, and the messages of its warnings so far. */
+/** Returns a logger and the list of warnings that it has received. */
 function listen(): { readonly log: Log; readonly warnings: string[] } {
   const warnings: string[] = [];
   return { log: { ...SILENT, warn: (message) => warnings.push(message) }, warnings };
 }
 
-/** The folder of a sidecar that used this control plane until it was stopped. */
+/** Runs a sidecar against this control plane, stops it, and returns its state folder. */
 async function followed(address: string): Promise<Folder> {
   const folder = stateFolder();
   const sidecar = await startControlled([address], { settings: { state: folder.path } });
@@ -115,7 +115,7 @@ describe('a restarted sidecar', () => {
 it.each([
   ['Open', 200],
   ['Share', 503],
-])('shared limits of saved policies follow failureMode (%s) while no owner can be reached', async (mode, status) => {
+])('shared limits in saved policies follow failureMode %s while no owner is reachable', async (mode, status) => {
   const shared = '{name: l, unit: Requests, rates: [{limit: 9, window: 744h}]}';
   const control = await startScripted(policyOf([shared], `  failureMode: ${mode}\n`));
   const folder = await followed(control.address);
@@ -144,14 +144,15 @@ it('activates new policies on a full disk and keeps the previously saved ones', 
   const control = await startScripted(ONE);
   const folder = stateFolder();
   const settings = {
-    // Only one sidecar of a name gets its lock and writes control-place, and other tests run at the same time.
+    // Use a unique pod name: only the sidecar that holds the lock for a name writes control-place, and other tests run
+    // concurrently.
     pod: crypto.randomUUID(),
     state: `${folder.path}/state`,
     control: { addresses: [control.address], isEncrypted: false },
   };
   const sidecar = await startSidecarProcess('', {}, settings, { disk: { path: folder.path, bytes: 65_536 } });
   onTestFinished(async () => void (await sidecar.close()));
-  // The disk as the process sees it.
+  // The state folder as seen from the process's mount namespace.
   const state = `/proc/${sidecar.pid}/root${folder.path}/state`;
   const revisionThere = (): number => savedRevision(`${state}/${FILE}`);
   await until(revisionThere, (revision) => revision === 1);
@@ -167,19 +168,19 @@ it('saved files are readable only by their owner', async () => {
   expect(statSync(folder.pathOf(FILE)).mode & 0o777).toBe(0o600);
 });
 
-describe('a file that cannot be used is ignored with one line in the log, and replaced', () => {
+describe('an unusable saved policies file', () => {
   const HEAD = '{"format":1,"lineage":"registry","revision":7,"digest":';
   it.each([
-    ['an empty one', ''],
-    ['a foreign one', 'hello\n'],
-    ['a later format', '{"format":2}\n'],
-    ['one that is cut off', `${HEAD}"0"}\n{"kind":`],
-    ['one of no registry', HEAD.replace('"registry"', '7')],
+    ['an empty file', ''],
+    ['unrelated content', 'hello\n'],
+    ['a newer format', '{"format":2}\n'],
+    ['a truncated file', `${HEAD}"0"}\n{"kind":`],
+    ['no registry id', HEAD.replace('"registry"', '7')],
     [
-      'policies that this version does not know',
+      'an unknown policy kind',
       `${HEAD}"${digestOf(['{"kind":"FromTheFuture"}'])}"}\n{"kind":"FromTheFuture"}\n`,
     ],
-  ])('%s', async (_, text) => {
+  ])('is ignored, logged once and replaced: %s', async (_, text) => {
     const folder = stateFolder({ [FILE]: text });
     const control = await startScripted(ONE);
     const { log, warnings } = listen();
@@ -194,7 +195,7 @@ describe('a file that cannot be used is ignored with one line in the log, and re
   });
 });
 
-it('a folder that cannot be written is logged once, and nothing else changes', async () => {
+it('an unwritable state folder is logged once and has no other effect', async () => {
   const folder = stateFolder({ file: '' });
   const control = await startScripted(ONE);
   const { log, warnings } = listen();

@@ -52,7 +52,7 @@ it.each([
   '{"format":2,"shards":[[1,ann',
   '{"format":3,"shards":[]}',
   '{"format":2,"shards":[[1,{}]]}',
-])('ignores a file with %j and logs that without quoting it', (text) => {
+])('ignores an invalid file, and logs a warning without its content: %j', (text) => {
   folder.write('control-parts.json', text);
   expect(open().read().size).toBe(0);
   expect(said).toEqual([
@@ -66,7 +66,7 @@ it.each([
   { level: 0.5 },
   { goodMs: null },
   { bucket: [1] },
-])('ignores a share with %j', (wrong) => {
+])('ignores an invalid share: %j', (wrong) => {
   const shards = [[1, { ...KEPT, shares: [SHARE, { ...SHARE, ...wrong }] }]];
   folder.write('control-parts.json', JSON.stringify({ format: 2, shards }));
   expect(open().read().get(1)).toEqual(KEPT);

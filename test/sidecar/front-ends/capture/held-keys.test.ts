@@ -9,7 +9,7 @@ import { defaultSettings } from '../../defaults.ts';
 it.each([
   ['openai', 'api.openai.com'],
   ['openai.1', 'gateway.test'],
-])("a captured call gets the sidecar's key for %s only at %s", (address, meant) => {
+])('injects the provider key for %s only into captured calls to %s', (address, meant) => {
   const settings = { ...defaultSettings(), providerKeys: new Map([[address, '/keys/openai']]) };
   const ofContainers = new Map([['openai.1', new URL('https://gateway.test/v1')]]);
   const hosts = new CapturedHosts(openUpstreams(settings, PROVIDERS, ofContainers, SILENT), {});

@@ -39,7 +39,7 @@ function createPod(given: Partial<PodCapture> = {}) {
     const options = { ...table.options, proxy: { httpProxy: '', httpsProxy: proxy, noProxy: '' } };
     const { close, port } = await openPodCapture(pod, {
       table: { ...table, options },
-      // No request is sent.
+      // A stub is enough, because no request is sent.
       proxy: { accept: () => undefined } as unknown as CaptureContext['proxy'],
       ownProxy: undefined,
       clock: { nowMs: () => 0, wallMs: () => Date.now() + days * DAY_MS },
@@ -61,14 +61,14 @@ async function isTrusted(port: number, ca: string): Promise<boolean> {
   );
 }
 
-it('an agent that has read the CA trusts the next sidecar of its pod, and that of no other pod', async () => {
+it("the pod's CA stays valid for a restarted sidecar, but not for another pod's sidecar", async () => {
   const pod = createPod();
   const { ca } = await pod.start();
   expect(await isTrusted((await pod.start({ days: 700 })).port, ca)).toBe(true);
   expect(await isTrusted((await createPod().start()).port, ca)).toBe(false);
 });
 
-it("every user can read the hooks, and only the sidecar's user its key", async () => {
+it('the hook files are world-readable, and the private key is readable only by the sidecar', async () => {
   const { start, hookFolder, read, saved } = createPod();
   await start();
   const files = readdirSync(hookFolder).sort();
@@ -78,7 +78,7 @@ it("every user can read the hooks, and only the sidecar's user its key", async (
   expect(statSync(saved).mode & 0o777).toBe(0o600);
 });
 
-it('a sidecar with more hosts keeps the CA and reports the hosts that require a new pod', async () => {
+it('a sidecar restarted with more hosts keeps the CA, and warns that they require a new pod', async () => {
   const { start, warnings } = createPod();
   const first = await start();
   const second = await start({
@@ -88,7 +88,7 @@ it('a sidecar with more hosts keeps the CA and reports the hosts that require a 
   expect(warnings).toEqual([expect.stringMatching(/until the pod is replaced.*crm\.test/)]);
 });
 
-it('a pod with certificates of format 1 keeps its CA, and does not intercept the hosts that they lack', async () => {
+it('a pod with format 1 certificates keeps its CA, and does not intercept hosts that they do not cover', async () => {
   const { start, saved, warnings } = createPod({ mode: 'all' });
   const names = ['api.openai.com', '*.openai.azure.com'];
   const { ca, key, servers } = createCertificates(names, Date.now());
@@ -99,7 +99,8 @@ it('a pod with certificates of format 1 keeps its CA, and does not intercept the
   expect(await isTrusted(told.port, ca)).toBe(true);
   expect(readFileSync(saved, 'utf8')).toBe(stored);
   expect(warnings).toEqual([expect.stringMatching(/until the pod is replaced.* and \d+ more/)]);
-  // The tunnel goes to the pod's proxy, which is down, instead of ending at a certificate for other names.
+  // The tunnel is not intercepted with a certificate for other names. It is forwarded to the pod's proxy, which is
+  // down.
   const tunnel = createConnection(told.port, '127.0.0.1');
   tunnel.write('CONNECT api.deepseek.com:443 HTTP/1.1\r\nhost: api.deepseek.com:443\r\n\r\n');
   expect(String(await once(tunnel, 'data'))).toMatch(/^HTTP\/1.1 502/);
@@ -115,9 +116,9 @@ it('no certificate exceeds the name constraint comparison limits of Go and rustl
 });
 
 it.each([
-  ['near their end', 780, (text: string) => text],
+  ['about to expire', 780, (text: string) => text],
   ['damaged', 0, (text: string) => text.slice(0, -9)],
-])('certificates that are %s are replaced once, with a warning that has no key', async (_, days, change) => {
+])('replaces unusable certificates (%s) once, with a warning that contains no key', async (_, days, change) => {
   const { start, saved, warnings } = createPod();
   const first = await start();
   writeFileSync(saved, change(readFileSync(saved, 'utf8')));
@@ -127,7 +128,7 @@ it.each([
   expect(warnings).toEqual([expect.stringMatching(/replace the pod\{"file":"[^"]+"\}$/)]);
 });
 
-it("in mode `all`, agents trust the public roots, the sidecar, and the pod's CAs as they appear", async () => {
+it("in mode `all`, agents trust the public roots, the sidecar's CA, and pod CAs added later", async () => {
   const file = join(temporaryFolder(), 'company.pem');
   const { start, read } = createPod({ mode: 'all' });
   const { ca } = await start({ settings: { podCas: file } });
@@ -138,7 +139,7 @@ it("in mode `all`, agents trust the public roots, the sidecar, and the pod's CAs
   for (const each of [rootCertificates[0], company, ca]) expect(read('SSL_CERT_FILE.pem')).toContain(each);
 });
 
-it('a sidecar does not start if agents would lack the hooks, or if it would be its own proxy', async () => {
+it('a sidecar fails to start if it cannot write the hooks or if its proxy setting points at itself', async () => {
   const { start, hookFolder } = createPod();
   await expect(start({ proxy: 'http://127.0.0.1:0' })).rejects.toThrow('names this sidecar');
   rmSync(hookFolder, { recursive: true });

@@ -46,7 +46,7 @@ it.each([
   ['generativelanguage.googleapis.com', ['h2', 'http/1.1'], true],
   ['generativelanguage.googleapis.com', [], true],
   ['api.openai.com', ['h2'], true],
-])('a tunnel to %s that offers %j is intercepted: %s', async (servername, ALPNProtocols, isOpened) => {
+])('intercepts a tunnel unless it may carry gRPC (host: %s, ALPN: %j, intercepted: %s)', async (servername, ALPNProtocols, isOpened) => {
   const { send, ca, warnings } = await start();
   const [, socket] = await once(send('CONNECT', `${servername}:443`), 'connect');
   const secure = connect({ socket, servername, ALPNProtocols, ca });
@@ -56,7 +56,7 @@ it.each([
   expect(warnings.filter((warning) => warning.includes('gRPC'))).toHaveLength(isOpened ? 0 : 1);
 });
 
-it('a plain request for an https URL, as axios sends it, reaches its host over TLS', async () => {
+it('forwards a plain proxy request for an https URL over TLS, as axios requires', async () => {
   const { send } = await start();
   const [response] = await once(send('GET', 'https://other.test/a?b=$&', { host: 'other.test' }), 'response');
   expect(await text(response)).toBe('echo /a?b=$&');

@@ -15,7 +15,7 @@ it.each([
   ['GET', '/v1/messages/batches/msgbatch_1/results', 'anthropic'],
   ['POST', '/v1/batches', 'openai'],
   ['POST', '/v1/files', 'openai'],
-])('at a server with two APIs, %s %s belongs to %s', (method, path, name) => {
+])('on a server with two APIs, routes %s %s to the %s upstream', (method, path, name) => {
   const hosts = new CapturedHosts(openUpstreams(defaultSettings(), PROVIDERS, GATEWAY, SILENT), {});
   expect(hosts.find('https', 'gateway.test')?.find({ method, path }).upstream.name).toBe(name);
 });

@@ -25,7 +25,7 @@ it('blocks only loopback, link-local and metadata addresses, in every notation',
 it.each([
   [['192.0.2.1'], false],
   [['192.0.2.1', '169.254.169.254'], true],
-])('a name with the addresses %j fails to resolve: %s', async (addresses, fails) => {
+])('fails a DNS lookup if any address is blocked (addresses: %j, fails: %s)', async (addresses, fails) => {
   const lookup = createGuardedLookup((_name, _options, done) =>
     done(
       null,
@@ -37,7 +37,7 @@ it.each([
   ).toBe(fails);
 });
 
-it('the hosts of NO_PROXY skip the next hop', () => {
+it('hosts in NO_PROXY bypass the next-hop proxy', () => {
   const proxy = {
     httpProxy: 'hop.test:3128',
     httpsProxy: '',

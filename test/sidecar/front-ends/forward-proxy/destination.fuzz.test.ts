@@ -1,4 +1,4 @@
-// The parsers of the forward proxy.
+// Fuzzes the forward proxy's parsers.
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -37,7 +37,7 @@ it('a target is either rejected or normalized to the destination that a URL pars
   );
 });
 
-it('a login is either rejected or yields a valid agent name', () => {
+it('proxy credentials are either rejected or yield a valid agent name', () => {
   fc.assert(
     fc.property(damaged(fc.constant('coder:run-1')), (login) => {
       expect(parseCaller(`Basic ${Buffer.from(login).toString('base64')}`)?.agent ?? 'none').toMatch(NAME);

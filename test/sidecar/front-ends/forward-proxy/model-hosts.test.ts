@@ -1,4 +1,4 @@
-// Hosts that serve models, but that the user has not named: each region or customer has its own.
+// Tests model hosts that the user has not configured as upstreams, such as per-region or per-customer hosts.
 
 import { describe, expect, it } from 'vitest';
 import { SILENT } from '../../../silent-log.ts';
@@ -8,7 +8,7 @@ import { startProxy } from './world.ts';
 const TOKENS = '{name: tokens, unit: TotalTokens, budget: {limit: 1M, period: Total}}';
 const BEDROCK = 'bedrock-runtime.eu-west-1.amazonaws.com';
 
-/** Each host, and the provider and the path that its fix names. */
+/** Each host, with the provider and the path that the denial's hint should suggest. */
 const HOSTS = [
   [BEDROCK, 'bedrock', ''],
   ['bedrock-runtime-fips.us-gov-west-1.api.aws', 'bedrock', ''],
@@ -28,7 +28,7 @@ const HOSTS = [
 ] as const;
 
 describe('a host that serves models', () => {
-  it('is denied under a token limit, with the flag that adds it as an upstream', async () => {
+  it('is denied under a token limit, with a hint about the flag that adds it as an upstream', async () => {
     const warned: string[] = [];
     const log = { ...SILENT, warn: (message: string) => void warned.push(message) };
     const world = await startProxy(policyOf([TOKENS]), { log });
@@ -44,7 +44,7 @@ describe('a host that serves models', () => {
   });
 
   // An agent with a local Ollama may use ollama.com only to search the web.
-  it("gets a note that the flag redirects all of its provider's calls", async () => {
+  it('is denied with a warning that the suggested flag redirects all calls to that provider', async () => {
     const { ask } = await startProxy(policyOf([TOKENS]));
     const { body } = await ask('https://ollama.com/api/web_search', { method: 'POST', body: '{}' });
     expect(body).toContain('That moves all ollama calls here.');
@@ -56,19 +56,19 @@ describe('a host that serves models', () => {
     [403, '{name: x, match: {models: ["*opus*"]}, unit: USD, budget: {limit: "5", period: Day}}'],
     [200, '{name: x, match: {upstreams: [openai]}, unit: USD, budget: {limit: "5", period: Day}}'],
     [200, '{name: x, unit: Requests, rates: [{limit: 9, window: 1h}]}'],
-  ])('gets %d for a tunnel under %s', async (status, limit) => {
+  ])('gets status %d for CONNECT under the limit %s', async (status, limit) => {
     const { tunnel } = await startProxy(policyOf([limit]));
     expect((await tunnel(`${BEDROCK}:443`)).head).toContain(`HTTP/1.1 ${status} `);
   });
 
-  it('stays a tool server if the user has named it as one', async () => {
+  it('is treated as a tool server if the user configured it as one', async () => {
     const upstreams = new Map([['raw', new URL(`https://${BEDROCK}`)]]);
     const { tunnel } = await startProxy(policyOf([TOKENS]), { settings: { upstreams } });
     expect((await tunnel(`${BEDROCK}:443`)).head).toContain('HTTP/1.1 200 ');
   });
 });
 
-it("allows a cloud's non-model services under a token limit", async () => {
+it("allows a cloud provider's non-model services under a token limit", async () => {
   const { tunnel } = await startProxy(policyOf([TOKENS]));
   for (const host of [
     'bedrock.eu-west-1.amazonaws.com',

@@ -1,4 +1,4 @@
-// Requests that name another host in their target.
+// Tests plain HTTP proxy requests, whose target is an absolute URL.
 
 import { ProxyAgent, fetch as proxiedFetch } from 'undici';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -24,7 +24,7 @@ const post = (json: unknown): Asked => ({
 });
 
 describe('plain HTTP through the forward proxy', () => {
-  it('goes unchanged to the proxy that the agent had before, without our headers', async () => {
+  it("is forwarded to the agent's original proxy unchanged, except for Flyball headers", async () => {
     const { ask, seen, sidecar } = await startProxy(PER_HOST);
     const headers = {
       'proxy-authorization': `Basic ${btoa('coder:run-1')}`,
@@ -107,7 +107,7 @@ describe('plain HTTP through the forward proxy', () => {
     expect(provider.meter.total().calls).toBe(0);
   });
 
-  it('reaches no host under a stop, not even for its agent card', async () => {
+  it('is denied under a stop, even for an agent card request', async () => {
     const { ask, seen, change } = await startProxy(policyOf([OPEN]));
     expect((await ask('http://a.test/.well-known/agent-card.json')).status).toBe(200);
     change(policyOf([OPEN], '  stops: [{allCalls: true, reason: it leaks}]\n'));
@@ -120,7 +120,7 @@ describe('plain HTTP through the forward proxy', () => {
     expect(seen).toHaveLength(before);
   });
 
-  it('reaches a new host after the file of the CAs is gone', async () => {
+  it('still reaches a new host after the CA file is deleted', async () => {
     const folder = createFolder();
     const { certFile } = await createCertificate(folder, 'company', 'DNS:localhost');
     const { ask } = await startProxy(policyOf([OPEN]), { settings: { upstreamCa: certFile } });
@@ -154,14 +154,14 @@ describe('plain HTTP through the forward proxy', () => {
       expect((await ask('http://a.test/', { headers: { 'proxy-authorization': login } })).status).toBe(401);
   });
 
-  it('names at most 100 of 300 hosts in its metrics', async () => {
+  it('labels at most 100 of 300 hosts in metrics', async () => {
     const { ask, metrics } = await startProxy(policyOf([OPEN]));
     for (let host = 0; host < 300; host++) await ask(`http://h${host}.test/`);
     const text = await until(metrics, (all) => /^flyball_calls_total\{.*upstream="other".* 200$/m.test(all));
     expect(text.match(/upstream="h\d+\.test"/g)).toHaveLength(100);
   });
 
-  it('warns of at most 100 of 150 hosts that seem to serve models', async () => {
+  it('warns about at most 100 of 150 hosts that appear to serve models', async () => {
     const warned: string[] = [];
     const log = { ...SILENT, warn: (message: string) => void warned.push(message) };
     const { ask } = await startProxy(policyOf([OPEN], '  restrictedTools: [delete_file]\n'), { log });
@@ -178,7 +178,7 @@ describe('the forward proxy', () => {
     expect(seen).toEqual([]);
   });
 
-  it('does not start as its own next hop', async () => {
+  it('refuses to start if its next hop is itself', async () => {
     const { sidecar, close } = await startGoverned({ policies: policyOf([OPEN]) });
     await close();
     vi.stubEnv('https_proxy', `localhost:${sidecar.port}`);

@@ -1,4 +1,4 @@
-// CONNECT, and what clients send through it.
+// Tests CONNECT tunnels and the traffic that clients send through them.
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -54,7 +54,7 @@ describe('a tunnel', () => {
     await untilClosed(world);
   });
 
-  it('keeps the slot of its host until the host closes it, while others are held', async () => {
+  it("occupies its host's slot until the host closes it, so other tunnels to that host are held", async () => {
     const world = await startProxy(policyOf([SLOT]));
     const first = await world.tunnel('a.test:443');
     const second = world.tunnel('a.test:8443');
@@ -103,7 +103,7 @@ describe('a tunnel', () => {
     expect(seen.map(({ line }) => line)).toEqual(['CONNECT good.test:443']);
   });
 
-  it('does not open for a request that names two users', async () => {
+  it('is rejected if the request specifies two users', async () => {
     const { tunnel } = await startProxy(policyOf([CALLS]));
     const { head } = await tunnel('a.test:443', 'flyball-user: ann\r\nflyball-user: bob\r\n');
     expect(head).toContain('flyball-reason: IDENTITY_INVALID');
@@ -140,13 +140,13 @@ describe('a tunnel', () => {
     await untilClosed(world);
   });
 
-  it('gets 502 and costs nothing if it cannot be connected', async () => {
+  it('gets 502 and is not charged if the connection fails', async () => {
     const world = await startProxy(policyOf([CALLS]));
     expect((await world.tunnel('refused.test:443')).head).toMatch(/^HTTP\/1.1 502 .*UPSTREAM_UNREACHABLE/s);
     expect(remaining(world, 'calls')).toBe(100);
   });
 
-  it.each([80, 8080])('to port %i has its plain HTTP metered request by request', async (port) => {
+  it.each([80, 8080])('has each plain HTTP request inside it metered (port %i)', async (port) => {
     const world = await startProxy(policyOf([CALLS, SLOT], '  restrictedTools: [delete]\n'));
     const { socket } = await world.tunnel(`a.test:${port}`);
     const get = (path: string, end: string) =>
@@ -169,7 +169,7 @@ describe('a tunnel', () => {
         '\r\n\r\n',
       );
     };
-    // The host echoes what it gets.
+    // The host echoes what it receives.
     expect(await open('/feed?a')).toBe(
       'GET /feed?a HTTP/1.1\r\nhost: a.test\r\nconnection: Upgrade\r\nupgrade: websocket\r\nsec-websocket-key: abc\r\n\r\n',
     );

@@ -11,7 +11,7 @@ import { type Governed, type GovernedOptions, startGoverned } from '../../govern
 
 const LOGIN = `Basic ${btoa('corp:p@ss')}`;
 
-/** A request as the next hop got it. */
+/** A request as the next hop received it. */
 type Seen = { readonly line: string; readonly headers: IncomingHttpHeaders; readonly body: string };
 
 export type Asked = { method?: string; headers?: Record<string, string>; body?: string };

@@ -21,7 +21,7 @@ describe('the arguments of a tool call', () => {
     for (let i = 0; i < 3; i++) await client.reserve({ call: { ...TOOL, args: { amount: 100 } } });
   });
 
-  it('that are missing, or of another type, make the limit apply', async () => {
+  it('make the limit apply if they are missing or have the wrong type', async () => {
     const { client } = await startWorld(LARGE);
     await client.reserve({ call: { ...TOOL, args: { amount: 'a lot' } } });
     for (const args of [undefined, {}, { amount: null }, { Amount: 1 }, { ['__proto__']: { amount: 1 } }]) {
@@ -30,7 +30,7 @@ describe('the arguments of a tool call', () => {
     }
   });
 
-  it('can be numerous and deeply nested', async () => {
+  it('are accepted even if numerous and deeply nested', async () => {
     const { client } = await startWorld(limitOfLarge(`${'deep.'.repeat(20)}amount`));
     const reserve = (amount: number) => {
       let deep: JsonObject = { amount };
@@ -39,11 +39,11 @@ describe('the arguments of a tool call', () => {
     };
     await reserve(101);
     expect(await refused(reserve(101))).toMatchObject({ code: status.RESOURCE_EXHAUSTED });
-    // The limit is used up, and would apply to an argument that was not read.
+    // The limit is exhausted, so the call would be denied if its argument had not been parsed.
     expect((await reserve(100)).decisionId).not.toBe('');
   });
 
-  it('appear in no line of the decision log', async () => {
+  it('never appear in the decision log', async () => {
     const { client, decision } = await startWorld(LARGE);
     const { decisionId } = await client.reserve({
       call: { ...TOOL, args: { amount: 7, iban: 'DE00-SECRET' } },

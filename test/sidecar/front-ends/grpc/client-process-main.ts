@@ -1,5 +1,5 @@
-// The process behind dead-clients.slow.test.ts: makes a reservation, prints its id and keeps running.
-// Run: node client-process-main.ts TARGET TTL_MS, where a ttl of 0 is none.
+// The client process for dead-clients.slow.test.ts. It makes a reservation, prints its id and keeps running.
+// Run: node client-process-main.ts TARGET TTL_MS, where 0 means no ttl.
 
 import { LimitsClient } from './limits-client.ts';
 import { TOOL } from './tool.ts';

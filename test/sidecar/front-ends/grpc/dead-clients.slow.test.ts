@@ -31,12 +31,12 @@ async function startClient({ target }: World, ttlMs: number): Promise<Client> {
 
 /** Slots in use, read from the HTTP port. The metrics have the same value, but scrapes are cached briefly. */
 async function inUse({ url }: World): Promise<number> {
-  const view = (await (await fetch(`${url}/v1/limits`)).json()) as LimitsView; // What the port is documented to answer.
+  const view = (await (await fetch(`${url}/v1/limits`)).json()) as LimitsView; // The documented response type.
   const slots = view.limits.find(({ limit }) => limit === 'slots');
   return Number(slots?.burst) - Number(slots?.remaining);
 }
 
-/** Milliseconds until no slot is in use. */
+/** Waits until no slot is in use, and returns the elapsed milliseconds. */
 async function untilFree(world: World): Promise<number> {
   const startedMs = performance.now();
   await until(
@@ -46,8 +46,8 @@ async function untilFree(world: World): Promise<number> {
   return performance.now() - startedMs;
 }
 
-describe.each(TRANSPORTS)('over %s a client', (transport) => {
-  it('that is killed frees its slot immediately', async () => {
+describe.each(TRANSPORTS)('an unresponsive client over %s', (transport) => {
+  it('loses its slot immediately if it is killed', async () => {
     const world = await startWorld(SLOTS, {}, transport);
     const client = await startClient(world, 0);
     expect(await inUse(world)).toBe(1);
@@ -61,7 +61,7 @@ describe.each(TRANSPORTS)('over %s a client', (transport) => {
     });
   });
 
-  it('that is suspended loses its slot after its ttl, or after the keepalive timeout without one', async () => {
+  it('loses its slot when suspended, after the ttl or, without a ttl, after the keepalive timeout', async () => {
     const world = await startWorld(SLOTS, {}, transport);
     const bound = await startClient(world, 0);
     expect(await inUse(world)).toBe(1);
@@ -84,8 +84,8 @@ describe.each(TRANSPORTS)('over %s a client', (transport) => {
   });
 });
 
-describe('a client', () => {
-  it('whose packets are dropped is disconnected by the keepalive', async () => {
+describe('the gRPC server', () => {
+  it('uses keepalives to disconnect a client whose packets are dropped', async () => {
     const world = await startWorld(SLOTS);
     const relay = await startRelay(world.target);
     const client = new LimitsClient(relay.target);
@@ -95,7 +95,7 @@ describe('a client', () => {
     expect(await untilFree(world)).toBeLessThan(KEEPALIVE_BOUND_MS);
   });
 
-  it('that connects and sends nothing is disconnected', async () => {
+  it('disconnects a client that connects and sends nothing', async () => {
     const { target } = await startWorld(SLOTS);
     const socket = connect(Number(target.split(':')[1]), '127.0.0.1').resume();
     onTestFinished(() => {

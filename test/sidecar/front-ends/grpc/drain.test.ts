@@ -17,7 +17,7 @@ const ONE_SLOT = policyOf([
   '{name: slots, unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 30s}}',
 ]);
 
-describe.each(TRANSPORTS)('a sidecar shutting down, over %s,', (transport) => {
+describe.each(TRANSPORTS)('graceful shutdown with clients over %s', (transport) => {
   it('lets open reservations be settled, and accepts no new ones', async () => {
     const { client, sidecar } = await startWorld(ONE_SLOT, { settings: { grace: GRACE_MS } }, transport);
     const { reservationId } = await client.reserve({ call: TOOL });
@@ -62,7 +62,7 @@ describe('a sidecar shutting down', () => {
     expect(performance.now() - startedMs).toBeLessThan(GRACE_MS / 2);
   });
 
-  it('notifies the watchers of its health, and ends their streams', async () => {
+  it('notifies health watchers and ends their streams', async () => {
     const { client, sidecar } = await startWorld(ONE_SLOT);
     const { watch } = Health.method;
     const stream = client.watchAny(watch, {});

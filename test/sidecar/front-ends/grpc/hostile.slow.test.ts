@@ -12,7 +12,7 @@ import { CHAT, startWorld, TOOL } from './world.ts';
 const WIDE = policyOf(['{name: calls, unit: Requests, rates: [{limit: 100k, window: 700h}]}']);
 const { reserve, settle, renew, check } = LimitsService.method;
 
-describe('hostile input', () => {
+describe('the gRPC server under hostile input', () => {
   it.each([
     { what: 'no call', request: {}, fields: ['call'] },
     { what: 'no kind', request: { call: { tool: 'x' } }, fields: ['call.kind'] },
@@ -36,12 +36,12 @@ describe('hostile input', () => {
       fields: ['call.max_output_tokens', 'call.compute_ms', 'call.cost_micros'],
     },
     {
-      what: 'arguments of many values',
+      what: 'too many argument values',
       request: { call: { ...TOOL, args: { list: new Array(511).fill({}), one: { more: null } } } },
       fields: ['call.args'],
     },
     {
-      what: 'long texts',
+      what: 'overlong strings',
       request: {
         call: {
           ...TOOL,
@@ -55,18 +55,21 @@ describe('hostile input', () => {
       fields: ['call.user', 'call.session', 'call.tool', 'call.model', 'call.upstream'],
     },
     {
-      what: 'an agent that is no name',
+      what: 'an invalid agent name',
       request: { call: { ...TOOL, agent: 'a/b' } },
       fields: ['call.agent'],
     },
     {
-      what: 'the reserved model',
+      what: 'a reserved model name',
       request: { call: { ...CHAT, model: 'unreadable' } },
       fields: ['call.model'],
     },
     { what: 'a ttl of 0', request: { call: TOOL, ttlMs: 0 }, fields: ['ttl_ms'] },
     { what: 'a ttl of more than a day', request: { call: TOOL, ttlMs: 86_400_001 }, fields: ['ttl_ms'] },
-  ])('with $what is rejected with the fields and a fix, and is not charged', async ({ request, fields }) => {
+  ])('rejects a request with $what, names the invalid fields, and charges nothing', async ({
+    request,
+    fields,
+  }) => {
     const { client, remaining, metrics } = await startWorld(WIDE);
     const failure = await refused(client.reserve(request));
     expect(failure).toMatchObject({
@@ -81,7 +84,7 @@ describe('hostile input', () => {
     expect(await metrics()).toMatch(/flyball_bad_input_total\{[^}]*MALFORMED_REQUEST[^}]*\} 1/);
   });
 
-  it('that cannot be decoded returns INVALID_ARGUMENT from every method', async () => {
+  it('returns INVALID_ARGUMENT from every method for an undecodable message', async () => {
     const { client } = await startWorld(WIDE);
     for (const method of [reserve, settle, renew, check]) {
       const failure = await refused(client.sendBytes(method, Buffer.from([0xff, 0xff, 0xff])).response);
@@ -89,7 +92,7 @@ describe('hostile input', () => {
     }
   });
 
-  it('with maximum-length names is accepted', async () => {
+  it('accepts names of the maximum length', async () => {
     const { client, remaining } = await startWorld(WIDE);
     const name = '漢'.repeat(256);
     const names = { user: name, session: name, tool: name, model: name, upstream: name };
@@ -97,7 +100,7 @@ describe('hostile input', () => {
     expect(remaining('calls')).toBe(99_999);
   });
 
-  it('that declares more than 16 KiB is rejected before it arrives', async () => {
+  it('rejects a message that declares more than 16 KiB before its body arrives', async () => {
     const { target } = await startWorld(WIDE);
     const session = http2.connect(`http://${target}`);
     onTestFinished(() => session.destroy());
@@ -114,7 +117,7 @@ describe('hostile input', () => {
     expect(headers['grpc-status']).toBe(String(status.RESOURCE_EXHAUSTED));
   });
 
-  it('above 16 KiB is RESOURCE_EXHAUSTED, plain or compressed, and the connection stays open', async () => {
+  it('returns RESOURCE_EXHAUSTED for a message over 16 KiB, compressed or not, and keeps the connection open', async () => {
     const { client } = await startWorld(WIDE);
     const call = { ...TOOL, user: 'u'.repeat(1_000_000) };
     expect(await refused(client.reserve({ call }))).toMatchObject({ code: status.RESOURCE_EXHAUSTED });
@@ -126,7 +129,7 @@ describe('hostile input', () => {
     await client.reserve({ call: TOOL });
   });
 
-  it('from an ungoverned agent returns UNAUTHENTICATED and is not charged', async () => {
+  it('returns UNAUTHENTICATED for an ungoverned agent and charges nothing', async () => {
     const world = await startWorld(WIDE, { workload: { ...WORKLOAD, agents: new Set(['agent', 'helper']) } });
     await world.client.reserve({ call: { ...TOOL, agent: 'helper' } });
     const stranger = { call: { ...TOOL, agent: 'stranger' } };
@@ -138,7 +141,7 @@ describe('hostile input', () => {
     expect(world.remaining('calls')).toBe(99_999);
   });
 
-  it('gets an error beyond 1,024 open reservations on one connection', async () => {
+  it('rejects more than 1,024 open reservations on one connection', async () => {
     const { client, connect, sidecar } = await startWorld(WIDE);
     const answers = await Promise.allSettled(
       Array.from({ length: 1_100 }, () => client.reserve({ call: TOOL })),
@@ -161,7 +164,7 @@ describe('hostile input', () => {
     await client.reserve({ call: TOOL });
   });
 
-  it('to an unknown method returns UNIMPLEMENTED', async () => {
+  it('returns UNIMPLEMENTED for an unknown method', async () => {
     const { target } = await startWorld(WIDE);
     const client = new Client(target, credentials.createInsecure());
     const code = await new Promise((told) => {
@@ -174,14 +177,14 @@ describe('hostile input', () => {
     expect(code).toBe(status.UNIMPLEMENTED);
   });
 
-  it('in HTTP/1.1 closes its connection', async () => {
+  it('closes a connection that sends HTTP/1.1', async () => {
     const { target } = await startWorld(WIDE);
     await expect(fetch(`http://${target}/`)).rejects.toThrow();
   });
 });
 
 describe('a sidecar', () => {
-  it('without --grpc-port and --grpc-socket serves no gRPC', async () => {
+  it('serves no gRPC unless --grpc-port or --grpc-socket is set', async () => {
     const governed = await startGoverned({ policies: WIDE });
     expect(governed.sidecar.grpcTarget).toBeUndefined();
     await governed.close();

@@ -21,7 +21,7 @@ function slotsFree({ remaining }: World, slots: number): Promise<unknown> {
 }
 
 describe.each(TRANSPORTS)('a reservation over %s', (transport) => {
-  it('without a ttl ends with its connection: the slot is free, tokens stay charged as reserved', async () => {
+  it('ends with its connection if it has no ttl, releasing the slot and keeping the reserved tokens charged', async () => {
     const world = await startWorld(LIMITS, {}, transport);
     const other = world.connect();
     const { reservationId, decisionId } = await other.reserve({ call: CHAT });
@@ -41,7 +41,7 @@ describe.each(TRANSPORTS)('a reservation over %s', (transport) => {
     });
   });
 
-  it('with a ttl survives its connection and ends when the ttl is over', async () => {
+  it('outlives its connection if it has a ttl, and ends when the ttl expires', async () => {
     const world = await startWorld(LIMITS, {}, transport);
     const other = world.connect();
     const { reservationId } = await other.reserve({ call: CHAT, ttlMs: 3_600_000 });
@@ -64,7 +64,7 @@ describe.each(TRANSPORTS)('a reservation over %s', (transport) => {
 });
 
 describe('Renew', () => {
-  it('restarts the ttl, shorter or longer', async () => {
+  it('resets the ttl to a shorter or longer value', async () => {
     const world = await startWorld(LIMITS);
     const long = await world.client.reserve({ call: TOOL, ttlMs: 3_600_000 });
     // Long enough for a busy machine to renew it in time.

@@ -31,7 +31,7 @@ import {
 } from '../../../../proto/gen/google/rpc/error_details_pb.ts';
 import { StatusSchema } from '../../../../proto/gen/google/rpc/status_pb.ts';
 
-/** A method of a service that takes one message. */
+/** A service method that takes a single request message. */
 type Unary = {
   readonly name: string;
   readonly parent: { readonly typeName: string };
@@ -49,7 +49,7 @@ export type Sent<Response> = {
 
 const { reserve, settle, renew, check, watch } = LimitsService.method;
 
-/** One channel. Calls are never retried by the library unless `options` say so. */
+/** A client with one gRPC channel. grpc-js never retries calls unless `options` enable retries. */
 export class LimitsClient {
   readonly #client: Client;
 
@@ -100,7 +100,7 @@ export class LimitsClient {
     );
   }
 
-  /** Any unary method of any service. */
+  /** Calls any unary method of any service. */
   send<Method extends Unary>(
     method: Method,
     request: MessageInitShape<Method['input']>,
@@ -139,9 +139,9 @@ export class LimitsClient {
 
 /** The error of a failed call, with its details decoded. */
 export function failureOf(error: unknown) {
-  const { code, details, metadata } = error as ServiceError; // grpc-js rejects with nothing else.
+  const { code, details, metadata } = error as ServiceError; // grpc-js rejects only with a ServiceError.
   const [encoded] = metadata.get('grpc-status-details-bin');
-  const status = encoded === undefined ? undefined : fromBinary(StatusSchema, encoded as Buffer); // By its name.
+  const status = encoded === undefined ? undefined : fromBinary(StatusSchema, encoded as Buffer); // Values of -bin keys are Buffers.
   const unpacked = <Schema extends DescMessage>(schema: Schema): MessageShape<Schema> | undefined =>
     status?.details.map((any) => anyUnpack(any, schema)).find((message) => message !== undefined);
   return {
@@ -159,7 +159,7 @@ export function failureOf(error: unknown) {
   };
 }
 
-/** The failure of a call that must fail. */
+/** Expects a call to fail, and returns its decoded error. */
 export async function refused(call: Promise<unknown>): Promise<ReturnType<typeof failureOf>> {
   const answer = await call.then(
     (response) => ({ response }),

@@ -42,7 +42,7 @@ export async function startRelay(target: string): Promise<Relay> {
       for (const far of fars) far.unpipe().pause();
     },
     resume: () => {
-      for (const [i, far] of fars.entries()) far.pipe(nears[i] as Socket); // There is one for each.
+      for (const [i, far] of fars.entries()) far.pipe(nears[i] as Socket); // The two arrays have the same length.
     },
   };
 }

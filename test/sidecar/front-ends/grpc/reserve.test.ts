@@ -15,7 +15,7 @@ const ONE_AT_A_TIME = policyOf([
 ]);
 
 describe.each(TRANSPORTS)('Reserve over %s', (transport) => {
-  it('is allowed and charged, reports the tightest limit, and is settled', async () => {
+  it('allows and charges a call, reports the tightest limit, and returns a reservation to settle', async () => {
     const { client, remaining } = await startWorld(TWO_A_MINUTE, {}, transport);
     const reserved = await client.reserve({ call: TOOL });
     expect(reserved).toMatchObject({
@@ -40,7 +40,7 @@ describe.each(TRANSPORTS)('Reserve over %s', (transport) => {
     });
   });
 
-  it('is denied over the limit, with the reason in every form that gRPC supports', async () => {
+  it('denies a call over the limit, with the reason in every form that gRPC supports', async () => {
     const { client, decision } = await startWorld(TWO_A_MINUTE, {}, transport);
     await client.reserve({ call: TOOL });
     await client.reserve({ call: TOOL });
@@ -94,7 +94,7 @@ describe.each(TRANSPORTS)('Reserve over %s', (transport) => {
 });
 
 describe('Reserve', () => {
-  it('says not to retry if the wait is longer than the deadline of the caller', async () => {
+  it("marks a denial as non-retryable if the wait exceeds the caller's deadline", async () => {
     const { client } = await startWorld(TWO_A_MINUTE);
     await client.reserve({ call: TOOL });
     await client.reserve({ call: TOOL });
@@ -119,14 +119,14 @@ describe('Reserve', () => {
       reason: 'REQUEST_EXCEEDS_LIMIT',
     },
     {
-      what: 'a model without a price under a limit on dollars',
+      what: 'an unpriced model under a USD limit',
       policies: policyOf([`{name: usd, unit: USD, rates: [{limit: "5.00", window: 1h}], ${DENY}}`]),
       call: { ...CHAT, model: 'nobody-knows-me' },
       code: status.PERMISSION_DENIED,
       reason: 'MODEL_WITHOUT_PRICE',
     },
     {
-      what: 'a model call that does not say its tokens under a limit on tokens',
+      what: 'a model call without token counts under a token limit',
       policies: policyOf([`{name: tokens, unit: TotalTokens, rates: [{limit: 1k, window: 1m}], ${DENY}}`]),
       call: { kind: CallKind.LLM, model: 'gpt-5-mini' },
       code: status.PERMISSION_DENIED,
@@ -172,14 +172,14 @@ describe('Reserve', () => {
     expect(failure.quota?.violations.length).toBeGreaterThan(0);
   });
 
-  it('is denied immediately if the caller opts out of holds', async () => {
+  it('denies a call immediately if the caller opts out of holds', async () => {
     const { client } = await startWorld(ONE_AT_A_TIME);
     await client.reserve({ call: TOOL });
     const failure = await refused(client.reserve({ call: TOOL, maxHoldMs: 0 }));
     expect(failure.info?.reason).toBe('CONCURRENCY_EXCEEDED');
   });
 
-  it("is held for at most a quarter of the caller's deadline", async () => {
+  it("holds a call for at most a quarter of the caller's deadline", async () => {
     const { client, decision, sidecar } = await startWorld(ONE_AT_A_TIME);
     await client.reserve({ call: TOOL });
     const startedMs = performance.now();
@@ -197,7 +197,7 @@ describe('Reserve', () => {
     expect(line.decision.heldMs).toBeLessThanOrEqual(await mostMs);
   });
 
-  it('that is cancelled while it is held takes no slot, and is logged as aborted', async () => {
+  it('uses no slot and logs the call as aborted if it is cancelled while held', async () => {
     const { client, sidecar, metrics } = await startWorld(ONE_AT_A_TIME);
     const first = await client.reserve({ call: TOOL });
     const held = client.send(LimitsService.method.reserve, { call: TOOL });
@@ -216,7 +216,7 @@ describe('Reserve', () => {
     expect(await metrics()).toMatch(/flyball_decisions_total\{[^}]*outcome="aborted"[^}]*\} 1/);
   });
 
-  it('is logged like any call, with its settlement', async () => {
+  it('logs the decision and its settlement as for any other call', async () => {
     const { client, decision, metrics } = await startWorld(TWO_A_MINUTE);
     const { reservationId, decisionId } = await client.reserve({
       call: { ...CHAT, user: 'u-1', session: 's-1' },

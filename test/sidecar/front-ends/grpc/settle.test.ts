@@ -15,13 +15,13 @@ const LIMITS = policyOf([
   '{name: slots, unit: Concurrency, max: 5}',
 ]);
 
-/** What is left of calls, input, output, total and slots. */
+/** Returns the remaining amounts of the calls, input, output, total and slots limits. */
 function left({ remaining }: World): unknown[] {
   return ['calls', 'input', 'output', 'total', 'slots'].map(remaining);
 }
 
 describe.each(TRANSPORTS)('Settle over %s', (transport) => {
-  it('counts once and reports a duplicate', async () => {
+  it('charges once and reports a repeated Settle as a duplicate', async () => {
     const world = await startWorld(LIMITS, {}, transport);
     const { reservationId } = await world.client.reserve({ call: CHAT });
     expect(left(world)).toEqual([9, 900, 950, 850, 4]);
@@ -51,7 +51,7 @@ describe('Settle', () => {
     },
     { what: 'that it failed', report: { outcome: Outcome.FAILED }, expected: [9, 1_000, 1_000, 1_000, 5] },
     {
-      what: 'that it failed after it used something',
+      what: 'a failure with partial usage',
       report: { outcome: Outcome.FAILED, usage: { inputTokens: 70n, outputTokens: 0n } },
       expected: [9, 930, 1_000, 930, 5],
     },
@@ -68,11 +68,11 @@ describe('Settle', () => {
       expected: [9, -1_000, 950, -1_050, 5],
     },
     {
-      what: 'tokens read from a cache, which weigh nothing, and tokens written to one, which do',
+      what: 'cache reads, which do not count, and cache writes, which do',
       report: { usage: { inputTokens: 10n, cacheReadTokens: 80n, cacheWriteTokens: 10n, outputTokens: 50n } },
       expected: [9, 980, 950, 930, 5],
     },
-  ])('with a report of $what', async ({ report, expected }) => {
+  ])('charges the correct amounts when the client reports $what', async ({ report, expected }) => {
     const world = await startWorld(LIMITS);
     const { reservationId } = await world.client.reserve({ call: CHAT });
     await world.client.settle({ reservationId, ...report });
@@ -97,7 +97,7 @@ describe('Settle', () => {
     });
   });
 
-  it('of a tool counts the call and the time from Reserve to Settle, or the time that is reported', async () => {
+  it('charges a tool call its reported time, or otherwise the time since Reserve', async () => {
     const { client, remaining } = await startWorld(
       policyOf([
         '{name: tool-calls, unit: ToolCalls, rates: [{limit: 10, window: 700h}]}',
@@ -118,7 +118,7 @@ describe('Settle', () => {
     expect(remaining('tool-calls')).toBe(8);
   });
 
-  it('of an unknown id is NOT_FOUND, and changes nothing', async () => {
+  it('returns NOT_FOUND for an unknown id and changes nothing', async () => {
     const world = await startWorld(LIMITS);
     const { reservationId } = await world.client.reserve({ call: CHAT });
     const guesses = [
@@ -140,7 +140,7 @@ describe('Settle', () => {
     expect(left(world)).toEqual([9, 900, 950, 850, 4]);
   });
 
-  it('may come on another connection from any client that knows the id', async () => {
+  it('is accepted from any client and connection that has the reservation id', async () => {
     const { client, connect } = await startWorld(LIMITS);
     const { reservationId } = await client.reserve({ call: CHAT });
     expect(await connect().settle({ reservationId })).toMatchObject({ alreadySettled: false });

@@ -33,9 +33,9 @@ describe('a Unix socket', () => {
     expect(existsSync(path)).toBe(false);
   });
 
-  it('left by a dead process is replaced', async () => {
+  it('is replaced if a dead process left it behind', async () => {
     const path = pathOf('s');
-    // What a killed process leaves behind: a file without a listener.
+    // Simulate a killed process, which leaves a socket file without a listener.
     const script = `require('node:net').createServer().listen(${JSON.stringify(path)}, () => process.kill(process.pid, 'SIGKILL'))`;
     const { spawn } = await import('node:child_process');
     await once(spawn(process.execPath, ['-e', script]), 'exit');
@@ -45,22 +45,22 @@ describe('a Unix socket', () => {
 
   it.each([
     {
-      what: 'at which somebody answers',
+      what: 'a socket that is in use',
       path: 'answered',
       problem: /another process listens on .*--grpc-socket/,
     },
-    { what: 'that is a file', path: 'file', problem: /is not a socket: choose another path/ },
+    { what: 'a regular file', path: 'file', problem: /is not a socket: choose another path/ },
     {
-      what: 'whose path is too long',
+      what: 'a path that is too long',
       path: 'p'.repeat(110),
       problem: /bytes, and the system takes 103: .*--grpc-socket/,
     },
     {
-      what: 'in a folder that is not there',
+      what: 'a missing folder',
       path: 'no/s',
       problem: /cannot listen on .* \((ENOENT|EACCES)\)/,
     },
-  ])('$what is left untouched, and the error suggests a fix', async ({ path: name, problem }) => {
+  ])('fails to bind with a hint, leaving the path untouched: $what', async ({ path: name, problem }) => {
     const path = pathOf(name);
     const other = name === 'answered' ? await listen(path) : undefined;
     if (name === 'file') writeFileSync(path, 'precious');

@@ -113,7 +113,7 @@ describe('Watch', () => {
     expect(slow.length - taken).toBeLessThanOrEqual(3);
   });
 
-  it('accepts at most 32 readers, and another when one leaves', async () => {
+  it('accepts at most 32 watchers, and accepts another after one disconnects', async () => {
     const world = await startWorld(PER_USER);
     const streams = Array.from({ length: 32 }, () => world.client.watch({}).on('error', () => undefined));
     for (const stream of streams) await once(stream, 'data');

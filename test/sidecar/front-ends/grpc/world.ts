@@ -17,13 +17,13 @@ export type World = Governed & {
   readonly client: LimitsClient;
   /** A client with a connection of its own. */
   connect(): LimitsClient;
-  /** The line that `flyball explain` reads, decision and settlement. */
+  /** Returns the decision and its settlement, as `flyball explain` reads them. */
   decision(id: string): Promise<unknown>;
   /** A limit's remaining amount according to `GET /v1/limits`. */
   remaining(limit: string): number | string | undefined;
 };
 
-/** A model call with known tokens: 100 in, at most 50 out. */
+/** A model call with 100 input tokens and at most 50 output tokens. */
 export const CHAT = {
   kind: CallKind.LLM,
   model: 'gpt-5-mini',

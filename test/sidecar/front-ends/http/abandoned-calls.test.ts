@@ -10,8 +10,8 @@ import {
 import { OTHER_SERVICE, PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
 import { SILENT } from '../../../silent-log.ts';
 
-describe('drains', () => {
-  it('are bounded in number and in time', () => {
+describe('draining abandoned responses', () => {
+  it('is bounded in concurrency and duration', () => {
     vi.useFakeTimers();
     onTestFinished(() => void vi.useRealTimers());
     const calls = new AbandonedCalls(SILENT);
@@ -27,7 +27,7 @@ describe('drains', () => {
     expect(aborted).toBe(MAX_DRAINS);
   });
 
-  it('do not start after the grace period of a shutdown', () => {
+  it('does not start after the shutdown grace period', () => {
     const calls = new AbandonedCalls(SILENT);
     calls.close();
     expect(calls.startDrain(() => undefined)).toBeUndefined();
@@ -35,7 +35,7 @@ describe('drains', () => {
 });
 
 describe('the table of provider disconnect behaviour', () => {
-  it('names only known providers, each once and with a source', () => {
+  it('lists only known providers, each once and with a source', () => {
     const names = DISCONNECT_RECORDS.flatMap(({ providers }) => providers);
     expect(names.filter((name) => !PROVIDERS.some((provider) => provider.name === name))).toEqual([]);
     expect(new Set(names).size).toBe(names.length);
@@ -52,7 +52,7 @@ describe('the table of provider disconnect behaviour', () => {
     ['gateway', 'openai', 'http://localhost:4000', 'unknown'],
     ['eu', 'bedrock', 'https://bedrock.example.com', 'continues'],
     ['cerebras', 'cerebras', 'https://api.cerebras.ai', 'unknown'],
-  ])('records for %s=%s+%s that a stream %s', (name, api, origin, expected) => {
+  ])('records that on %s=%s+%s generation %s after a disconnect', (name, api, origin, expected) => {
     const service = PROVIDERS.find((provider) => provider.name === api) ?? OTHER_SERVICE;
     const upstream = { name, origin, service, paths: { base: '', root: '', origin: '' } } as const;
     expect(new AbandonedCalls(SILENT).afterDisconnect(upstream, true)).toBe(expected);

@@ -231,13 +231,13 @@ const SMALL: readonly Hostile[] = [
   ['an unknown upstream', Buffer.from(head('GET /upstream/nothing/a', []))],
 ];
 
-describe(`no request costs ${MAX_FACTOR} times a normal one of the same size`, () => {
+describe(`a hostile request costs less than ${MAX_FACTOR} times as much as a normal one of the same size`, () => {
   it.for([
     ['10 MB', HUGE, 1],
     ['256 KB', LARGE, 1],
     ['16 KB', MEDIUM, 6],
     ['200 bytes', SMALL, 20],
-  ] as const)('of about %s', { timeout: 180_000 }, async ([, requests, times], { annotate }) => {
+  ] as const)('for requests of about %s', { timeout: 180_000 }, async ([, requests, times], { annotate }) => {
     // Warm up the code before measuring.
     await send(normalCall(LARGE_BYTES), 10);
     await send(normalCall(200), 30);
@@ -257,12 +257,12 @@ describe(`no request costs ${MAX_FACTOR} times a normal one of the same size`, (
   });
 });
 
-describe('memory', () => {
+describe('memory usage', () => {
   const MAX_BODY_GROWTH_BYTES = 32 * MIB;
 
   it.for([
-    ['with its length', `Content-Length: ${200 * MIB}`, Buffer.alloc(MIB, ' ')],
-    ['in chunks', 'Transfer-Encoding: chunked', Buffer.from(`100000\r\n${' '.repeat(MIB)}\r\n`)],
+    ['with Content-Length', `Content-Length: ${200 * MIB}`, Buffer.alloc(MIB, ' ')],
+    ['chunked', 'Transfer-Encoding: chunked', Buffer.from(`100000\r\n${' '.repeat(MIB)}\r\n`)],
   ] as const)('stays bounded for a 200 MB body: %s', async ([, framing, piece], { annotate }) => {
     await send(normalCall(LARGE_BYTES), 10);
     const { peakResidentBytes: before } = await sidecar.measure();

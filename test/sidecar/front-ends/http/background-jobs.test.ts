@@ -1,4 +1,4 @@
-// How the reservation of a background response ends. test/sidecar/late/ has the stored job.
+// Tests how the reservation of a background response ends. The stored job is tested in test/sidecar/late/.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
@@ -89,15 +89,15 @@ const over = (id: string): JobUpdate => ({ id, isOver: true, usage: USAGE });
 
 describe('the reservation of a background response', () => {
   it.each<[string, JobUpdate | undefined, number]>([
-    ['names no job', undefined, 200],
+    ['has no job id', undefined, 200],
     ['is already finished', over('r'), 200],
     ['is an error', { id: 'r', isOver: false }, 400],
-  ])('is left to its exchange if the response %s', (_what, update, status) => {
+  ])('is not kept open if the initial response %s', (_what, update, status) => {
     const { call, seen } = createCall();
     expect([jobs.keep(UPSTREAM, call, endOf(update, status)), seen.ends]).toEqual([false, []]);
   });
 
-  it('is settled by the end of the first response that reports its usage', () => {
+  it('is settled when the first response that reports its usage ends', () => {
     const { ends } = keep('r');
     receive({ id: 'r', isOver: false });
     jobs.watch({ upstream: UPSTREAM, id: 'r' }, readerOf(over('r'))).push(EMPTY);
@@ -119,15 +119,15 @@ describe('the reservation of a background response', () => {
   it.each<[string, JobKey, JobUpdate | undefined]>([
     ['from another server', { upstream: { ...UPSTREAM, origin: 'http://two' }, id: 'r' }, over('r')],
     ['about another job', { upstream: UPSTREAM, id: 's' }, over('s')],
-    ['that names another job than the request', { upstream: UPSTREAM, id: 'r' }, over('s')],
-    ['that names none', { upstream: UPSTREAM, id: 'r' }, undefined],
+    ["whose job id differs from the request's", { upstream: UPSTREAM, id: 'r' }, over('s')],
+    ['without a job id', { upstream: UPSTREAM, id: 'r' }, undefined],
   ])('is not settled by a response %s', (_which, key, update) => {
     const { ends } = keep('r');
     receive(update, key);
     expect(ends).toEqual([]);
   });
 
-  it('is settled at its estimate before its deadline, and later usage goes to the stored job', () => {
+  it('is settled at its estimate before its deadline, and later usage is applied to the stored job', () => {
     const { ends } = keep('r');
     pass(RESERVATION_DEADLINE_MS - 60_000);
     expect(ends).toEqual([]);
@@ -140,7 +140,7 @@ describe('the reservation of a background response', () => {
     ['closed', ['estimate']],
     ['open', []],
     [undefined, []],
-  ] as const)('ends within seconds only if another process has closed the job: %s', async (state, expected) => {
+  ] as const)('is released within seconds only if another process has closed the job (stored state: %s)', async (state, expected) => {
     const { ends } = keep('r');
     storedState = state;
     pass(10_000);
@@ -157,7 +157,7 @@ describe('the reservation of a background response', () => {
     expect(seen).toEqual({ ends: [], renewals: 61 });
   });
 
-  it('is settled at its estimate when there are too many, least recently renewed first', () => {
+  it('is settled at its estimate when too many are open, least recently renewed first', () => {
     const calls = Array.from({ length: MAX_OPEN_JOBS }, (_, index) => keep(`r${index}`));
     pass(1_000);
     receive({ id: 'r0', isOver: false });

@@ -81,16 +81,21 @@ async function startFull() {
   return small;
 }
 
-describe('a request body is freed when its response begins', () => {
+describe('a request body', () => {
   const STRICT = '{name: strict, unit: USD, budget: {limit: "9000", period: Day}, reserve: Strict}';
   const CASES: [string, Form, string, object?][] = [
     ...Object.values(STREAMED).map((form): [string, Form, string] => [form.name, form, policyOf([TOKENS])]),
     ['with runaway rules', CHAT, policyOf([TOKENS], '  anomaly: {action: Alert}\n')],
-    ['with a cap on trial', CHAT, policyOf([STRICT]), { model: 'deepseek-chat', max_completion_tokens: 9 }],
-    ['of a plain tool', { ...CHAT, path: '/upstream/tools/save' }, noDeletes()],
+    [
+      'while a cap field is being probed',
+      CHAT,
+      policyOf([STRICT]),
+      { model: 'deepseek-chat', max_completion_tokens: 9 },
+    ],
+    ['for a plain HTTP tool', { ...CHAT, path: '/upstream/tools/save' }, noDeletes()],
   ];
 
-  it.each(CASES)('%s', async (_, form, policies, more) => {
+  it.each(CASES)('is freed once its response begins: %s', async (_, form, policies, more) => {
     const { send, begin } = await startSmall(policies);
     const body = bodyOf(2 * MB, form, more);
     const open = async (at: number) => (await Promise.all([send(body, {}, form.path), begin(at)]))[0].outcome;
@@ -102,7 +107,7 @@ describe('a request body is freed when its response begins', () => {
 });
 
 describe('when body memory is full', () => {
-  it('a request waits until a response begins, and a small one passes meanwhile', async () => {
+  it('a large request waits until another response begins, while a small request passes', async () => {
     const { send, begin, call, calls, untilOpen } = await startFull();
     const waiting = send(bodyOf(3 * MB));
     await untilOpen(4);
@@ -115,17 +120,17 @@ describe('when body memory is full', () => {
 
   const noise = Array.from({ length: 1_000 }, (_, at) => createHash('sha256').update(`${at}`).digest('hex'));
   it.each<[string, Buffer, Record<string, string>, string?]>([
-    ['with a length', bodyOf(3 * MB), {}],
-    ['in chunks, whatever its size', bodyOf(MB / 2), { 'transfer-encoding': 'chunked' }],
-    ['that is compressed', gzipSync(bodyOf(0, CHAT, { noise })), { 'content-encoding': 'gzip' }],
-  ])('a body %s is denied at its deadline', async (_, body, headers) => {
+    ['with Content-Length', bodyOf(3 * MB), {}],
+    ['with chunked encoding, whatever its size', bodyOf(MB / 2), { 'transfer-encoding': 'chunked' }],
+    ['with compression', gzipSync(bodyOf(0, CHAT, { noise })), { 'content-encoding': 'gzip' }],
+  ])('a waiting request is denied at its deadline: body %s', async (_, body, headers) => {
     const { send, calls } = await startFull();
     const { outcome, text } = await send(body, { ...headers, ...IMPATIENT });
     expect([outcome, calls.length]).toEqual(['503 TOO_MUCH_HELD', 3]);
     expect(await text).toContain('give the sidecar more memory');
   });
 
-  it('a client that sends its whole body before it reads gets the denial, and no reset', async () => {
+  it('a client that sends its entire body before reading gets the denial, not a connection reset', async () => {
     const client = connect((await startFull()).sidecar.port, { staysOpen: true });
     await client.send(requestOf(`POST ${CHAT.path}`, bodyOf(20 * MB), ['x-stainless-timeout: 0.4']));
     expect((await client.answer()).status).toBe(503);
@@ -133,7 +138,7 @@ describe('when body memory is full', () => {
     expect(await client.closed).toBe(false);
   });
 
-  it('a body over HTTP/2 is denied too', async () => {
+  it('an HTTP/2 request is also denied', async () => {
     const session = connectHttp2((await startFull()).url);
     onTestFinished(() => session.destroy());
     const stream = session.request({ ':method': 'POST', ':path': CHAT.path, ...IMPATIENT });
@@ -141,11 +146,11 @@ describe('when body memory is full', () => {
     expect(headers['flyball-reason']).toBe('TOO_MUCH_HELD');
   });
 
-  it('a request that waits is denied at shutdown', async () => {
+  it('a waiting request is denied at shutdown', async () => {
     const { send, sidecar, untilOpen } = await startFull();
     const waiting = send(bodyOf(3 * MB));
     await untilOpen(4);
-    // Its body has reached the gate when a later one has been denied there.
+    // Once a later request has been denied for lack of memory, the first one must already be waiting.
     await send(bodyOf(3 * MB), IMPATIENT);
     void sidecar.close();
     expect((await waiting).outcome).toBe('503 SHUTTING_DOWN');
@@ -179,14 +184,14 @@ describe('when body memory is full', () => {
 it.each([
   ['expands over 100 times', 32 * MB, 'expands more than 100 times, .* send it uncompressed'],
   ['exceeds --max-body', 50_000, 'larger than 50000 bytes, .* raise --max-body'],
-])('the 413 for a compressed body that %s names that cause', async (_, maxBody, advice) => {
+])('the 413 response explains the cause when a compressed body %s', async (_, maxBody, advice) => {
   const { url } = await start({ policies: policyOf([TOKENS]), settings: { maxBody } });
   const headers = { ...HEADERS, 'content-encoding': 'gzip' };
   const answer = await fetch(url + CHAT.path, { method: 'POST', headers, body: gzipSync(bodyOf(MB)) });
   expect([answer.status, await answer.text()]).toEqual([413, expect.stringMatching(advice)]);
 });
 
-it('a response that its client does not read is dropped for a waiting request', async () => {
+it('an unread response is dropped to free memory for a waiting request', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   onTestFinished(() => void vi.useRealTimers());
   const { send, call, calls, sidecar } = await startSmall(noDeletes());
@@ -200,10 +205,10 @@ it('a response that its client does not read is dropped for a waiting request', 
   expect(sidecar.openCalls).toBe(1);
 });
 
-describe('a sender that stalls', () => {
+describe('a client that stalls during upload', () => {
   const head = requestHead(`POST ${CHAT.path}`, [`Content-Length: ${3 * MB}`]);
 
-  it('reserves nothing by sending only headers', async () => {
+  it('reserves no memory by sending only headers', async () => {
     const { send, begin, sidecar, untilOpen } = await startSmall();
     await connect(sidecar.port).send(`${head}{`);
     await untilOpen(1);
@@ -211,7 +216,7 @@ describe('a sender that stalls', () => {
     expect(answer.outcome).toBe('200');
   });
 
-  it('loses its reservation to a request that waits', { timeout: 30_000 }, async () => {
+  it('loses its memory reservation to a waiting request', { timeout: 30_000 }, async () => {
     const { sidecar } = await startSmall();
     const clients = [connect(sidecar.port), connect(sidecar.port)];
     for (const client of clients) void client.send(head.padEnd(100_000));
@@ -244,7 +249,7 @@ describe('under tool rules', () => {
     ['whole', JSON_TYPE, padded(5 * MB)],
     ['compressed', { ...JSON_TYPE, 'content-encoding': 'gzip' }, gzipSync(padded(5 * MB))],
     ['streamed', { 'content-type': 'text/event-stream' }, DELETE.replace('§', '§'.repeat(2 * MB))],
-  ])('%s responses that exceed the budget all arrive, and are checked', async (_, headers, body) => {
+  ])('responses that exceed the memory budget are all checked and delivered: %s', async (_, headers, body) => {
     const { send, server } = await startSmall(noDeletes());
     server.on('request', (_, response) => response.writeHead(200, headers).end(body));
     const answers = [0, 1, 2].map(() => send(bodyOf(0)));
@@ -256,9 +261,9 @@ describe('under tool rules', () => {
 
   const LIST = Buffer.from('{"jsonrpc":"2.0","id":1,"method":"tools/list"}');
   it.each([
-    ['of a model', bodyOf(0), CHAT.path],
-    ['of a tool server', LIST, '/upstream/tools/mcp'],
-  ])('a response %s counts against request memory until it ends', async (_, body, path) => {
+    ['from a model', bodyOf(0), CHAT.path],
+    ['from a tool server', LIST, '/upstream/tools/mcp'],
+  ])('a buffered response %s counts against body memory until it ends', async (_, body, path) => {
     const { send, call } = await startSmall(`${noDeletes()}  hideRestrictedTools: true\n`);
     const first = send(body, {}, path);
     const response = (await call(0)).writeHead(200, JSON_TYPE);
@@ -271,7 +276,7 @@ describe('under tool rules', () => {
     await call(1);
   });
 
-  it('a large body is kept for a follow-up', async () => {
+  it('a large body is retained for a follow-up request', async () => {
     const { send, begin, call } = await startSmall(noDeletes());
     void send(bodyOf(3 * MB));
     (await begin(0)).end(DELETE);
@@ -280,8 +285,8 @@ describe('under tool rules', () => {
 
   it.each([
     ['with a notice', {}, true],
-    ['without one if JSON is wanted', { response_format: { type: 'json_object' } }, false],
-  ])('retained bodies are evicted for new ones, and calls are then withheld %s', async (_, more, hasNotice) => {
+    ['without a notice in JSON mode', { response_format: { type: 'json_object' } }, false],
+  ])('retained bodies are evicted for new ones, and their denied tool calls are still withheld %s', async (_, more, hasNotice) => {
     const { send, begin, call, calls } = await startSmall(noDeletes());
     const open = async (at: number, bytes: number) =>
       (await Promise.all([send(bodyOf(bytes, CHAT, more), IMPATIENT), begin(at)]))[0];

@@ -3,7 +3,10 @@ import { BodyMemory, budgetBytesOf, type Claim } from '../../../../sidecar/front
 
 const MIB = 2 ** 20;
 
-/** A budget of 16 bytes. A claim is written as its purpose and a space, then party, user, session and bytes. */
+/**
+ * Creates a 16-byte memory budget. A claim is written as `held aus8`: its purpose, then one letter each for party, user
+ * and session, then its bytes.
+ */
 function createMemory() {
   const memory = new BodyMemory(16);
   const claims: Claim[] = [];
@@ -25,7 +28,7 @@ function createMemory() {
   return { memory, claims, add, settled, claimantOf };
 }
 
-describe('responses in a budget of 16 bytes', () => {
+describe('buffering responses with a 16-byte memory budget', () => {
   function withAnswers(sizes: number[], others: string[] = []) {
     const { memory, add, claims, claimantOf, settled } = createMemory();
     for (const other of others) add(other);
@@ -36,23 +39,28 @@ describe('responses in a budget of 16 bytes', () => {
   }
 
   it.each<[string, number[], string[], boolean[]]>([
-    ['all grow within half of it', [4, 4], ['busy bus8'], [true, true]],
-    ['beyond that only the largest does', [3, 4, 3], [], [false, true, false]],
-    ['even beyond the budget, if only answers take it', [9, 9], [], [true, false]],
-    ['none does while requests fill the rest', [5, 1], ['busy bus11'], [false, false]],
-    ['spare bodies give way to them', [5, 1], ['spare bus11'], [true, true]],
+    ['all responses may grow within half of the budget', [4, 4], ['busy bus8'], [true, true]],
+    ['only the largest response may grow beyond half of the budget', [3, 4, 3], [], [false, true, false]],
+    ['the largest response may exceed the budget if only responses use it', [9, 9], [], [true, false]],
+    [
+      'no response may grow while requests fill the rest of the budget',
+      [5, 1],
+      ['busy bus11'],
+      [false, false],
+    ],
+    ['spare bodies are evicted for responses', [5, 1], ['spare bus11'], [true, true]],
   ])('%s', (_, sizes, others, growing) => {
     expect(withAnswers(sizes, others).growing).toEqual(growing);
   });
 
-  it('the next largest is resumed when one ends', async () => {
+  it('the next largest response resumes when the largest ends', async () => {
     const { memory, answers, resumed, settled } = withAnswers([4, 6, 5]);
     memory.release(answers[1]);
     await settled();
     expect(resumed).toEqual([2]);
   });
 
-  it('a response does not wait for its own request', () => {
+  it('a response does not wait for memory used by its own request', () => {
     const { memory, claimantOf } = createMemory();
     const claimant = claimantOf('a', 'u', 's');
     memory.count(claimant, 'busy', 12);
@@ -60,34 +68,50 @@ describe('responses in a budget of 16 bytes', () => {
   });
 });
 
-describe('in a budget of 16 bytes', () => {
+describe('buffering requests with a 16-byte memory budget', () => {
   it.each<[string, string, string]>([
-    ['nobody gives way at the bound', 'held aus8, held aus8', ''],
-    ['the newest of equal held requests gives way', 'held aus6, held aus6, held aus6', 'evicted 2'],
+    ['nothing is evicted exactly at the budget', 'held aus8, held aus8', ''],
+    ['the newest of several equal held requests is evicted', 'held aus6, held aus6, held aus6', 'evicted 2'],
     [
-      'the party with the most does, however many users it names',
+      'the caller with the most memory is evicted, however many users it names',
       'held aus5, held avs5, held bus7',
       'evicted 1',
     ],
-    ['within it the user, then the session', 'held aus3, held aus3, held aut5, held avs7', 'evicted 1'],
-    ['as many do as it takes', 'held aus9, held bus10, held cus8', 'evicted 1, evicted 0'],
-    ['a body that is being sent never does', 'busy aus12, busy bus12', ''],
-    ['a spare body goes before a held one', 'held aus10, spare bus3, held cus4', 'evicted 1'],
-    ['spare bodies make room for a new one', 'spare aus8, spare bus7, wait cus9', 'evicted 0, granted 2'],
-    ['but not in vain', 'busy aus9, spare bus3, wait cus8', ''],
     [
-      'a held request gives way to a caller with less',
+      'within a caller, eviction picks the largest user, then the largest session',
+      'held aus3, held aus3, held aut5, held avs7',
+      'evicted 1',
+    ],
+    ['as many requests as necessary are evicted', 'held aus9, held bus10, held cus8', 'evicted 1, evicted 0'],
+    ['a body that is being sent is never evicted', 'busy aus12, busy bus12', ''],
+    ['a spare body is evicted before a held one', 'held aus10, spare bus3, held cus4', 'evicted 1'],
+    ['spare bodies are evicted for a new body', 'spare aus8, spare bus7, wait cus9', 'evicted 0, granted 2'],
+    [
+      'a spare body is not evicted if that would not free enough memory',
+      'busy aus9, spare bus3, wait cus8',
+      '',
+    ],
+    [
+      'a held request is evicted for a caller that uses less memory',
       'held aus7, held aus7, wait bus4',
       'evicted 1, granted 2',
     ],
-    ['but not to one with more', 'held aus7, busy bus6, wait bus4', ''],
-    ['nor in vain', 'busy aus9, held aus6, wait bus8', ''],
-    ['nor to its own session', 'held aus7, held aus7, wait aus4', ''],
-    ['the caller with the least goes first', 'busy aus8, wait aus5, wait bus8', 'granted 2'],
-    ['among equals the oldest', 'wait aus9, wait bus9', 'granted 0'],
-    ['a small body passes a large one that waits', 'busy aus10, wait bus12, wait cus3', 'granted 2'],
     [
-      'a body above the budget passes, and a small one beside it',
+      'a held request is not evicted for a caller that uses more memory',
+      'held aus7, busy bus6, wait bus4',
+      '',
+    ],
+    [
+      'a held request is not evicted if that would not free enough memory',
+      'busy aus9, held aus6, wait bus8',
+      '',
+    ],
+    ['a held request is not evicted for its own session', 'held aus7, held aus7, wait aus4', ''],
+    ['the caller that uses the least memory is served first', 'busy aus8, wait aus5, wait bus8', 'granted 2'],
+    ['the oldest of several equal requests is served first', 'wait aus9, wait bus9', 'granted 0'],
+    ['a small body overtakes a large one that is waiting', 'busy aus10, wait bus12, wait cus3', 'granted 2'],
+    [
+      'a body larger than the budget is accepted, along with a small one',
       'wait aus99, wait bus4',
       'granted 1, granted 0',
     ],
@@ -106,7 +130,7 @@ describe('in a budget of 16 bytes', () => {
     expect(await settled()).toEqual(['granted 1']);
   });
 
-  it('a growing claim evicts only spare ones, and a new claim does not overtake waiting ones', async () => {
+  it('a growing claim evicts only spare claims, and a new claim does not overtake waiting ones', async () => {
     const { memory, claims, add, settled, claimantOf } = createMemory();
     for (const claim of ['spare aus3', 'spare bus4', 'held cus7']) add(claim);
     const claimant = claimantOf('a', 'u', 's');
@@ -124,7 +148,7 @@ describe('in a budget of 16 bytes', () => {
     expect(await settled()).toEqual(['evicted 2']);
   });
 
-  it('nothing waits at shutdown', async () => {
+  it('no claim is left waiting at shutdown', async () => {
     const { memory, add, settled } = createMemory();
     for (const claim of ['busy aus12', 'wait bus5']) add(claim);
     memory.drain();
@@ -141,6 +165,6 @@ it.each([
   [100 * MIB, 32, 16],
   [0, 32, 512],
   [2 ** 64, 128, 1_024],
-])('with a limit of %d bytes and --max-body of %d MiB, the budget is %d MiB', (limit, maxBody, budget) => {
+])('with a memory limit of %d bytes and --max-body of %d MiB, the body memory budget is %d MiB', (limit, maxBody, budget) => {
   expect(budgetBytesOf(limit, maxBody * MIB)).toBe(budget * MIB);
 });

@@ -9,7 +9,7 @@ import { headerOf, type RawAnswer } from './raw-client.ts';
 
 const MICROS_PER_USD = 1_000_000;
 
-/** `GET /v1/limits`, as the agent in the path and with the headers given. */
+/** Calls `GET /v1/limits` with the given agent path and headers. */
 export async function readLimits(
   { url }: Pick<Governed, 'url'>,
   headers: Readonly<Record<string, string>> = {},
@@ -34,7 +34,7 @@ export async function readUsed(
   return used;
 }
 
-/** The sum of a metric's samples with these labels; 0 where there is none. */
+/** Returns the sum of a metric's samples with these labels, or 0 if there are none. */
 export async function readMetric(
   { metrics }: Pick<Governed, 'metrics'>,
   name: string,
@@ -46,7 +46,7 @@ export async function readMetric(
     .reduce((sum, { value }) => sum + value, 0);
 }
 
-/** Everything that must be zero when no call is open. */
+/** Reads the gauges that must be zero when no call is open. */
 export async function readGauges(governed: Pick<Governed, 'metrics'>): Promise<readonly number[]> {
   const families = parsePrometheusText(await governed.metrics());
   return ['flyball_open_reservations', 'flyball_held_calls', 'flyball_concurrency_in_use'].map((name) =>
@@ -78,7 +78,7 @@ export async function untilArrived({ provider }: Pick<Governed, 'provider'>, cal
   );
 }
 
-/** Resolves when no call is open, held or in a slot. */
+/** Resolves when no call is open, held or occupying a slot. */
 export async function untilNothingOpen(governed: Pick<Governed, 'metrics'>): Promise<void> {
   await until(
     () => readGauges(governed),
@@ -107,7 +107,7 @@ export async function readEntry({ url }: Pick<Governed, 'url'>, decisionId: stri
   const read = async (): Promise<LogEntry | undefined> => {
     const response = await fetch(`${url}/v1/decisions/${decisionId}`);
     if (response.status !== 200) throw new Error(`the decision was answered ${response.status}`);
-    return (await response.json()) as LogEntry; // As above.
+    return (await response.json()) as LogEntry; // The documented response type.
   };
   const entry = await until(
     read,

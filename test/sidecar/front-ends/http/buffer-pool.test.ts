@@ -36,14 +36,14 @@ it('never shares memory between open buffers, and wastes at most half of each', 
   );
 });
 
-it('keeps at most 16 MiB', () => {
+it('retains at most 16 MiB of idle buffers', () => {
   const pool = new BufferPool();
   for (const buffer of Array.from({ length: 3 }, () => pool.acquire(8 * MIB))) pool.release(buffer);
   pool.release(new BufferPool().acquire(17 * MIB));
   expect(pool.idleBytes).toBe(16 * MIB);
 });
 
-it('keeps one buffer for a growing conversation', () => {
+it('retains only one buffer for a growing conversation', () => {
   const pool = new BufferPool();
   for (let length = 70_000; length < MIB; length += 9_000) pool.release(pool.acquire(length));
   expect(pool.idleBytes).toBe(MIB);
@@ -62,7 +62,7 @@ it('frees the buffers that stay idle', () => {
   expect(pool.idleBytes).toBe(0);
 });
 
-it('takes only the part of the memory budget that no request needs', () => {
+it('uses only the part of the memory budget that requests do not need', () => {
   const pool = new BufferPool();
   const memory = new BodyMemory(4 * MIB, pool);
   const claimant = {

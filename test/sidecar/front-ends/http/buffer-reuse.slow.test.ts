@@ -1,4 +1,4 @@
-// Request buffers are reused, and yet an upstream receives only the bytes of the caller, however other calls end.
+// Request buffers are reused, so check that an upstream receives only its own caller's bytes, however other calls end.
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
@@ -16,7 +16,7 @@ const STREAM = { 'content-type': 'text/event-stream' };
 const DONE = 'data: [DONE]\n\n';
 const DELETE = { index: 0, id: 'c', type: 'function', function: { name: 'delete_file', arguments: '{}' } };
 const CHOICE = { index: 0, delta: { role: 'assistant', tool_calls: [DELETE] }, finish_reason: 'tool_calls' };
-/** More than the sockets hold, so that a write stays pending while the upstream does not read. */
+/** Larger than the socket buffers, so that a write stays pending while the upstream does not read. */
 const HUGE_BYTES = 6_000_000;
 
 type Attempt = { readonly incoming: IncomingMessage; readonly response: ServerResponse };
@@ -45,7 +45,7 @@ async function startWorld(policies: string) {
     client.on('error', () => undefined).on('response', (response) => response.resume());
     const closed = new Promise((resolve) => client.on('close', resolve));
     const next = () => until(() => arrived.shift(), Boolean) as Promise<Attempt>;
-    /** Reads the body of an attempt, which must be the caller's own. */
+    /** Reads the body of an attempt and checks that it is the one that the caller sent. */
     const verify = async ({ incoming, response }: Attempt) => {
       const { messages } = JSON.parse(String(Buffer.concat(await incoming.toArray())));
       expect(messages[0].content === content, `the body of ${caller} is intact`).toBe(true);
@@ -128,7 +128,7 @@ const followUp: Script = async function* ({ client, send, next, verify }) {
 it.each<[string, string, Record<string, Script>]>([
   ['limits', policyOf([TOKENS]), SCRIPTS],
   ['tool rules', noDeletes([TOKENS], '  anomaly: {action: Alert}\n'), { ...SCRIPTS, followUp }],
-])('under %s, every body arrives intact despite aborts, retries and slow peers', async (_, policies, scripts) => {
+])('every body arrives intact despite aborts, retries and slow peers (policy: %s)', async (_, policies, scripts) => {
   const { open, idle } = await startWorld(policies);
   const released = vi.spyOn(BufferPool.prototype, 'release');
   onTestFinished(() => released.mockRestore());
@@ -141,7 +141,7 @@ it.each<[string, string, Record<string, Script>]>([
   const sizes = fc.constantFrom(100_000, 100_000, 250_000, 600_000, 600_000, HUGE_BYTES);
   await fc.assert(
     fc.asyncProperty(names, sizes, fc.array(fc.nat(), { minLength: 18 }), async (chosen, bytes, order) => {
-      // Later bodies are shorter, so that the end of an earlier one stays in their buffers.
+      // Later bodies are shorter, so that a reused buffer still contains the tail of an earlier body.
       const running = chosen.map((name, at) => play(name, bytes - 1_000 * at));
       for (let step = 0; running.length > 0; step++) {
         const at = (order[step] ?? 0) % running.length;

@@ -24,7 +24,7 @@ describe('400 concurrent calls', () => {
   it.each([
     ['plain', false],
     ['streamed', true],
-  ])('against a limit of 100 requests allow exactly 100 (%s)', async (_name, stream) => {
+  ])('exactly 100 are allowed under a limit of 100 requests (%s)', async (_name, stream) => {
     governed = await startGoverned({
       policies: policyOf([
         '{name: r, unit: Requests, rates: [{limit: 100, window: 1h}], onLimit: {action: Deny}}',
@@ -38,7 +38,7 @@ describe('400 concurrent calls', () => {
     expect(outcomes.every(({ complete }) => complete)).toBe(true);
   });
 
-  it('against a token limit worth 100 of them allow at least 40 before any refund, and the rest as refunds arrive', async () => {
+  it('at least 40 are allowed immediately under a token limit that fits 100, and the rest as refunds arrive', async () => {
     const cost = await costOfOneCall();
     governed = await startGoverned({
       policies: policyOf([

@@ -67,13 +67,13 @@ async function answered(bytes: Buffer | string, method = 'GET'): Promise<RawClie
 describe('the request body', () => {
   const small = '{"model":"gpt-5-mini","messages":[{"role":"user","content":"hi"}]}';
   it.each([
-    ['white space in odd places', '\r\n\t {  "model" :\t"gpt-5-mini" ,\n"messages":[ ] }\n\n'],
+    ['unusual whitespace', '\r\n\t {  "model" :\t"gpt-5-mini" ,\n"messages":[ ] }\n\n'],
     [
       'raw and escaped unicode',
       '{"model":"gpt-5-mini","messages":[{"role":"user","content":"\u4e2d\\u4e2d \\ud83d\\ude00 \u{1f600} \\/"}]}',
     ],
     [
-      'repeated keys that nothing is counted by',
+      'duplicate keys that do not affect metering',
       '{"metadata":{"a":"1"},"model":"gpt-5-mini","metadata":{"a":"2"},"messages":[]}',
     ],
     [
@@ -81,17 +81,17 @@ describe('the request body', () => {
       '{"model":"gpt-5-mini","messages":[],"temperature":1.50e0,"seed":12345678901234567890}',
     ],
     [
-      'a stream that asks for usage itself',
+      'a stream that already requests usage',
       '{"model":"gpt-5-mini","stream":true,"stream_options":{"include_usage":true},"messages":[]}',
     ],
-  ])('of a model call arrives byte for byte: %s', async (_name, body) => {
+  ])('is forwarded byte for byte for a model call: %s', async (_name, body) => {
     const call = await forwarded(requestOf(CHAT, body, ['Content-Type: application/json']));
     expect((await call.body).equals(Buffer.from(body))).toBe(true);
     expect(valuesOf(call, 'content-length')).toEqual([String(Buffer.byteLength(body))]);
     expect(valuesOf(call, 'transfer-encoding')).toEqual([]);
   });
 
-  it('of a model call keeps its compression', async () => {
+  it('stays compressed for a model call', async () => {
     const body = gzipSync(small);
     const call = await forwarded(requestOf(CHAT, body, ['Content-Encoding: gzip']));
     expect((await call.body).equals(body)).toBe(true);
@@ -99,7 +99,7 @@ describe('the request body', () => {
     expect(valuesOf(call, 'content-length')).toEqual([String(body.length)]);
   });
 
-  it('of a model call is forwarded in one piece with its length, however it was chunked', async () => {
+  it('is forwarded with a Content-Length for a model call, however it was chunked', async () => {
     const client = open();
     await client.send(requestHead(CHAT, ['Transfer-Encoding: chunked']));
     for (const byte of small) await client.send(chunk(byte));
@@ -110,7 +110,7 @@ describe('the request body', () => {
     expect(valuesOf(call, 'transfer-encoding')).toEqual([]);
   });
 
-  it('of a non-model call keeps its length', async () => {
+  it('keeps its Content-Length for a non-model call', async () => {
     const client = open();
     await client.send(`${requestHead('POST /upstream/raw/upload', ['Content-Length: 8'])}half`);
     const call = await upstream.next();
@@ -120,7 +120,7 @@ describe('the request body', () => {
     expect(valuesOf(call, 'transfer-encoding')).toEqual([]);
   });
 
-  it('of a non-model call without a length is streamed', async () => {
+  it('is streamed for a non-model call without a Content-Length', async () => {
     const client = open();
     await client.send(
       requestHead('POST /upstream/raw/upload', ['Transfer-Encoding: chunked']) + chunk('first'),
@@ -138,7 +138,7 @@ describe('the request body', () => {
     expect(valuesOf(call, 'transfer-encoding')).toEqual(['chunked']);
   });
 
-  it('of a non-model call is coalesced into larger chunks', async () => {
+  it('is coalesced into larger chunks for a non-model call', async () => {
     const client = open();
     await client.send(requestHead('POST /upstream/raw/upload', ['Transfer-Encoding: chunked']) + chunk('x'));
     const call = await upstream.next();
@@ -177,20 +177,20 @@ describe('the path', () => {
     ['/openai/v1/models/mod%C3%A8le%208%25', '/v1/models/mod%C3%A8le%208%25'],
     ['/@bot/upstream/raw/a/b;c/d%20e?', '/base/a/b;c/d%20e?'],
     ['/upstream/raw', '/base/'],
-  ])('%s goes to %s', async (path, expected) => {
+  ])('%s is forwarded as %s', async (path, expected) => {
     expect((await forwarded(requestHead(`GET ${path}`))).requestLine).toBe(`GET ${expected} HTTP/1.1`);
   });
 });
 
 describe('the path of a POST', () => {
-  it('gets the version that older clients leave out', async () => {
+  it('gets the API version prefix that older clients omit', async () => {
     const call = await forwarded(requestOf('POST /anthropic/messages?beta=true', '{"model":"m"}'));
     expect(call.requestLine).toBe('POST /v1/messages?beta=true HTTP/1.1');
   });
 });
 
 describe('the headers of a request', () => {
-  it('keep their order and case, except hop-by-hop, sidecar and Host headers', async () => {
+  it('keep their order and case, except for hop-by-hop, Flyball and Host headers', async () => {
     const call = await forwarded(
       requestHead('GET /upstream/raw/x', [
         'X-Custom: a,  b',
@@ -243,7 +243,7 @@ describe('the headers of a request', () => {
     ['a=1, FLYBALL.session=x', 'a=1'],
     ['flyball.user=x', undefined],
     [' flyball.user=x , a=1', ' a=1'],
-  ])("lose only Flyball's baggage members: %s", async (baggage, expected) => {
+  ])("have only Flyball's baggage members removed: %s", async (baggage, expected) => {
     const call = await forwarded(requestHead('GET /upstream/raw/x', [`baggage: ${baggage}`]));
     expect(valuesOf(call, 'baggage')).toEqual(expected === undefined ? [] : [expected.trim()]);
   });
@@ -272,25 +272,25 @@ describe('the response head', () => {
   });
 
   it.each([
-    ['a reason in UTF-8', 'HTTP/1.1 200 \u4e2d\u6587\r\ncontent-length: 2\r\n\r\nok'],
+    ['a UTF-8 reason phrase', 'HTTP/1.1 200 \u4e2d\u6587\r\ncontent-length: 2\r\n\r\nok'],
     ['a header in UTF-8', 'HTTP/1.1 200 OK\r\nx-note: \u4e2d\u6587\r\ncontent-length: 2\r\n\r\nok'],
     [
-      'names of the JavaScript prototype',
+      'headers named like Object.prototype properties',
       'HTTP/1.1 200 OK\r\n__proto__: a\r\nconstructor: b\r\ntoString: c\r\ncontent-length: 2\r\n\r\nok',
     ],
-  ])('does not break the call: %s', async (_name, bytes) => {
+  ])('is accepted with unusual content: %s', async (_name, bytes) => {
     const answer = await (await answered(bytes)).answer();
     expect([answer.status, answer.body.toString()]).toEqual([200, 'ok']);
   });
 
-  it('keeps a header in UTF-8 byte for byte', async () => {
+  it('preserves a UTF-8 header byte for byte', async () => {
     const answer = await (
       await answered('HTTP/1.1 200 OK\r\nx-note: \u4e2d\u6587\r\ncontent-length: 2\r\n\r\nok')
     ).answer();
     expect(Buffer.from(headerOf(answer, 'x-note') ?? '', 'latin1').toString()).toBe('\u4e2d\u6587');
   });
 
-  it('follows all informational responses, including early hints', async () => {
+  it('is sent after all informational responses, including early hints', async () => {
     const client = await answered(
       'HTTP/1.1 103 Early Hints\r\nlink: </a>; rel=preload\r\nlink: </b>; rel=preload\r\nflyball-x: 1\r\n\r\n' +
         `HTTP/1.1 102 Processing\r\n\r\n${OK}`,
@@ -321,13 +321,13 @@ describe('the response head', () => {
 });
 
 describe('the response body', () => {
-  it('keeps its length', async () => {
+  it('keeps its Content-Length', async () => {
     const answer = await (await answered(OK)).answer();
     expect(headerOf(answer, 'content-length')).toBe('2');
     expect(headerOf(answer, 'transfer-encoding')).toBeUndefined();
   });
 
-  it('without a length is chunked and keeps all but hop-by-hop and Flyball trailers', async () => {
+  it('is chunked if it has no length, and keeps all trailers except hop-by-hop and Flyball ones', async () => {
     const client = await answered(
       `HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n${chunk('a')}${chunk('b')}0\r\nx-sum: 1\r\nflyball-x: 2\r\nconnection: close\r\n\r\n`,
     );
@@ -336,7 +336,7 @@ describe('the response body', () => {
     expect(answer.trailers).toEqual([['x-sum', '1']]);
   });
 
-  it('that ends with the connection is complete', async () => {
+  it('is treated as complete if it is delimited by connection close', async () => {
     const client = open();
     await client.send(requestHead('GET /upstream/raw/x'));
     (await upstream.next()).socket.end('HTTP/1.1 200 OK\r\nconnection: close\r\n\r\nall of it');
@@ -346,9 +346,9 @@ describe('the response body', () => {
   const REST = 'and more '.repeat(400_000);
 
   it.each([
-    ['with its length', `Content-Length: ${10 + REST.length}`, 'some of it', REST],
-    ['in chunks', 'Transfer-Encoding: chunked', chunk('some of it'), `${chunk(REST)}0\r\n\r\n`],
-  ])('reaches its caller though the request is not complete: %s', async (_name, framing, first, rest) => {
+    ['with Content-Length', `Content-Length: ${10 + REST.length}`, 'some of it', REST],
+    ['chunked', 'Transfer-Encoding: chunked', chunk('some of it'), `${chunk(REST)}0\r\n\r\n`],
+  ])('reaches the caller even if the request is still incomplete: %s', async (_name, framing, first, rest) => {
     const client = connect(governed.sidecar.port, { staysOpen: true });
     await client.send(requestHead('POST /upstream/raw/x', [framing]) + first);
     const call = await upstream.next();
@@ -367,7 +367,7 @@ describe('the response body', () => {
     await client.send(`${requestHead('POST /upstream/raw/x', ['Content-Length: 20'])}half of it`);
     const call = await upstream.next();
     await call.write('HTTP/1.1 413 Content Too Large\r\ncontent-length: 0\r\n\r\n');
-    // Our side of the connection is still open, so these headers arrived while the server was waiting for the rest of
+    // The client has not closed its side, so these headers arrived while the server was still waiting for the rest of
     // the request.
     expect(await client.until('\r\n\r\n')).toContain('413');
     expect(governed.sidecar.openCalls).toBe(1);
@@ -375,7 +375,12 @@ describe('the response body', () => {
     await client.closed;
   });
 
-  it.each(['gzip', 'br', 'zstd', 'made-up'])('in %s is not touched', async (encoding) => {
+  it.each([
+    'gzip',
+    'br',
+    'zstd',
+    'made-up',
+  ])('is forwarded unchanged with Content-Encoding %s', async (encoding) => {
     const body = gzipSync(JSON.stringify({ usage: { prompt_tokens: 1, completion_tokens: 1 } }));
     const client = open();
     await client.send(requestOf(CHAT, '{"model":"gpt-5-mini","messages":[]}', ['Accept-Encoding: gzip']));
@@ -399,8 +404,8 @@ describe('a stream', () => {
   const usage = 'data: {"choices":[],"usage":{"prompt_tokens":5,"completion_tokens":2,"total_tokens":7}}\n\n';
 
   it.each([
-    ['a chat', CHAT],
-    ['any other', 'POST /upstream/raw/events'],
+    ['a chat completion', CHAT],
+    ['a non-model call', 'POST /upstream/raw/events'],
   ])('forwards its headers, first event and last event without waiting for more data: %s', async (_name, line) => {
     const client = open();
     await client.send(requestOf(line, asking));
@@ -437,7 +442,7 @@ describe('a stream', () => {
     expect((await client.answer()).body.toString()).toBe(sent.replace(usage, ''));
   });
 
-  it('that asked for usage gets it', async () => {
+  it('includes the usage event if the caller requested it', async () => {
     const client = open();
     await client.send(
       requestOf(
@@ -480,7 +485,7 @@ describe('connections', () => {
     expect(upstream.calls).toBe(0);
   });
 
-  it('carry a body only after 100 Continue', async () => {
+  it('send 100 Continue to a client that waits for it before sending the body', async () => {
     const client = open();
     await client.send(requestHead(CHAT, ['Expect: 100-continue', 'Content-Length: 36']));
     await client.until('HTTP/1.1 100 Continue\r\n\r\n');
@@ -493,7 +498,7 @@ describe('connections', () => {
     expect((await client.answer()).status).toBe(200);
   });
 
-  it('carry no body for a call that is denied without it', async () => {
+  it('skip 100 Continue if the call can be denied without its body', async () => {
     governed.change(FORBIDDING);
     const client = open();
     await client.send(requestHead('POST /upstream/raw/x', ['Expect: 100-continue', 'Content-Length: 36']));

@@ -4,19 +4,19 @@ import { OTHER_SERVICE, PROVIDERS } from '../../../../sidecar/protocol/providers
 
 const MINUTE_MS = 60_000;
 
-describe('an upstream may be idle', () => {
+describe('the upstream idle timeout', () => {
   it.each([
-    ['20 minutes where nobody says more', {}, 20],
-    ['20 minutes where the client leaves earlier', { 'x-stainless-timeout': '60' }, 20],
-    ['as long as the client waits', { 'x-stainless-timeout': '3600' }, 60],
-    ['as long as the client waits for more', { 'x-stainless-read-timeout': '2400' }, 40],
-    ['20 minutes where the client says nothing of use', { 'x-stainless-timeout': 'never' }, 20],
-    ['a day at most', { 'x-stainless-timeout': '1e12' }, 24 * 60],
-  ])('%s', (_what, headers, minutes) => {
+    ['20 minutes by default', {}, 20],
+    ["20 minutes if the client's timeout is shorter", { 'x-stainless-timeout': '60' }, 20],
+    ["the client's timeout if that is longer", { 'x-stainless-timeout': '3600' }, 60],
+    ["the client's read timeout if that is longer", { 'x-stainless-read-timeout': '2400' }, 40],
+    ["20 minutes if the client's timeout is invalid", { 'x-stainless-timeout': 'never' }, 20],
+    ['at most a day', { 'x-stainless-timeout': '1e12' }, 24 * 60],
+  ])('is %s', (_what, headers, minutes) => {
     expect(idleTimeoutMs(OTHER_SERVICE, new Map(Object.entries(headers)))).toBe(minutes * MINUTE_MS);
   });
 
-  it("as long as Google's SDKs wait", () => {
+  it("follows the timeout header of Google's SDKs", () => {
     const gemini = PROVIDERS.find(({ name }) => name === 'gemini') ?? OTHER_SERVICE;
     expect(idleTimeoutMs(gemini, new Map([['x-server-timeout', '3600']]))).toBe(60 * MINUTE_MS);
   });

@@ -9,22 +9,22 @@ const service = { timeoutHeaders: ['x-stainless-timeout'] };
 describe('the maximum hold time', () => {
   it.each([
     [
-      'a quarter of the deadline that it announces, whatever the table says',
+      "a quarter of the client's announced deadline, overriding the table of known clients",
       { 'x-stainless-timeout': '20' },
       5_000,
       true,
     ],
-    ['as long as the table of clients says', {}, 60_000, true],
+    ['the value in the table of known clients otherwise', {}, 60_000, true],
   ])('is %s', (_, headers, maxHoldMs, hasKnownTimeout) => {
     const given = new Map(Object.entries({ 'user-agent': 'codex_exec/0.177.3', ...headers }));
     expect(holdOf(service, given)).toMatchObject({ maxHoldMs, hasKnownTimeout });
   });
 
   it.each([
-    ['the table says, where the limit does not say', { maxWaitMs: 2_000, maxEndWaitMs: 60_000 }, 20_000],
-    ['the limit says', { maxWaitMs: 45_000, maxEndWaitMs: 45_000 }, 45_000],
-    ['the limit says, where that is not at all', { maxWaitMs: 0, maxEndWaitMs: 0 }, 0],
-  ])('for a library is as long as %s', (_, rule, waitMs) => {
+    ["the table's value if the limit sets none", { maxWaitMs: 2_000, maxEndWaitMs: 60_000 }, 20_000],
+    ["the limit's value if it sets one", { maxWaitMs: 45_000, maxEndWaitMs: 45_000 }, 45_000],
+    ['zero if the limit disables holds', { maxWaitMs: 0, maxEndWaitMs: 0 }, 0],
+  ])('is chosen for a known client library as follows: %s', (_, rule, waitMs) => {
     const library = holdOf(service, new Map([['user-agent', 'OpenAI/JS 7.79.0']]));
     expect(longestWaitMs(rule, library, true)).toBe(waitMs);
     expect(library.maxHoldMs).toBe(60_000);
@@ -60,8 +60,8 @@ describe('a client that announces a deadline', () => {
   });
 
   it.each([
-    ['the wait is more than a quarter of it', 20, ''],
-    ['the policy names a shorter wait', 600, ', onLimit: {maxWait: 2s}'],
+    ['the wait exceeds a quarter of that deadline', 20, ''],
+    ['the policy sets a shorter maximum wait', 600, ', onLimit: {maxWait: 2s}'],
   ])('is denied immediately if %s', async (_, seconds, more) => {
     governed = await startGoverned({ policies: limitOf(1, more) });
     expect([await ask(seconds), await ask(seconds)]).toEqual([200, 429]);

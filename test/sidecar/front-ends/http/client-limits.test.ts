@@ -41,7 +41,7 @@ async function ask(headers: Record<string, string>): Promise<Headers> {
   return answer.headers;
 }
 
-it("a client that displays limits gets the tightest one, and its key moves to the upstream's header", async () => {
+it('a client that displays limits gets the tightest one, and its API key is moved to the header that the upstream expects', async () => {
   const plain = await ask({});
   expect(plain.get('anthropic-ratelimit-tokens-remaining')).toBe('5');
   expect(plain.has('anthropic-ratelimit-unified-status')).toBe(false);
@@ -64,7 +64,7 @@ it("a client that displays limits gets the tightest one, and its key moves to th
   expect(resetMs).toBeLessThanOrEqual(Date.now() + 86_401_000);
 });
 
-it('a key sent in both headers is forwarded once', () => {
+it('an API key sent in both auth headers is forwarded once', () => {
   const headers = ['X-Api-Key', 'key', 'Authorization', 'Bearer key', 'accept', '*/*'];
   restoreKey(headers, 'x-api-key');
   expect(headers).toEqual(['X-Api-Key', 'key', 'accept', '*/*']);

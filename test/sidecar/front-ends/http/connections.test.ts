@@ -1,4 +1,5 @@
-// Rules of RFC 9112 that no SDK depends on: line ends, trailers, old clients, and connections that end at a bad moment.
+// Tests the rules of RFC 9112 that no SDK exercises: line endings, trailers, HTTP/1.0 clients, and connections that
+// close unexpectedly.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
@@ -63,7 +64,7 @@ describe('a line that ends in a bare LF', () => {
     expect(upstream.calls).toBe(0);
   });
 
-  it('in a response counts as an upstream failure', async () => {
+  it('is treated as an upstream failure in a response', async () => {
     const client = await answered(GET, 'HTTP/1.1 200 OK\r\na: 1\ncontent-length: 2\r\n\r\nok');
     expect(headerOf(await client.answer(), 'flyball-reason')).toBe('UPSTREAM_BROKEN');
   });
@@ -88,14 +89,14 @@ describe('the trailers of a request', () => {
 });
 
 describe('a flood of informational responses', () => {
-  it('is cut to 16, and the final response arrives', async () => {
+  it('is truncated to 16, and the final response still arrives', async () => {
     const client = await answered(GET, 'HTTP/1.1 102 Processing\r\n\r\n'.repeat(20_000) + OK);
     expect((await client.until('\r\n\r\nok')).match(/HTTP\/1\.1 102/g)).toHaveLength(16);
   });
 });
 
 describe('a keep-alive connection that the upstream closes', () => {
-  it('while it is idle is replaced', async () => {
+  it('is replaced if it was idle', async () => {
     const client = await sent(GET);
     const first = await upstream.next();
     await first.write(OK);
@@ -107,7 +108,7 @@ describe('a keep-alive connection that the upstream closes', () => {
     expect((await client.answer()).status).toBe(200);
   });
 
-  it('during a POST fails the call, which is never sent twice', async () => {
+  it('fails an in-flight POST without resending it', async () => {
     const client = await answered(GET, OK);
     await client.answer();
     await client.send(requestOf('POST /upstream/raw/x', ''));
@@ -137,14 +138,14 @@ describe('an HTTP/1.0 caller', () => {
     await client.closed;
   });
 
-  it('keeps its connection if it asks for that', async () => {
+  it('keeps its connection if it requests keep-alive', async () => {
     const client = await answered(old(['Connection: keep-alive']), OK);
     expect(headerOf(await client.answer(), 'connection')).toBe('keep-alive');
     await client.send(requestHead('GET /v1/about'));
     expect((await client.answer()).status).toBe(200);
   });
 
-  it('gets no chunks: a stream ends with the connection', async () => {
+  it('receives a stream without chunked encoding, delimited by connection close', async () => {
     const client = await answered(old(['Connection: keep-alive']), `${STREAM_HEAD}${chunk('a')}0\r\n\r\n`);
     const answer = await client.answer();
     expect([headerOf(answer, 'transfer-encoding'), answer.body.toString()]).toEqual([undefined, 'a']);
@@ -152,7 +153,7 @@ describe('an HTTP/1.0 caller', () => {
   });
 });
 
-describe('the connection of a caller', () => {
+describe('a client connection', () => {
   it('advertises a keep-alive timeout of 65 s', async () => {
     expect(headerOf(await (await answered(GET, OK)).answer(), 'keep-alive')).toBe('timeout=65');
   });

@@ -26,7 +26,7 @@ describe('a call that names no upstream', () => {
     ['http', '/upstream/mail//send'],
     ['http', '/upstream/nobody/send'],
     ['http', '/openais/v1/chat/completions'],
-  ] as const)('is rejected in the error format of %s at %s', async (dialect, path) => {
+  ] as const)('is rejected in the %s error format at %s', async (dialect, path) => {
     const response = await fetch(governed.url + path, { method: 'POST', body: '{}' });
     expect(response.status).toBe(400);
     const body: unknown = await response.json();

@@ -119,7 +119,7 @@ describe('a sidecar shutting down', () => {
     expect(governed.sidecar.openCalls).toBe(0);
   });
 
-  it('treats a call whose body was still arriving like a held one, if it does not fit', async () => {
+  it('denies a call that was still uploading if it would have to be held', async () => {
     await start({ grace: 30_000 });
     const streams = [await openStream(), await openStream()];
     const slow = open();
@@ -172,7 +172,7 @@ describe('a sidecar shutting down', () => {
   });
 });
 
-describe('the process', () => {
+describe('the sidecar process', () => {
   it('exits by itself after SIGTERM, once its streams have ended', async () => {
     await start({});
     const process = await startSidecarProcess(LIMITS, { openai: `${upstream.url}/v1` }, { grace: 30_000 });

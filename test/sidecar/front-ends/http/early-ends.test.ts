@@ -40,7 +40,7 @@ describe('a call that ends early', () => {
     await upstream.close();
   });
 
-  /** Streams stop at xAI, continue at Mistral, and are unknown at OpenRouter. */
+  /** After a disconnect, xAI stops generating, Mistral continues, and OpenRouter's behaviour is unknown. */
   async function start(limit: string, settings: Partial<SidecarSettings> = {}): Promise<void> {
     const at = (api: string) => [api, Object.assign(new URL(`${upstream.url}/v1`), { api })] as const;
     governed = await startGoverned({
@@ -96,7 +96,7 @@ describe('a call that ends early', () => {
     return (await readUsed(governed)).output;
   }
 
-  describe.each([LEARNED, STRICT])('at a provider that keeps generating, under %s', (limit) => {
+  describe.each([LEARNED, STRICT])('if the provider keeps generating (limit: %s)', (limit) => {
     it('is drained, keeps its slot until then, and is charged the reported usage', async () => {
       await start(limit);
       const { call, response, leave } = await peek('mistral');
@@ -141,7 +141,7 @@ describe('a call that ends early', () => {
     expect(warnings).toEqual([]);
   });
 
-  it('is charged the maximum output for its duration under a strict limit if generation stops', async () => {
+  it('is charged, under a strict limit, the most output possible in its duration if the provider stops generating', async () => {
     await start(STRICT);
     const { response, leave } = await peek('xai');
     await leave();
@@ -151,7 +151,7 @@ describe('a call that ends early', () => {
     expect(charged).toBeGreaterThan(100);
   });
 
-  it('is aborted at an unknown provider, charged more than was seen, and reported once', async () => {
+  it('is aborted at an unknown provider and charged more than the observed output, with one warning', async () => {
     await start(LEARNED);
     for (let calls = 0; calls < 2; calls++) {
       const { call, leave } = await peek('openrouter');
@@ -164,8 +164,8 @@ describe('a call that ends early', () => {
 
   const STOP = '  stops: [{allCalls: true}]\n';
   const CUTS: Readonly<Record<string, (provider: string) => Promise<unknown>>> = {
-    'the connection breaks in the stream': async (provider) => (await peek(provider)).call.socket.destroy(),
-    'the connection breaks before the head': async (provider) =>
+    'the connection breaks mid-stream': async (provider) => (await peek(provider)).call.socket.destroy(),
+    'the connection breaks before the headers': async (provider) =>
       (await send(provider, true)).call.socket.destroy(),
     'a gateway ends the stream early': async (provider) => (await peek(provider)).call.write('0\r\n\r\n'),
     'a gateway times out': async (provider) =>
@@ -174,18 +174,18 @@ describe('a call that ends early', () => {
       await peek(provider);
       governed.change(policyOf([STRICT, SLOTS], STOP));
     },
-    'the client leaves, and then the connection breaks': async (provider) => {
+    'the client disconnects and then the upstream connection breaks': async (provider) => {
       const { call, leave } = await peek(provider);
       await leave();
       call.socket.destroy();
     },
-    'the client leaves, and then a stop comes': async (provider) => {
+    'the client disconnects and then a stop is applied': async (provider) => {
       await (await peek(provider)).leave();
       governed.change(policyOf([STRICT, SLOTS], STOP));
     },
   };
 
-  describe('in the background, before its id has arrived,', () => {
+  describe('if it is a background call whose id has not yet arrived', () => {
     const JOB = { model: 'some-model', input: 'Hi.', background: true, max_output_tokens: CAP };
 
     it('keeps its strict reservation if the connection breaks', async () => {
@@ -197,7 +197,7 @@ describe('a call that ends early', () => {
     it.each([
       LEARNED,
       STRICT,
-    ])('is reported at the charged amount if the client disconnects, under %s', async (limit) => {
+    ])('is reported in metrics at the charged amount if the client disconnects (limit: %s)', async (limit) => {
       await start(limit);
       await (await post('openai/v1/responses', JOB)).leave();
       const charged = await chargedOutput();
@@ -205,21 +205,21 @@ describe('a call that ends early', () => {
     });
   });
 
-  describe.each(['mistral', 'openrouter'])('at %s keeps its strict reservation', (provider) => {
-    it.each(Object.entries(CUTS))('if %s', async (_how, cut) => {
+  describe.each(['mistral', 'openrouter'])('with the provider %s', (provider) => {
+    it.each(Object.entries(CUTS))('keeps its strict reservation if %s', async (_how, cut) => {
       await start(STRICT);
       await cut(provider);
       expect(await chargedOutput()).toBe(CAP);
     });
 
-    it('if the upstream times out', async () => {
+    it('keeps its strict reservation if the upstream times out', async () => {
       await start(STRICT, { upstreamTimeout: 200 });
       await send(provider, false);
       expect(await chargedOutput()).toBe(CAP);
     });
   });
 
-  it('is read to its end during the grace period of a shutdown', async () => {
+  it('is fully drained during the shutdown grace period', async () => {
     await start(STRICT);
     const { call, leave } = await peek('mistral');
     await leave();

@@ -31,18 +31,18 @@ async function post(url: string, body: unknown = {}, headers: Record<string, str
   return response.status;
 }
 
-describe('a paid route whose model cannot be read', () => {
+describe('a call to a paid route whose model cannot be determined', () => {
   it.each([
     [
-      'tokens of some models',
+      'the tokens of specific models',
       '{name: t, match: {models: ["gpt-5*"]}, unit: TotalTokens, rates: [{limit: 1k, window: 1h}]}',
     ],
     [
-      'dollars of model calls',
+      'the cost of model calls',
       '{name: t, match: {kinds: [LLM]}, unit: USD, rates: [{limit: "1.00", window: 1h}]}',
     ],
     [
-      'a model that is forbidden',
+      'a forbidden model',
       '{name: t, match: {models: ["gpt-5*"]}, unit: Requests, rates: [{limit: 0, window: 1h}]}',
     ],
   ])('cannot bypass a limit on %s', async (_what, limit) => {
@@ -89,7 +89,7 @@ describe('a caller that disconnects before usage is reported', () => {
 });
 
 describe('a tool', () => {
-  it('has one bucket whatever its spelling', async () => {
+  it('has one bucket however its name is spelled', async () => {
     const { url, provider } = await start(
       '{name: t, match: {tools: [Send_Email]}, per: [tool], unit: Requests, rates: [{limit: 1, window: 744h}], onLimit: {action: Deny}}',
       { upstreams: { mail: '/tools' } },
@@ -128,8 +128,8 @@ describe('a body with too many values', () => {
   it.each([
     ['empty lists', '[],'],
     ['escaped keys', '{"\\u0072ole":""},'],
-    ['keys beyond ASCII', '{"\u00e9":"b"},'],
-  ])('is rejected before it is read to its end: %s', async (_what, item) => {
+    ['non-ASCII keys', '{"\u00e9":"b"},'],
+  ])('is rejected before it is fully read: %s', async (_what, item) => {
     const { openaiBaseUrl, provider } = await start(TEN_REQUESTS);
     const body = `{"model":"gpt-5-mini","messages":[${item.repeat(400_000)}0]}`;
     const response = await fetch(`${openaiBaseUrl}/chat/completions`, { method: 'POST', body });

@@ -24,10 +24,10 @@ function post(path: string, body: object, headers: Record<string, string> = { 'x
 
 describe('a Gemini call', () => {
   it.each([
-    ['streamed as one list', `${MODEL}:streamGenerateContent`, geminiBody()],
-    ['of the other version', `${MODEL.replace('v1beta', 'v1')}:generateContent`, geminiBody()],
+    ['streamed as a JSON array', `${MODEL}:streamGenerateContent`, geminiBody()],
+    ['with the other API version', `${MODEL.replace('v1beta', 'v1')}:generateContent`, geminiBody()],
     [
-      'with thoughts, for several candidates',
+      'with thinking and several candidates',
       `${MODEL}:generateContent`,
       { ...geminiBody(), generationConfig: { candidateCount: 3, thinkingConfig: { thinkingBudget: 9 } } },
     ],
@@ -36,7 +36,7 @@ describe('a Gemini call', () => {
       '/v1beta/models/gemini-embedding-2:batchEmbedContents',
       { requests: [{ content: { parts: [{ text: 'one' }] } }, { content: { parts: [{ text: 'two' }] } }] },
     ],
-    ['that counts tokens', `${MODEL}:countTokens`, { contents: geminiBody().contents }],
+    ['for token counting', `${MODEL}:countTokens`, { contents: geminiBody().contents }],
   ])('is charged what the provider bills: %s', async (_name, path, body) => {
     const response = await post(path, body);
     expect(response.status).toBe(200);
@@ -47,7 +47,7 @@ describe('a Gemini call', () => {
     expect((await readRecord(governed, response)).settle).toMatchObject({ estimated: false });
   });
 
-  it('costs what Google bills for a long context, cached reads, thoughts, searches and the tier that served it', async () => {
+  it('is priced as Google bills long contexts, cache reads, thinking, searches and service tiers', async () => {
     const upstream = await createScriptedUpstream();
     onTestFinished(upstream.close);
     await governed.close();
@@ -78,7 +78,7 @@ describe('a Gemini call', () => {
     expect(settle).toMatchObject({ costMicros: 200_000 * 4 + 100_000 * 0.4 + 1_500 * 18 + 2 * 14_000 });
   });
 
-  it("with a cost that cannot be metered is denied in Google's error format", async () => {
+  it("is denied in Google's error format if its cost cannot be metered", async () => {
     const response = await post('/v1beta/models/veo-5:predictLongRunning', { instances: [] });
     expect([response.status, await response.json()]).toMatchObject([
       403,

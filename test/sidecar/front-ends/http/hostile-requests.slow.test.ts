@@ -61,7 +61,7 @@ async function answerTo(bytes: string | Buffer): Promise<RawAnswer> {
   return client.answer();
 }
 
-/** A request with no body headers other than those in `lines`. */
+/** Builds a request without adding any body headers beyond those in `lines`. */
 function rawRequest(line: string, lines: readonly string[] = [], body = ''): string {
   return requestHead(line, lines) + body;
 }
@@ -80,10 +80,10 @@ const TOO_LARGE = [413, 'TOO_LARGE', 'BODY_TOO_LARGE'];
 
 describe('invalid HTTP/1.1', () => {
   it.each([
-    ['no request', 'GARBAGE\r\n\r\n'],
+    ['not an HTTP request', 'GARBAGE\r\n\r\n'],
     ['HTTP/0.9', 'GET /openai/v1/models\r\n\r\n'],
     ['a TLS handshake', Buffer.from('160301020001000fc0303', 'hex')],
-    ['a method that is none', rawRequest('FLY /openai/v1/models')],
+    ['an invalid method', rawRequest('FLY /openai/v1/models')],
     ['a header without a colon', rawRequest('GET /openai/v1/models', ['nothing'])],
     ['a space before the colon', rawRequest(CHAT, ['Content-Length : 5'], 'hello')],
     ['a NUL in a header', rawRequest('GET /openai/v1/models', ['X: a\0b'])],
@@ -93,28 +93,31 @@ describe('invalid HTTP/1.1', () => {
     ['two lengths', rawRequest(CHAT, ['Content-Length: 2', 'Content-Length: 3'], '{}')],
     ['a list of lengths', rawRequest(CHAT, ['Content-Length: 2, 2'], '{}')],
     ['a length with a sign', rawRequest(CHAT, ['Content-Length: +2'], '{}')],
-    ['a length below 0', rawRequest(CHAT, ['Content-Length: -2'], '{}')],
+    ['a negative length', rawRequest(CHAT, ['Content-Length: -2'], '{}')],
     ['a hexadecimal length', rawRequest(CHAT, ['Content-Length: 0x2'], '{}')],
-    ['a length without end', rawRequest(CHAT, [`Content-Length: ${'9'.repeat(40)}`], '{}')],
+    ['an overlong length', rawRequest(CHAT, [`Content-Length: ${'9'.repeat(40)}`], '{}')],
     [
-      'a length and chunks',
+      'Content-Length followed by Transfer-Encoding',
       rawRequest(CHAT, ['Content-Length: 4', 'Transfer-Encoding: chunked'], '0\r\n\r\n'),
     ],
     [
-      'chunks and a length',
+      'Transfer-Encoding followed by Content-Length',
       rawRequest(CHAT, ['Transfer-Encoding: chunked', 'Content-Length: 4'], '0\r\n\r\n'),
     ],
-    ['another coding than chunks', rawRequest(CHAT, ['Transfer-Encoding: gzip'], '{}')],
-    ['chunks that are not last', rawRequest(CHAT, ['Transfer-Encoding: chunked, identity'], '0\r\n\r\n')],
-    ['a disguised coding', rawRequest(CHAT, ['Transfer-Encoding: xchunked'], '0\r\n\r\n')],
+    ['a transfer coding other than chunked', rawRequest(CHAT, ['Transfer-Encoding: gzip'], '{}')],
+    [
+      'chunked as a non-final coding',
+      rawRequest(CHAT, ['Transfer-Encoding: chunked, identity'], '0\r\n\r\n'),
+    ],
+    ['an obfuscated coding', rawRequest(CHAT, ['Transfer-Encoding: xchunked'], '0\r\n\r\n')],
     ['a folded coding', rawRequest(CHAT, ['Transfer-Encoding:', ' chunked'], '0\r\n\r\n')],
     ['a coding with a vertical tab', rawRequest(CHAT, ['Transfer-Encoding: \x0bchunked'], '0\r\n\r\n')],
-    ['a chunk size that is none', rawRequest(CHAT, ['Transfer-Encoding: chunked'], 'xyz\r\n')],
+    ['an invalid chunk size', rawRequest(CHAT, ['Transfer-Encoding: chunked'], 'xyz\r\n')],
     ['a chunk size with a sign', rawRequest(CHAT, ['Transfer-Encoding: chunked'], '-1\r\n')],
-    ['a chunk size without end', rawRequest(CHAT, ['Transfer-Encoding: chunked'], `${'f'.repeat(20)}\r\n`)],
+    ['an overlong chunk size', rawRequest(CHAT, ['Transfer-Encoding: chunked'], `${'f'.repeat(20)}\r\n`)],
     ['a chunk that is too long', rawRequest(CHAT, ['Transfer-Encoding: chunked'], '2\r\nabc\r\n0\r\n\r\n')],
     [
-      'a chunk extension without end',
+      'an overlong chunk extension',
       rawRequest(CHAT, ['Transfer-Encoding: chunked'], `1;${'x'.repeat(20_000)}`),
     ],
     ['headers of 70 KB', rawRequest('GET /openai/v1/models', [`X: ${'x'.repeat(70_000)}`])],
@@ -129,7 +132,7 @@ describe('invalid HTTP/1.1', () => {
     expect(client.text().match(/HTTP\/1\.1 /g)).toHaveLength(1);
   });
 
-  it('with a bad HTTP/2 preface is closed immediately', async () => {
+  it('closes the connection immediately if it is a bad HTTP/2 preface', async () => {
     const client = open();
     await client.send('PRI * HTTP/2.0\r\n\r\nXX\r\n\r\n');
     await client.closed;
@@ -155,9 +158,9 @@ describe('a request that cannot be governed', () => {
   const LATIN = Buffer.from(rawRequest('GET /openai/v1/caf\xe9'), 'latin1');
 
   it.each([
-    ['of HTTP/2.0', 'GET /openai/v1/models HTTP/2.0\r\nHost: localhost\r\n\r\n'],
+    ['with version HTTP/2.0', 'GET /openai/v1/models HTTP/2.0\r\nHost: localhost\r\n\r\n'],
     ['without Host', 'GET /openai/v1/models HTTP/1.1\r\n\r\n'],
-    ['of HTTP/1.0 without Host', 'GET /openai/v1/models HTTP/1.0\r\n\r\n'],
+    ['HTTP/1.0 without Host', 'GET /openai/v1/models HTTP/1.0\r\n\r\n'],
     ...[
       '',
       'evil.com',
@@ -175,7 +178,7 @@ describe('a request that cannot be governed', () => {
       `GET /openai/v1/models HTTP/1.1\r\nHost: ${host}\r\n\r\n`,
     ]),
     [
-      'of a page of another site',
+      'from a cross-site page',
       rawRequest('POST /upstream/tools/a', [
         'Origin: https://evil.com',
         'Sec-Fetch-Site: cross-site',
@@ -183,18 +186,18 @@ describe('a request that cannot be governed', () => {
       ]),
     ],
     ['in absolute form', rawRequest('GET http://evil.com/openai/v1/models')],
-    ['in absolute form for us', rawRequest('GET http://localhost/openai/v1/models')],
+    ["in absolute form for the sidecar's own host", rawRequest('GET http://localhost/openai/v1/models')],
     ['in asterisk form', rawRequest('OPTIONS *')],
-    ['with a path in another alphabet', LATIN],
+    ['with a non-ASCII path', LATIN],
     ['with a path of 9 KB', rawRequest(`GET /openai/v1/${'x'.repeat(9_000)}`)],
-    ['with another expectation', rawRequest(CHAT, ['Expect: 200-ok', 'Content-Length: 2'])],
+    ['with an unsupported Expect header', rawRequest(CHAT, ['Expect: 200-ok', 'Content-Length: 2'])],
   ])('is rejected: %s', async (_name, bytes) => {
     expect(signalOf(await answerTo(bytes))).toEqual(MALFORMED);
   });
 
   it.each([
     [
-      'that wants a WebSocket',
+      'a WebSocket upgrade',
       rawRequest('GET /openai/v1/chat/completions', [
         'Connection: upgrade',
         'Upgrade: websocket',
@@ -202,15 +205,15 @@ describe('a request that cannot be governed', () => {
       ]),
     ],
     [
-      'that wants a WebSocket behind HTTP/2',
+      'a WebSocket upgrade listed after h2c',
       rawRequest('GET /openai/v1/realtime', ['Connection: upgrade', 'Upgrade: h2c, websocket']),
     ],
     [
-      'that wants another protocol with a body',
+      'another protocol upgrade with a body',
       rawRequest(CHAT, ['Connection: upgrade', 'Upgrade: x', 'Content-Length: 2'], '{}'),
     ],
-    ['that wants a tunnel', 'CONNECT evil.com:443 HTTP/1.1\r\nHost: evil.com:443\r\n\r\n'],
-  ])('is rejected with its own reason: %s', async (_name, bytes) => {
+    ['a CONNECT request', 'CONNECT evil.com:443 HTTP/1.1\r\nHost: evil.com:443\r\n\r\n'],
+  ])('is rejected with a specific reason: %s', async (_name, bytes) => {
     expect(signalOf(await answerTo(bytes))).toEqual([426, 'INVALID', 'UPGRADE_NOT_FORWARDED']);
   });
 
@@ -229,7 +232,7 @@ describe('a request that cannot be governed', () => {
   });
 });
 
-describe('a body that cannot be read', () => {
+describe('an unparsable body', () => {
   const nested = (depth: number): string =>
     `{"model":"m","metadata":${'['.repeat(depth)}${']'.repeat(depth)}}`;
 
@@ -248,15 +251,15 @@ describe('a body that cannot be read', () => {
     ['nested 64 deep inside', nested(64)],
     ['nested 100,000 deep', nested(100_000)],
     ['objects nested 100,000 deep', `${'{"a":'.repeat(100_000)}1${'}'.repeat(100_000)}`],
-    ['an open bracket 500,000 times', '['.repeat(500_000)],
-    ['a model twice', '{"model":"cheap","model":"dear"}'],
-    ['a model in disguise', '{"mod\\u0065l":"dear","model":"cheap"}'],
-    ['a model in capitals', '{"Model":"dear","model":"cheap"}'],
-    ['a cap twice', '{"model":"m","max_tokens":1,"max_tokens":9999}'],
+    ['500,000 opening brackets', '['.repeat(500_000)],
+    ['a duplicate model key', '{"model":"cheap","model":"dear"}'],
+    ['a duplicate model key written with an escape', '{"mod\\u0065l":"dear","model":"cheap"}'],
+    ['a duplicate model key in another case', '{"Model":"dear","model":"cheap"}'],
+    ['a duplicate output cap', '{"model":"m","max_tokens":1,"max_tokens":9999}'],
     ['a model that is a number', '{"model":1}'],
     ['a model of 10 KB', `{"model":"${'m'.repeat(10_000)}"}`],
     ['a model with a control character', '{"model":"m\\u0000"}'],
-  ])('is rejected with its problem, in both APIs: %s', async (_name, body) => {
+  ])('is rejected with the cause in both APIs: %s', async (_name, body) => {
     for (const line of [CHAT, MESSAGES]) {
       const answer = await answerTo(requestOf(line, body));
       expect(signalOf(answer)).toEqual(MALFORMED);
@@ -266,7 +269,7 @@ describe('a body that cannot be read', () => {
     }
   });
 
-  it('may be nested 60 deep and hold 60,000 keys', async () => {
+  it('is not reported for 60 levels of nesting or 60,000 keys', async () => {
     const keys = Array.from({ length: 60_000 }, (_, i) => `"${i}":0`).join(',');
     const client = open();
     for (const body of [nested(60), `{"model":"m","messages":[],"metadata":{${keys}}}`]) {
@@ -282,7 +285,7 @@ describe('a body that cannot be read', () => {
 });
 
 describe('a body that is too large', () => {
-  it('by its declared length is rejected before any of it is read', async () => {
+  it('is rejected by its Content-Length before any of it is read', async () => {
     const answer = await answerTo(rawRequest(CHAT, [`Content-Length: ${200 * MIB}`]));
     expect(signalOf(answer)).toEqual(TOO_LARGE);
     const waiting = open();
@@ -292,7 +295,7 @@ describe('a body that is too large', () => {
   });
 
   it.each([
-    ['with a length', `Content-Length: ${200 * MIB}`, Buffer.alloc(MIB / 4, 'x')],
+    ['with Content-Length', `Content-Length: ${200 * MIB}`, Buffer.alloc(MIB / 4, 'x')],
     ['in chunks', 'Transfer-Encoding: chunked', Buffer.from(`40000\r\n${'x'.repeat(MIB / 4)}\r\n`)],
     [
       'in small chunks',
@@ -300,7 +303,7 @@ describe('a body that is too large', () => {
       Buffer.from('10\r\nxxxxxxxxxxxxxxxx\r\n'.repeat(12_000)),
     ],
     ['in chunks of one byte', 'Transfer-Encoding: chunked', Buffer.from('1\r\nx\r\n'.repeat(40_000))],
-  ])('is rejected while it is still sent, and the sender is stopped: %s', async (_name, framing, piece) => {
+  ])('is rejected during upload, and the upload is stopped: %s', async (_name, framing, piece) => {
     await restart({ maxBody: MIB / 8 });
     const client = open();
     await client.send(rawRequest(CHAT, [framing]));
@@ -333,12 +336,12 @@ describe('a compressed body', () => {
     ['a gzip bomb', 'gzip', gzipSync(ZEROS), TOO_LARGE],
     ['a brotli bomb', 'br', brotliCompressSync(ZEROS), TOO_LARGE],
     ['a zstd bomb', 'zstd', zstdCompressSync(ZEROS), TOO_LARGE],
-    ['a bomb within the largest size', 'br', brotliCompressSync(Buffer.alloc(MIB - 1, ' ')), TOO_LARGE],
-    ['a bomb in a bomb', 'gzip', gzipSync(gzipSync(ZEROS)), MALFORMED],
+    ['a bomb within the size limit', 'br', brotliCompressSync(Buffer.alloc(MIB - 1, ' ')), TOO_LARGE],
+    ['a nested bomb', 'gzip', gzipSync(gzipSync(ZEROS)), MALFORMED],
     ['cut', 'gzip', gzipSync(PLAIN).subarray(0, -10), MALFORMED],
     ['followed by garbage', 'gzip', Buffer.concat([gzipSync(PLAIN), Buffer.from('garbage')]), MALFORMED],
-    ['in another coding than it says', 'br', gzipSync(PLAIN), MALFORMED],
-    ['in no coding at all', 'gzip', PLAIN, MALFORMED],
+    ['with a mismatched Content-Encoding', 'br', gzipSync(PLAIN), MALFORMED],
+    ['not compressed at all', 'gzip', PLAIN, MALFORMED],
     ['in an unknown coding', 'lzma', PLAIN, MALFORMED],
     ['in two codings', 'gzip, br', brotliCompressSync(gzipSync(PLAIN)), MALFORMED],
     ['empty', 'gzip', Buffer.alloc(0), MALFORMED],
@@ -351,7 +354,7 @@ describe('a compressed body', () => {
   });
 });
 
-describe('a request that comes too slowly', () => {
+describe('a slow request', () => {
   /** Long enough for a busy machine, but short enough to detect a missing timeout. */
   const BOUND_MS = 25_000;
 

@@ -82,7 +82,7 @@ async function call(
   return { client, at };
 }
 
-/** One call of each caller. */
+/** Starts one streaming call for each entry of `CALLERS`. */
 async function callAll(): Promise<
   readonly { readonly caller: Caller; readonly client: RawClient; readonly at: ScriptedCall }[]
 > {
@@ -102,50 +102,50 @@ describe('an upstream that fails before its response begins', () => {
   const FAULTS: readonly (readonly [string, (at: ScriptedCall) => void, number, string])[] = [
     ['closes', (at) => at.socket.end(), 502, 'UPSTREAM_BROKEN'],
     ['resets', (at) => at.socket.resetAndDestroy(), 502, 'UPSTREAM_BROKEN'],
-    ['says nothing', () => undefined, 504, 'UPSTREAM_TIMEOUT'],
-    ['never ends its head', (at) => void at.write(`${HEAD}x-a: `), 504, 'UPSTREAM_TIMEOUT'],
-    ['speaks no HTTP', (at) => void at.write('SSH-2.0-OpenSSH_9.9\r\n'), 502, 'UPSTREAM_BROKEN'],
+    ['sends nothing', () => undefined, 504, 'UPSTREAM_TIMEOUT'],
+    ['never finishes its headers', (at) => void at.write(`${HEAD}x-a: `), 504, 'UPSTREAM_TIMEOUT'],
+    ['does not speak HTTP', (at) => void at.write('SSH-2.0-OpenSSH_9.9\r\n'), 502, 'UPSTREAM_BROKEN'],
     ['speaks HTTP/2', (at) => void at.write('\0\0\x12\x04\0\0\0\0\0'), 502, 'UPSTREAM_BROKEN'],
     ['has no status', (at) => void at.write('HTTP/1.1 OK\r\n\r\n'), 502, 'UPSTREAM_BROKEN'],
     [
-      'has a line that is no header',
+      'sends a malformed header line',
       (at) => void at.write(`${HEAD}no header\r\n\r\n`),
       502,
       'UPSTREAM_BROKEN',
     ],
     ['has a NUL in a header', (at) => void at.write(`${HEAD}x: a\0b\r\n\r\n`), 502, 'UPSTREAM_BROKEN'],
     [
-      'gives two lengths',
+      'sends two Content-Length headers',
       (at) => void at.write(`${HEAD}content-length: 1\r\ncontent-length: 2\r\n\r\nab`),
       502,
       'UPSTREAM_BROKEN',
     ],
     [
-      'gives a length and chunks',
+      'sends both Content-Length and Transfer-Encoding',
       (at) => void at.write(`${HEAD}content-length: 1\r\ntransfer-encoding: chunked\r\n\r\n`),
       502,
       'UPSTREAM_BROKEN',
     ],
     [
-      'gives no number as length',
+      'sends a non-numeric Content-Length',
       (at) => void at.write(`${HEAD}content-length: -1\r\n\r\n`),
       502,
       'UPSTREAM_BROKEN',
     ],
     [
-      'switches protocols unasked',
+      'switches protocols unexpectedly',
       (at) => void at.write('HTTP/1.1 101 Switching Protocols\r\nupgrade: x\r\nconnection: upgrade\r\n\r\n'),
       502,
       'UPSTREAM_BROKEN',
     ],
     [
-      'floods with headers',
+      'sends too many headers',
       (at) => void at.write(`${HEAD}${`x-flood: ${'a'.repeat(1_000)}\r\n`.repeat(1_000)}\r\n`),
       502,
       'UPSTREAM_BROKEN',
     ],
     [
-      'has a header without end',
+      'sends an endless header',
       (at) => void at.write(`${HEAD}x-flood: ${'a'.repeat(1_000_000)}`),
       502,
       'UPSTREAM_BROKEN',
@@ -163,7 +163,7 @@ describe('an upstream that fails before its response begins', () => {
       expect([answer.status, headerOf(answer, 'flyball-reason'), headerOf(answer, 'flyball-origin')]).toEqual(
         [status, reason, 'flyball'],
       );
-      // Whether it was executed is not known.
+      // The sidecar cannot know whether the upstream executed the call.
       const backpressure = expect.objectContaining({ class: 'UPSTREAM_FAILED', reason, executed: null });
       expect(JSON.parse(answer.body.toString())).toMatchObject(
         caller === 'openai' ? { error: { flyball: backpressure } } : { flyball: backpressure },
@@ -204,7 +204,7 @@ describe('an upstream that fails after its response has begun', () => {
   const settingsFor = (name: string): Partial<SidecarSettings> =>
     name.startsWith('stalls') ? { streamTimeout: TIMEOUT_MS } : {};
 
-  it.each(CUTS)('aborts the transfer when it %s', async (name, bytes, cut) => {
+  it.each(CUTS)('causes the transfer to be aborted when it %s', async (name, bytes, cut) => {
     await restart(settingsFor(name));
     const pairs = await callAll();
     for (const { client, at } of pairs) {
@@ -232,7 +232,7 @@ describe('an upstream that fails after its response has begun', () => {
 describe('an upstream that sends more than its Content-Length', () => {
   it.each([
     ['a few bytes', ' and more'],
-    ['a whole answer', `${HEAD}content-length: 6\r\nflyball-decision: forged\r\n\r\npoison`],
+    ['a complete response', `${HEAD}content-length: 6\r\nflyball-decision: forged\r\n\r\npoison`],
   ])('is read only up to that length, and the excess never reaches the next call: %s', async (_name, surplus) => {
     for (const caller of CALLERS) {
       const { client, at } = await call(caller);
@@ -253,19 +253,19 @@ describe('an upstream that sends malformed data', () => {
   it.each([
     ['a line of 10 MB', Buffer.from(`data: {"choices":[],"padding":"${'x'.repeat(10_000_000)}"}\n\n`)],
     [
-      'cut JSON, no field, no UTF-8, no data',
+      'truncated JSON, invalid fields, invalid UTF-8 and missing data',
       Buffer.from('data: {"choices":[{"delta":\n\nneither\n\n: \xff\xfe\n\ndata\n\n', 'latin1'),
     ],
-    ['every kind of line end', Buffer.from(': a\r\r\n\n\ndata: {}\r\n\r\ndata: {}\r\rdata: {}\n\n')],
+    ['mixed line endings', Buffer.from(': a\r\r\n\n\ndata: {}\r\n\r\ndata: {}\r\rdata: {}\n\n')],
     ['a byte order mark', Buffer.from('\ufeff: a\n\n')],
     [
-      'wrong usage',
+      'invalid usage',
       Buffer.from(
         'data: {"usage":{"prompt_tokens":-1}}\n\ndata: {"usage":{"prompt_tokens":1e999,"completion_tokens":"7"}}\n\ndata: {"usage":[1]}\n\n',
       ),
     ],
-    ['nesting without end', Buffer.from(`data: ${'{"usage":['.repeat(10_000)}\n\n`)],
-  ])('is forwarded byte for byte, and its usage is still found: %s', async (_name, nonsense) => {
+    ['endless nesting', Buffer.from(`data: ${'{"usage":['.repeat(10_000)}\n\n`)],
+  ])('has its response forwarded byte for byte and its usage still parsed: %s', async (_name, nonsense) => {
     const { client, at } = await call('openai', { stream: true });
     const body = Buffer.concat([Buffer.from(EVENT), nonsense, Buffer.from(EVENT)]);
     await at.write(STREAM_HEAD);
@@ -284,7 +284,7 @@ describe('an upstream that sends malformed data', () => {
     ['huge', '{"prompt_tokens":1e300,"completion_tokens":1e300}'],
     ['negative', '{"prompt_tokens":-5,"completion_tokens":-5}'],
     ['fractions', '{"prompt_tokens":1.5,"completion_tokens":0.1}'],
-    ['of another kind', '{"prompt_tokens":{},"completion_tokens":[]}'],
+    ['counts of the wrong type', '{"prompt_tokens":{},"completion_tokens":[]}'],
   ])('cannot corrupt a limit with its reported usage: %s', async (_name, reported) => {
     const { client, at } = await call('openai');
     const body = `{"usage":${reported}}`;
@@ -297,7 +297,7 @@ describe('an upstream that sends malformed data', () => {
   });
 });
 
-describe('the cost of processing a response is bounded by its size', () => {
+describe('the cost of processing a response', () => {
   const BYTES = 2 * 1_024 * 1_024;
   const MAX_FACTOR = 20;
   const MAX_GROWTH_BYTES = 96 * 1_024 * 1_024;
@@ -354,7 +354,7 @@ describe('the cost of processing a response is bounded by its size', () => {
     ],
   ];
 
-  it('for any content', { timeout: 180_000 }, async ({ annotate }) => {
+  it('is bounded by the response size, for any content', { timeout: 180_000 }, async ({ annotate }) => {
     const benign = fill(`${EVENT}`);
     await costOf(EVENTS_HEAD, benign, true);
     const normal: number[] = [];

@@ -22,12 +22,12 @@ async function callerOf(outcome: Pick<ChatOutcome, 'headers'>): Promise<unknown>
   return { agent: decision.agent, user: decision.user, session: decision.session };
 }
 
-describe('the agent', () => {
+describe('the agent name', () => {
   it.each([
     ['/openai/v1', 'agent'],
     ['/@reviewer/openai/v1', 'reviewer'],
     ['/@a.b-c_1/openai/v1', 'a.b-c_1'],
-  ])('at %s is %s', async (path, agent) => {
+  ])('is parsed from the base path %s as %s', async (path, agent) => {
     await start();
     const outcome = await askChat({ openaiBaseUrl: governed.url + path }, chatBody({}));
     expect(await callerOf(outcome)).toMatchObject({ agent });
@@ -40,7 +40,7 @@ describe('the agent', () => {
     `@${'a'.repeat(64)}`,
     '@-a',
     '@a@b',
-  ])('cannot be named %j', async (segment) => {
+  ])('is rejected if it is %j', async (segment) => {
     await start();
     const { status, headers } = await askChat(
       { openaiBaseUrl: `${governed.url}/${segment}/openai/v1` },
@@ -49,7 +49,7 @@ describe('the agent', () => {
     expect([status, headers.get('flyball-reason')]).toEqual([400, 'MALFORMED_REQUEST']);
   });
 
-  it('has limits of its own', async () => {
+  it('selects separate limits for each agent', async () => {
     await start([
       '{name: r, per: [agent], unit: Requests, rates: [{limit: 1, window: 744h}], onLimit: {action: Deny}}',
     ]);
@@ -62,15 +62,20 @@ describe('the agent', () => {
 describe('the user', () => {
   it.each([
     ['nobody', {}, {}, 'unknown'],
-    ['the field user', { user: 'from-body' }, {}, 'from-body'],
-    ['safety_identifier before user', { user: 'u', safety_identifier: 's' }, {}, 's'],
-    ['our header before the body', { user: 'from-body' }, { 'flyball-user': 'from-header' }, 'from-header'],
-  ])('of an OpenAI call: %s', async (_name, fields, headers, user) => {
+    ['from the user field', { user: 'from-body' }, {}, 'from-body'],
+    ['safety_identifier takes precedence over user', { user: 'u', safety_identifier: 's' }, {}, 's'],
+    [
+      'the Flyball header takes precedence over the body',
+      { user: 'from-body' },
+      { 'flyball-user': 'from-header' },
+      'from-header',
+    ],
+  ])('is identified in an OpenAI call: %s', async (_name, fields, headers, user) => {
     await start();
     expect(await callerOf(await askChat(governed, chatBody(fields), headers))).toMatchObject({ user });
   });
 
-  it('of an Anthropic call is metadata.user_id', async () => {
+  it('is read from metadata.user_id in an Anthropic call', async () => {
     await start();
     const response = await fetch(`${governed.anthropicBaseUrl}/v1/messages`, {
       method: 'POST',
@@ -115,7 +120,7 @@ describe('a repeated header', () => {
     ['Content-Type', 400, 'MALFORMED_REQUEST'],
     ['Content-Encoding', 400, 'MALFORMED_REQUEST'],
     ['Host', 400, 'MALFORMED_REQUEST'],
-  ])('%s is rejected, even with one value', async (name, status, reason) => {
+  ])('is rejected even if its values are identical: %s', async (name, status, reason) => {
     await start();
     const client = connect(governed.sidecar.port);
     const value = name === 'Host' ? 'localhost' : 'x';
@@ -133,7 +138,7 @@ describe('client-supplied identities', () => {
   it.each([
     ['users', 'user', 'flyball-user'],
     ['sessions', 'session', 'x-session-id'],
-  ])('never give a second allowance: %s', async (_name, part, header) => {
+  ])('cannot be used to get a second allowance: %s', async (_name, part, header) => {
     await start([
       `{name: each, per: [${part}], unit: Requests, rates: [{limit: 1, window: 744h}], onLimit: {action: Deny}}`,
     ]);
@@ -149,7 +154,7 @@ describe('client-supplied identities', () => {
     expect(governed.provider.meter.total().calls).toBe(UNVERIFIED);
   });
 
-  it('of any number are bounded by the agent’s own limit', async () => {
+  it("are bounded by the agent's own limit, however many there are", async () => {
     await start([
       '{name: each, per: [user], unit: Requests, rates: [{limit: 5, window: 744h}]}',
       '{name: all, per: [agent], unit: Requests, rates: [{limit: 20, window: 744h}], onLimit: {action: Deny}}',

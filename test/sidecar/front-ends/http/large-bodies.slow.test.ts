@@ -42,7 +42,7 @@ function chatOf(fields: string, words: number): string {
   return `{"model":"gpt-5-mini","messages":[{"role":"user","content":"${content}"}]${fields}}`;
 }
 
-it('a multi-slice body is forwarded intact with the usage option appended', async () => {
+it('a body parsed in several slices is forwarded intact, with the usage option appended', async () => {
   await connect(governed.sidecar.port).send(requestOf(CHAT, chatOf(',"stream":true', 200_000)));
   const asking = chatOf(',"stream":true,"stream_options":{"include_usage":true}', 200_000);
   expect((await (await upstream.next()).body).equals(Buffer.from(asking))).toBe(true);
@@ -51,7 +51,7 @@ it('a multi-slice body is forwarded intact with the usage option appended', asyn
 it.each([
   ['a model call', (messages: Messages, done: () => void) => readParsedBody(messages, READING, done)],
   ['a tool call', (messages: Messages, done: () => void) => readToolBody(messages, READING, done)],
-])('a fully received large body of %s yields to other requests', async (_, read) => {
+])('parsing the large body of %s yields to other requests', async (_, read) => {
   const bytes = Buffer.from(chatOf('', 1_000_000));
   const body = incoming(bytes.length);
   body.push(bytes, true);
@@ -65,7 +65,7 @@ it.each([
   await until(() => isDone, Boolean);
 });
 
-it('the buffers of large bodies are freed before they start a full collection', async () => {
+it('the buffers of large bodies are freed before they trigger a full garbage collection', async () => {
   let mostBytes = 0;
   const before = process.memoryUsage().arrayBuffers;
   for (let count = 0; count < 48; count += 1) {
@@ -78,7 +78,7 @@ it('the buffers of large bodies are freed before they start a full collection', 
 
 it.each([
   0, 1, 2,
-])('a body with a length is read into one buffer, if %i pieces came before it was wanted', (early) => {
+])('a body of known length is read into one buffer, even if %i chunks arrived before reading began', (early) => {
   const sent = randomBytes(MIB);
   const body = incoming(MIB);
   for (let at = 0; at < early; at += 1) body.push(sent.subarray(10 * at, 10 * at + 10), false);

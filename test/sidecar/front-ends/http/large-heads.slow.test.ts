@@ -16,7 +16,7 @@ const POLICY = policyOf(['{name: calls, unit: Requests, rates: [{limit: 1000, wi
 const ROOMY = { maxHeaderSize: 2 ** 20 };
 const PATH = '/upstream/own';
 
-/** `count` headers whose lines take about `bytes`. */
+/** Builds `count` headers with a total size of about `bytes`. */
 function padding(count: number, bytes: number): Record<string, string> {
   const value = 'a'.repeat(Math.floor(bytes / count) - 'x-0000: \r\n'.length);
   return Object.fromEntries(Array.from({ length: count }, (_, at) => [`x-${1_000 + at}`, value]));
@@ -88,7 +88,7 @@ describe.each<[string, (path: string, headers: Headers) => Promise<Answer>]>([
     async (path, headers) => overHttp1((await team.relay({ token })).base + PATH + path, headers),
   ],
 ])('through %s', (_way, ask) => {
-  it.each([1, 5_000])('65,000 bytes in %i headers pass in both directions', async (count) => {
+  it.each([1, 5_000])('forwards 65,000 bytes in %i headers in both directions', async (count) => {
     const answer = await ask(`/${count}/65000`, padding(count, 65_000));
     expect(answer).toEqual({ status: 200, count, body: String(count) });
   });
@@ -97,18 +97,18 @@ describe.each<[string, (path: string, headers: Headers) => Promise<Answer>]>([
     [1, 66_000],
     [5_000, 70_000],
     [2, 100_000],
-  ])('a request with %i headers of %i bytes is rejected with the size', async (count, bytes) => {
+  ])('rejects a request with %i headers of %i bytes, and states the size', async (count, bytes) => {
     const body = expect.stringContaining('larger than 65536 bytes');
     expect(await ask('/0/0', padding(count, bytes))).toMatchObject({ status: 400, body });
   });
 
-  it('a larger response is reported with the size', async () => {
+  it('reports oversized response headers, and states the size', async () => {
     const body = expect.stringContaining('larger than 65536 bytes');
     expect(await ask('/1/66000', {})).toMatchObject({ status: 502, body });
   });
 });
 
-it('a head of exactly 64 KiB passes', async () => {
+it('accepts a header block of exactly 64 KiB', async () => {
   const statusOf = async (bytes: number): Promise<number> => {
     const client = connectRaw(direct.sidecar.port);
     onTestFinished(() => client.destroy());

@@ -25,7 +25,7 @@ const APIS = {
   ],
 } satisfies Record<string, (text: string) => [string, object]>;
 
-/** The reason of the denial; null if the call is allowed. */
+/** Returns the denial reason, or null if the call is allowed. */
 async function reasonOf({ url }: Governed, [path, body]: [string, object]): Promise<string | null> {
   const headers = { 'content-type': 'application/json', authorization: 'Bearer key', 'x-api-key': 'key' };
   const response = await fetch(url + path, { method: 'POST', headers, body: JSON.stringify(body) });
@@ -40,7 +40,7 @@ describe('a prompt that clearly exceeds the entire budget', () => {
     TOKENS,
     DOLLARS,
     `${TOKENS}, reserve: Strict`,
-  ])('is too large in every API, whether or not the budget is untouched: %s', async (limit) => {
+  ])('is denied as too large in every API, whether or not the budget has been used: %s', async (limit) => {
     const governed = await start(limit);
     for (const api of Object.values(APIS)) {
       expect(await reasonOf(governed, api(words(40_000)))).toBe('REQUEST_EXCEEDS_LIMIT');
@@ -48,7 +48,7 @@ describe('a prompt that clearly exceeds the entire budget', () => {
     }
   });
 
-  it('is too large at the owner of a shared budget', async () => {
+  it('is denied as too large by the owner of a shared budget', async () => {
     const world = new ControlWorld();
     onTestFinished(() => world.close());
     const replica = await world.start(policyOf([`{name: all, ${TOKENS}}`]));
@@ -58,11 +58,11 @@ describe('a prompt that clearly exceeds the entire budget', () => {
   });
 });
 
-it('a prompt that may fit the budget passes', async () => {
+it('a prompt that might fit the budget is allowed', async () => {
   expect(await reasonOf(await start(TOKENS), APIS.chat(words(9_900)))).toBeNull();
 });
 
-it('under a rate a prompt above the burst passes once, as debt', async () => {
+it("a prompt larger than a rate's burst is allowed once, and puts the bucket into debt", async () => {
   const governed = await start('unit: TotalTokens, rates: [{limit: 10k, window: 1h}]');
   expect(await reasonOf(governed, APIS.chat(words(40_000)))).toBeNull();
   expect(await reasonOf(governed, APIS.chat('hello'))).toBe('TOKEN_RATE_EXCEEDED');

@@ -81,7 +81,7 @@ describe('a caller that disconnects after the final event', () => {
       ),
       'STOP',
     ],
-  ])('of %s counts as complete and is charged the reported usage', async (path, events, lastWord) => {
+  ])('is recorded as complete and charged the reported usage: %s', async (path, events, lastWord) => {
     const leave = new AbortController();
     const answered = post(path, leave.signal);
     const call = await upstream.next();

@@ -17,7 +17,7 @@ function headersOf(given: readonly Given[]): string[] {
   return headers;
 }
 
-/** The names in the value of the header, in their order. */
+/** Returns the limit names in a header's value, in order. */
 function namesIn(headers: readonly string[], name: string): string[] {
   const value = headers[headers.indexOf(name) + 1] ?? '';
   return [...value.matchAll(/"policy\/([a-z]+)"/g)].map((match) => match[1] ?? '');
@@ -34,7 +34,7 @@ describe('limit header generation', () => {
     expect(headersOf([])).toEqual([]);
   });
 
-  it('looks at each of 2,000 limits only a few times', () => {
+  it('inspects each of 2,000 limits only a few times', () => {
     let looks = 0;
     const standings = Array.from({ length: 2_000 }, (_, i) => {
       const { rule, ...rest } = toStanding({ limit: `l${i}`, usedPercent: i / 20, windowMs: 1_000 });
@@ -50,7 +50,7 @@ describe('limit header generation', () => {
     expect(looks).toBeLessThan(10 * standings.length);
   });
 
-  it("reports each limit's remainder and reset time, and warns from the first threshold", () => {
+  it("reports each limit's remaining amount and reset time, and warns from the first threshold", () => {
     const given = [
       { limit: 'calls', usedPercent: 10, windowMs: 60_000 },
       { limit: 'tokens', usedPercent: 90, windowMs: 3_600_000 },

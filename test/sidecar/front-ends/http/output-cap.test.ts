@@ -83,7 +83,7 @@ describe('a call whose output cap does not fit', () => {
     expect(await readMetric(governed, 'flyball_cut_answers_total')).toBe(0);
   });
 
-  it('is decided by the strict limit with the least room', async () => {
+  it('is capped by the strict limit with the least remaining', async () => {
     const tokens = '{name: total, unit: TotalTokens, reserve: Strict, budget: {limit: 900, period: Total}}';
     governed = await startGoverned({
       policies: policyOf([OUTPUT, tokens]),
@@ -96,13 +96,13 @@ describe('a call whose output cap does not fit', () => {
     expect(inputTokens + outputTokens).toBeLessThanOrEqual(900);
   });
 
-  it('is too large only if the minimum for such calls does not fit', async () => {
+  it('is denied as too large only if even the minimum cap does not fit', async () => {
     await start(OUTPUT.replace('1000', '300'));
     expect((await askChat(governed, chatBody({ max_completion_tokens: 4_000 }))).status).toBe(413);
     expect((await askChat(governed, chatBody({ max_completion_tokens: 300 }))).status).toBe(200);
   });
 
-  it('keeps a cap above its thinking budget', async () => {
+  it('is never capped below its thinking budget', async () => {
     await start();
     const thinking = (budget_tokens: number) => ({ type: 'enabled', budget_tokens });
     const body = { model: 'claude-haiku-4-5', messages, max_tokens: 64_000 };
@@ -115,7 +115,7 @@ describe('a call whose output cap does not fit', () => {
   });
 });
 
-describe('a call without a cap to a model whose maximum is not known', () => {
+describe('an uncapped call to a model with an unknown maximum output', () => {
   it('gets a cap, which grows after responses reach it', async () => {
     await start(OUTPUT.replace('1000', '100k'));
     const ask = async (): Promise<number> => {
@@ -166,7 +166,7 @@ describe('a call under a strict limit', () => {
     }
   });
 
-  it('may use provider-side tools if the limit is learned instead', async () => {
+  it('may use provider-side tools if the limit uses reserve: Learned instead', async () => {
     await start(OUTPUT.replace('Strict', 'Learned'), 24);
     const answer = await post('/openai/v1/responses', {
       model: 'gpt-5-mini',

@@ -78,7 +78,7 @@ describe('GET /v1/limits', () => {
     expect(await readMetric(governed, 'flyball_decisions_total')).toBe(0);
   });
 
-  it('shows the keys of the caller only', async () => {
+  it("shows only the caller's keys", async () => {
     const send = (path: string, headers: Record<string, string>): Promise<Response> =>
       fetch(`${governed.url}${path}/upstream/tools/search`, { headers });
     await send('', { 'flyball-user': 'ann', 'x-session-id': 's-1' });
@@ -123,7 +123,7 @@ describe('GET /v1/limits', () => {
   });
 });
 
-describe('the views of several agents', () => {
+describe('the status endpoints with several agents', () => {
   const call = async (agent: string, tool: string, headers: Record<string, string>): Promise<string> => {
     const response = await fetch(`${governed.url}/@${agent}/upstream/tools/${tool}`, { headers });
     await response.arrayBuffer();
@@ -162,7 +162,7 @@ describe('the views of several agents', () => {
     expect((await fetch(`${governed.url}/@coder/v1/top`)).status).toBe(400);
   });
 
-  it('show each agent what it used and has open', async () => {
+  it('show each agent its own usage and open calls', async () => {
     await call('coder', 'search', {});
     await call('coder', 'read', {});
     await call('mailer', 'send', {});
@@ -177,7 +177,7 @@ describe('the views of several agents', () => {
     expect(JSON.parse(await read('/v1/usage'))).toMatchObject({ agent: 'agent', usage: [] });
   });
 
-  it('show an agent a denial that occurred before a call was created', async () => {
+  it('show an agent its denial even if the request was rejected before it became a call', async () => {
     const response = await fetch(`${governed.url}/@coder/upstream/nothing/x`);
     const id = response.headers.get('flyball-decision');
     expect(JSON.parse(await read(`/@coder/v1/decisions/${id}`))).toMatchObject({
@@ -207,7 +207,7 @@ describe('the views of several agents', () => {
     });
   });
 
-  it('show an operator how many keys did not fit', async () => {
+  it('report how many keys were omitted from /v1/top', async () => {
     // Allow every call, because a key with no usage is eventually evicted.
     governed.change(
       policyOf(['{name: each, per: [session], unit: Requests, rates: [{limit: 9, window: 744h}]}']),
@@ -271,7 +271,7 @@ describe('GET /v1/decisions/ID', () => {
     '..x',
     'a'.repeat(4_000),
     '__proto__',
-  ])('does not find the id %j, and records no decision for the lookup', async (id) => {
+  ])('returns not found for the id %j, and records no decision for the lookup', async (id) => {
     const response = await fetch(`${governed.url}/v1/decisions/${id}`);
     expect(response.status).toBe(404);
     expect(await response.json()).toMatchObject({ status: 404, title: 'Not Found' });

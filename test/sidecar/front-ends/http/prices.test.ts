@@ -28,7 +28,7 @@ it.each([
   ['api.openai.com', false],
   ['eu.api.openai.com', true],
   ['eu.api.openai.com.example', false],
-])('the OpenAI host %s is regional: %s', (host, isRegional) => {
+])('classifies the OpenAI host %s (regional: %s)', (host, isRegional) => {
   expect(PROVIDERS.find(({ name }) => name === 'openai')?.regionalHosts?.test(host)).toBe(isRegional);
 });
 
@@ -36,7 +36,7 @@ it.each<[string, UnpricedModels, number]>([
   ['gpt-99-sol', 'newest', 200],
   ['gpt-99-sol', 'deny', 403],
   ['llama4', 'family', 403],
-])('under a limit in dollars %s gets, with unpriced models set to %s, status %d', async (model, unpricedModels, status) => {
+])('under a USD limit, a call to %s with unpricedModels=%s returns %d', async (model, unpricedModels, status) => {
   const policies = policyOf(['{name: dollars, unit: USD, rates: [{limit: "10.00", window: 1h}]}']);
   const governed = await startGoverned({ policies, settings: { unpricedModels } });
   try {

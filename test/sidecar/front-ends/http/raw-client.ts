@@ -113,7 +113,7 @@ export function createRawClients(): typeof connectRaw {
   };
 }
 
-/** The head of a request with Host and these lines: `requestHead('GET /v1/limits')`. */
+/** Builds a request head with a Host header and these lines, such as `requestHead('GET /v1/limits')`. */
 export function requestHead(line: string, lines: readonly string[] = []): string {
   return `${line} HTTP/1.1\r\nHost: localhost\r\n${lines.map((one) => `${one}\r\n`).join('')}\r\n`;
 }
@@ -181,7 +181,7 @@ function parseAnswer(
   );
 }
 
-/** A whole chunked body at the beginning of `bytes`, or undefined while it is not complete. */
+/** Parses the chunked body at the start of `bytes`. Returns undefined if it is incomplete. */
 export function readChunked(
   bytes: Buffer,
 ): (Pick<RawAnswer, 'body' | 'trailers'> & { readonly bytes: number }) | undefined {
@@ -203,7 +203,7 @@ export function readChunked(
   }
 }
 
-/** A header line as its name and its value. */
+/** Splits a header line into name and value. */
 export function toPair(line: string): readonly [string, string] {
   const colon = line.indexOf(':');
   return [line.slice(0, colon), line.slice(colon + 1).trim()];

@@ -27,7 +27,7 @@ describe('a redirect', () => {
     ['/ai/v2/files', '/ai/v2/files'],
     ['more?c=d#e', '/ai/v1/more?c=d'],
     ['https://gateway.test/login', '/login'],
-  ])('within the origin of the upstream is the same call at another path: %s', (location, pathAndQuery) => {
+  ])("continues the same call if it stays within the upstream's origin: %s", (location, pathAndQuery) => {
     const { redirects, warnings } = createRedirects();
     const path = redirects.rewrite(location, UPSTREAM, TARGET);
     expect(redirects.find(path)).toEqual({ ...TARGET, below: 'origin', pathAndQuery });
@@ -39,11 +39,11 @@ describe('a redirect', () => {
     'https://storage.test/x?signature=1',
     'http://gateway.test/ai/v1/files',
     'http://[',
-  ])('to anywhere else is left as it is: %s', (location) => {
+  ])('is forwarded unchanged if it points elsewhere: %s', (location) => {
     expect(createRedirects().redirects.rewrite(location, UPSTREAM, TARGET)).toBe(location);
   });
 
-  it('to another host is logged once for each upstream, without its path', () => {
+  it('is logged once per upstream, without its path, if it points to another host', () => {
     const { redirects, warnings } = createRedirects();
     for (const name of ['openai', 'openai', 'mail'])
       redirects.rewrite('https://storage.test/secret', { ...UPSTREAM, name }, TARGET);

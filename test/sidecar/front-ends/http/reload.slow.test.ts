@@ -1,4 +1,4 @@
-// Policies that change while calls are in flight, read from a directory as `flyball run --policies` does.
+// Tests policy changes while calls are in flight. Policies are read from a folder, as with `flyball run --policies`.
 
 import { renameSync, writeFileSync } from 'node:fs';
 import { rename, rm, symlink, writeFile } from 'node:fs/promises';
@@ -153,7 +153,7 @@ describe('a changed policy directory', () => {
     expect((await readLimits(governed)).limits[0]?.quota).toBe(limit);
   });
 
-  it('follows links that are swapped, as mounted volumes do', async () => {
+  it('follows swapped symlinks, as used by mounted volumes', async () => {
     for (const [version, limit] of [
       ['1', 1],
       ['2', 3],
@@ -170,18 +170,18 @@ describe('a changed policy directory', () => {
   });
 });
 
-describe('a broken file', () => {
+describe('a broken policy file', () => {
   it.each([
-    ['no YAML', 'spec: [', 'is not valid YAML'],
+    ['invalid YAML', 'spec: [', 'is not valid YAML'],
     ['a mistyped field', limitOf(9, ', wndow: 1h'), 'wndow'],
     ['a limit that would be ignored', limitOf(9, ', match: {when: "true"}'), 'same for every call'],
     ['not a policy', 'hello: world', 'apiVersion'],
     [
-      'aliases that explode',
+      'a YAML alias bomb',
       'a: &a [x,x]\nb: &b [*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b,*b,*b,*b]\nd: [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]',
       '',
     ],
-  ])('leaves the last good revision active and says what is wrong: %s', async (_name, text, message) => {
+  ])('leaves the last good revision active and reports the error: %s', async (_name, text, message) => {
     await write('a.yaml', limitOf(2));
     await start();
     expect(await ask()).toBe(200);
@@ -212,9 +212,9 @@ describe('a broken file', () => {
   });
 
   it.each([
-    ['is gone', async () => rm(folder.pathOf('a.yaml'))],
-    ['is empty of policies', async () => write('a.yaml', '# nothing\n')],
-  ])('and a directory that %s leave the limits active', async (_name, change) => {
+    ['has lost its only file', async () => rm(folder.pathOf('a.yaml'))],
+    ['contains no policies', async () => write('a.yaml', '# nothing\n')],
+  ])('leaves the limits active, as does a policy folder that %s', async (_name, change) => {
     await write('a.yaml', limitOf(1));
     await start();
     expect(await ask()).toBe(200);

@@ -88,13 +88,13 @@ type Turn = typeof turn extends fc.Arbitrary<infer Value> ? Value : never;
 /** The items of one step of the history. */
 type Step = (isLast: boolean) => object[];
 
-/** Changes the earlier steps, if the turn does so. */
+/** Applies this turn's edit or compaction, if any, to the earlier steps. */
 function rewrite(steps: Step[], { kind, at }: Turn, edited: Step): void {
   if (kind === 'edit') steps[at % (steps.length + 1)] = edited;
   if (kind === 'compact') steps.splice(0, steps.length / 2);
 }
 
-/** In its last turns the agent is stuck, and another user asks. */
+/** The number of final turns, in which the agent loops and the calls come from a different user. */
 const LOOP_TURNS = 6;
 
 /** Records what the agent, the provider and the usage accounting see in each turn. */
@@ -171,12 +171,12 @@ function watchCache() {
   return cache;
 }
 
-describe('a conversation that is recognized', () => {
+describe('a cached conversation', () => {
   it.each([
     'anthropic',
     'responses',
     'chat',
-  ] as const)('gets the same decisions, estimates and forwarded bytes in %s as an unrecognized one', async (api) => {
+  ] as const)('gets the same decisions, estimates and forwarded bytes as an uncached one: %s', async (api) => {
     const cache = watchCache();
     const all: Awaited<ReturnType<typeof play>> = [];
     const property = fc.asyncProperty(fc.array(turn, { minLength: 10, maxLength: 12 }), async (turns) => {
@@ -194,7 +194,7 @@ describe('a conversation that is recognized', () => {
     expect(all.some(({ runaway }) => runaway !== null)).toBe(true);
   });
 
-  it('is scoped to agent, user, session, API and revision; a name in the body changes only who pays', async () => {
+  it('is scoped to agent, user, session, API and revision, and a name in the body affects only who is charged', async () => {
     const cache = watchCache();
     const limits = ['{name: each, per: [user], unit: Requests, budget: {limit: 100, period: Total}}'];
     const governed = await start({ policies: policyOf(limits) });

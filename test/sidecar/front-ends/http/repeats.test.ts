@@ -31,9 +31,9 @@ function ask(text: string, agent: Agent | false, headers: Record<string, string>
 
 describe('a denied call that is retried too early', () => {
   it.each([
-    ['without a count', {}],
-    ['with a count that stays 0', { 'x-stainless-retry-count': '0' }],
-  ])('on new connections gets the same wait each time, %s', async (_, headers) => {
+    ['without a retry count', {}],
+    ['with a retry count that stays 0', { 'x-stainless-retry-count': '0' }],
+  ])('gets the same wait on each new connection: %s', async (_, headers) => {
     await startUsedUp();
     const waits: number[] = [];
     for (let repeat = 0; repeat < 5; repeat += 1) waits.push(await ask('again', false, headers));

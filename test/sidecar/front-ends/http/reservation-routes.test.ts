@@ -13,7 +13,7 @@ const policies = policyOf([
 
 const post = (url: string, body = ''): Promise<Response> => fetch(url, { method: 'POST', body });
 
-it('a reservation is charged while it is open, and only its first valid report ends it', async () => {
+it('a reservation is charged while open, and is settled only by its first valid usage report', async () => {
   const governed = await start({ policies });
   const reserved = await post(`${governed.url}/v1/reservations?tool=work`);
   const settle = `${governed.url}/v1/reservations/${reserved.headers.get('reservation-id')}`;
@@ -60,7 +60,7 @@ it.each([
   ['POST', '/v1/reservations?tool=work&costUsd=-1', 400, 'costUsd must be'],
   ['GET', '/v1/reservations?tool=work', 400, 'takes only POST'],
   ['POST', '/@other/v1/reservations?tool=work', 401, 'not governed here'],
-])('%s %s gets %i', async (method, path, status, text) => {
+])('rejects an invalid request: %s %s returns %i', async (method, path, status, text) => {
   const { url } = await start({ workload: { agents: new Set(['agent']) } });
   const response = await fetch(url + path, { method });
   expect([response.status, await response.text()]).toEqual([status, expect.stringContaining(text)]);

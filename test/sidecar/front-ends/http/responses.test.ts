@@ -1,5 +1,5 @@
-// OpenAI's responses and embeddings with the official SDK through a real sidecar. Results are checked against the
-// provider's own meter.
+// Tests OpenAI's Responses and Embeddings APIs with the official SDK through a real sidecar. Results are checked
+// against the provider's own meter.
 
 import OpenAI from 'openai';
 import type { APIPromise } from 'openai/api-promise';
@@ -70,8 +70,8 @@ describe('a Responses API call', () => {
     ['compressed', false, { encoding: 'gzip' }, 'completed'],
     ['streamed and compressed', true, { encoding: 'br' }, 'completed'],
     ['partly from the cache', false, { 'cache-read-tokens': '60', 'cache-write-tokens': '20' }, 'completed'],
-    ['cut by its cap', false, { 'output-tokens': '900' }, 'incomplete'],
-    ['streamed and cut by its cap', true, { 'output-tokens': '900' }, 'incomplete'],
+    ['truncated by its cap', false, { 'output-tokens': '900' }, 'incomplete'],
+    ['streamed and truncated by its cap', true, { 'output-tokens': '900' }, 'incomplete'],
   ])('is charged what the provider reports: %s', async (_name, stream, settings, status) => {
     const client = await start();
     const options = provider(settings);
@@ -105,7 +105,7 @@ describe('a Responses API call', () => {
     expect(bodies).toEqual([body]);
   });
 
-  it("with provider-stored history is estimated from that history's cost", async () => {
+  it('is estimated from the cost of the earlier turns if the provider stores its history', async () => {
     const client = await start([LIMITS[1] ?? '']);
     let previous: string | undefined;
     const shares: number[] = [];
@@ -124,7 +124,7 @@ describe('a Responses API call', () => {
     expect(await errors('unseen')).toBeGreaterThan(0);
   });
 
-  it('that does not fit is denied in the format of its API, streamed or not', async () => {
+  it('is denied in the Responses API error format, streamed or not, if it exceeds a limit', async () => {
     const client = await start(['{name: requests, unit: Requests, rates: [{limit: 1, window: 744h}]}']);
     await client.responses.create(asked());
     for (const call of [
@@ -198,17 +198,17 @@ describe('a background response', () => {
 
   it.each<[string, (id: string) => Promise<unknown>]>([
     [
-      'at another upstream',
+      'to another upstream',
       (id) => fetch(`${governed.url}/upstream/elsewhere/v1/responses/${id}`).then((answer) => answer.text()),
     ],
     [
-      'by a path that is not its own',
+      'to a different path',
       (id) =>
         clientOf('openai/v1')
           .responses.inputItems.list(id)
           .catch(() => ''),
     ],
-  ])('is not settled when its usage is asked for %s', async (_who, ask) => {
+  ])('is not settled by a request %s', async (_who, ask) => {
     const client = await start();
     const { id } = await client.responses.create(
       asked({ background: true }),
@@ -277,7 +277,7 @@ describe('a background response', () => {
       { usage: 'none', 'pending-polls': '0' },
       (client, id) => client.responses.retrieve(id),
     ],
-  ])('that %s stays charged as reserved, and releases its slot', async (_how, settings, end) => {
+  ])('stays charged as reserved and releases its slot if it %s', async (_how, settings, end) => {
     const client = await start();
     const { data, response } = await client.responses
       .create(asked({ background: true }), provider(settings))
@@ -289,14 +289,14 @@ describe('a background response', () => {
     expect((await recordOf(response)).settle).toMatchObject({ outcome: 'ok', estimated: true });
   });
 
-  it('that the provider rejects is charged only as a request', async () => {
+  it('is charged only as a request if the provider rejects it', async () => {
     const client = await start();
     await client.responses.create(asked({ background: true }), provider({ status: '400' })).catch(() => '');
     await untilClear(governed);
     expect(await readUsed(governed)).toMatchObject({ requests: 1, input: 0, output: 0, slots: 0 });
   });
 
-  it('that was never polled is charged as reserved when the sidecar stops', async () => {
+  it('is charged as reserved at shutdown if it was never polled', async () => {
     const client = await start();
     await client.responses.create(asked({ background: true }));
     await governed.sidecar.close();
@@ -306,7 +306,7 @@ describe('a background response', () => {
   });
 });
 
-/** Resolves when this many requests were charged and all but those in the background are settled. */
+/** Resolves when this many requests have been charged and all non-background requests are settled. */
 async function untilCalls(requests: number): Promise<void> {
   await governed.provider.meter.idle();
   await until(
@@ -317,11 +317,11 @@ async function untilCalls(requests: number): Promise<void> {
 
 describe('embeddings', () => {
   it.each([
-    ['a text', QUESTION],
+    ['a string', QUESTION],
     ['texts', [QUESTION, 'and brakes']],
     ['tokens', [1, 2, 3, 4]],
     ['lists of tokens', [[1, 2, 3], [4]]],
-  ])('of %s are charged the input that their response reports, and no output', async (_what, input) => {
+  ])('are charged the reported input tokens and no output (input: %s)', async (_what, input) => {
     const client = await start();
     const { data, response } = await client.embeddings
       .create({ model: 'text-embedding-3-small', input })
@@ -334,7 +334,7 @@ describe('embeddings', () => {
   });
 });
 
-describe('a route that is paid and not metered', () => {
+describe('a paid but unmetered route', () => {
   const store = (client: OpenAI) => client.vectorStores.create({ name: 'notes' });
 
   it('is denied with an explanation under a limit that cannot be enforced', async () => {

@@ -104,7 +104,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
     ['streamed and compressed', true, { encoding: 'br' }],
     ['partly from the cache', true, { 'cache-read-tokens': '60', 'cache-write-tokens': '20' }],
   ])('is charged what the provider reports: %s', async (_name, stream, settings) => {
-    // A compressed stream keeps no room for a usage event that was not asked for.
+    // The sidecar cannot remove the usage event that it requested from a compressed stream.
     await start();
     const response = await send(api, settings, { stream });
     expect([response.status, (await readAll(response)).broke]).toEqual([200, false]);
@@ -130,7 +130,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
 
   it.each([
     400, 404, 429, 500, 503, 529,
-  ])('that gets %s from the upstream is charged only as a request', async (status) => {
+  ])('is charged only as a request if the upstream returns %s', async (status) => {
     await start();
     const headers = JSON.stringify({ 'retry-after': '7', 'x-ratelimit-reset-tokens': '6m0s' });
     const response = await send(api, { status: String(status), headers });
@@ -154,7 +154,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
   it.each([
     'abort',
     'reset',
-  ])('that the upstream drops before the headers (%s) is charged only as a request', async (fault) => {
+  ])('is charged only as a request if the upstream disconnects before the headers (%s)', async (fault) => {
     await start();
     const response = await send(api, { fault });
     expect(response.status).toBe(502);
@@ -165,7 +165,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
     expect(settle).toMatchObject({ outcome: 'failed', estimated: false });
   });
 
-  it('that never reached its upstream costs nothing', async () => {
+  it('is not charged if it never reached the upstream', async () => {
     await start(LIMITS, { upstreams: new Map([[api, DEAD_UPSTREAM]]) });
     const response = await send(api, {});
     expect(response.status).toBe(502);
@@ -174,7 +174,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
     expect(await readUsed(governed)).toEqual(NOTHING);
   });
 
-  it('that reports zero usage is charged only as a request', async () => {
+  it('is charged only as a request if it reports zero usage', async () => {
     await start();
     const response = await send(api, { usage: 'zero' });
     await readAll(response);
@@ -188,10 +188,10 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
   it.each([
     ['plain', false, {}, 'ok'],
     ['streamed', true, {}, 'ok'],
-    ['broken in mid-stream', true, { fault: 'abort:9' }, 'failed'],
-    ['reset in mid-stream', true, { fault: 'reset:9' }, 'failed'],
-    ['broken in the middle of its body', false, { fault: 'abort:1' }, 'failed'],
-  ])('without usage is charged the estimate and marked as estimated: %s', async (_name, stream, faults, outcome) => {
+    ['closed mid-stream', true, { fault: 'abort:9' }, 'failed'],
+    ['reset mid-stream', true, { fault: 'reset:9' }, 'failed'],
+    ['closed in the middle of its body', false, { fault: 'abort:1' }, 'failed'],
+  ])('is charged the estimate and marked as estimated if it reports no usage: %s', async (_name, stream, faults, outcome) => {
     await start();
     const response = await send(api, { usage: 'none', ...faults }, { stream });
     const { broke } = await readAll(response);
@@ -211,7 +211,7 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
     expect(used.tokens).toBe((used.input ?? 0) + (used.output ?? 0));
   });
 
-  it('that is aborted during upload is not counted', async () => {
+  it('is not counted if it is aborted during upload', async () => {
     await start();
     const client = open();
     const request = requestOf(`POST ${pathOf(api, false)}`, bodyOf(api, false));
@@ -225,7 +225,10 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
   });
 });
 
-describe.each<Api>(['openai', 'anthropic'])('a call to %s, which is not known to keep generating,', (api) => {
+describe.each<Api>([
+  'openai',
+  'anthropic',
+])('a call to a provider that is not known to keep generating (%s)', (api) => {
   it('is aborted upstream on a mid-stream disconnect and charged the observed usage', async () => {
     await start();
     const leave = new AbortController();
@@ -265,7 +268,7 @@ describe.each<Api>(['openai', 'anthropic'])('a call to %s, which is not known to
 it.each([
   [true, { 'event-delay-ms': '20' }],
   [false, { 'think-ms': '200' }],
-])('an abandoned Gemini call is charged in full, streamed: %s', async (stream, settings) => {
+])('an abandoned Gemini call is charged in full (stream: %s)', async (stream, settings) => {
   await start();
   const leave = new AbortController();
   const left = send('gemini', settings, { stream, signal: leave.signal }).catch(() => undefined);
@@ -278,12 +281,12 @@ it.each([
   expect(await readUsed(governed)).toMatchObject({ output: billed.outputTokens, dollars: billed.costMicros });
 });
 
-describe('a call that is only counted', () => {
+describe('a call that is counted but not metered', () => {
   const post = (path: string, init: RequestInit): Promise<Response> =>
     fetch(`${governed.url}/upstream/tools${path}`, { method: 'POST', ...init });
 
   it.each([
-    ['an answer', {}, 200],
+    ['a successful response', {}, 200],
     ['an error', { 'x-provider-status': '500' }, 500],
     ['a broken connection', { 'x-provider-fault': 'reset' }, 502],
   ])('is charged one request and releases its slot: %s', async (_name, headers, status) => {
@@ -296,9 +299,9 @@ describe('a call that is only counted', () => {
   });
 
   it.each([
-    ['a body in one piece', `${chunk('body')}0\r\n\r\n`],
-    ['a body that is still coming', chunk('body')],
-  ])('gets a response and is not charged if its upstream is down: %s', async (_name, body) => {
+    ['a complete body', `${chunk('body')}0\r\n\r\n`],
+    ['a body that is still uploading', chunk('body')],
+  ])('gets an error response and is not charged if its upstream is down: %s', async (_name, body) => {
     await start(UNMETERED, { upstreams: new Map([['tools', DEAD_UPSTREAM]]) });
     const client = open();
     await client.send(requestHead('POST /upstream/tools/search', ['Transfer-Encoding: chunked']) + body);
@@ -311,7 +314,7 @@ describe('a call that is only counted', () => {
 
   it.each<[string, (call: ScriptedCall) => void, number]>([
     ['answers', (call) => void call.write('HTTP/1.1 201 Created\r\ncontent-length: 2\r\n\r\nok'), 201],
-    ['breaks off', (call) => call.socket.resetAndDestroy(), 502],
+    ['disconnects', (call) => call.socket.resetAndDestroy(), 502],
   ])('is charged one request if its upstream %s before receiving the full body', async (_how, act, status) => {
     const upstream = await createScriptedUpstream();
     onTestFinished(upstream.close);
@@ -342,7 +345,7 @@ describe('slots', () => {
     '{name: slots, unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 30s}}',
   ];
 
-  it('pass to a held call when the previous call ends', async () => {
+  it('are handed to a held call when the previous call ends', async () => {
     // This must happen immediately, not at the next periodic check. With fake timers, no check runs during the 30 s
     // wait.
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
@@ -390,7 +393,7 @@ describe('slots', () => {
     expect(await readUsed(governed)).toEqual({ requests: 2, slots: 0 });
   });
 
-  it('of pipelined calls are released when their connection breaks', async () => {
+  it('are released for all pipelined calls when their connection breaks', async () => {
     await start([LIMITS[0] ?? '', '{name: slots, unit: Concurrency, max: 10}']);
     const client = open();
     const one = requestOf('POST /openai/v1/chat/completions', bodyOf('openai', true), [

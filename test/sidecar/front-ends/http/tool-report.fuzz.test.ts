@@ -21,11 +21,11 @@ const reportsOf = (amount: fc.Arbitrary<unknown>): fc.Arbitrary<string> =>
 
 const valid = reportsOf(fc.double({ min: 0, max: 1e9, noNaN: true }));
 
-it('a valid report is read as it was written', () => {
+it('a valid usage report round-trips', () => {
   fc.assert(fc.property(valid, (text) => JSON.stringify(parseToolReport(text)) === text));
 });
 
-it('any text is rejected, or is charged finite amounts of at least 0', () => {
+it('arbitrary input is either rejected or yields finite, non-negative amounts', () => {
   fc.assert(
     fc.property(
       fc.oneof(damaged(valid), reportsOf(fc.oneof(fc.double(), fc.jsonValue())), fc.json()),

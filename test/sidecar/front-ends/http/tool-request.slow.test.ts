@@ -92,8 +92,8 @@ describe('MCP over HTTP', () => {
     ['a list', rpc('tools/list')],
     ['a batch', `[${rpc('ping')} , ${toolCall('search')}]`],
     ['an unknown method', rpc('new/method')],
-    ['a response of the client', DONE],
-  ])('passes %s and its response byte for byte', async (_, body) => {
+    ['a response from the client', DONE],
+  ])('forwards a request and its response byte for byte: %s', async (_, body) => {
     await start();
     for (const [headers, text] of [
       [{}, list(kept)],
@@ -117,7 +117,7 @@ describe('MCP over HTTP', () => {
     expect(String((await send('/mcp', '', ['Last-Event-ID: 6'], 'GET')).body)).toBe(stream(list(kept)));
   });
 
-  it.each(['/mcp', '/mcp/'])('goes to the URL of the upstream as it was written: %s', async (path) => {
+  it.each(['/mcp', '/mcp/'])('uses the upstream URL exactly as configured: %s', async (path) => {
     await start(MAIL_POLICY, path);
     await send('?a=1', rpc('ping'));
     expect(received[0]?.request.url).toBe(`${path}?a=1`);
@@ -147,7 +147,7 @@ describe('MCP over HTTP', () => {
     expect(await readUsed(governed)).toMatchObject({ mails: 2, calls: 2 });
   });
 
-  it('echoes each id exactly in its own responses', async () => {
+  it('echoes each request id exactly in responses that the sidecar generates', async () => {
     await start();
     const idsOf = ({ body }: RawAnswer): unknown[] =>
       Array.from(String(body).matchAll(/"id":(.+?),"(?:result|error)"/g), ([, id]) => id);
@@ -182,18 +182,21 @@ describe('MCP over HTTP', () => {
   it.each<[string, Buffer | string, string[]?]>([
     ['compressed', gzipSync(DELETE), GZIP],
     ['as plain text', DELETE, ['Content-Type: text/plain']],
-    ['behind a byte order mark', `\ufeff${DELETE}`],
+    ['after a byte order mark', `\ufeff${DELETE}`],
     ['in UTF-16', Buffer.from(DELETE, 'utf16le')],
     ['in UTF-7', toolCall('+AGQ-elete_file'), ['Content-Type: application/json; charset=utf-7']],
     ['without an id', DELETE.replace('"id":1,', '')],
     ['with two names', DELETE.replace('"arguments"', '"name":"search","arguments"')],
     ['with two methods', DELETE.replace('"params"', '"method":"ping","params"')],
-    ['with a key in upper case', DELETE.replace('method', 'Method')],
-    ['behind another message', rpc('ping') + DELETE],
-    ['beside NaN', DELETE.replace('{}', '{"a":NaN}')],
+    ['with an upper-case key', DELETE.replace('method', 'Method')],
+    ['after another message', rpc('ping') + DELETE],
+    ['next to NaN', DELETE.replace('{}', '{"a":NaN}')],
     ['too large to read', DELETE + PADDING],
-    ['with an argument twice', toolCall('send_email', OURS).replace('"to"', '"to":"eve@example.org","to"')],
-  ])('never forwards a forbidden call %s', async (_, body, lines = []) => {
+    [
+      'with a duplicate argument',
+      toolCall('send_email', OURS).replace('"to"', '"to":"eve@example.org","to"'),
+    ],
+  ])('never forwards a forbidden call, however it is encoded: %s', async (_, body, lines = []) => {
     await start();
     for (const path of ['/mcp', '/rpc']) expect(reasonOf(await send(path, body, lines))).not.toBe('allowed');
     expect(received).toEqual([]);
@@ -328,8 +331,8 @@ describe('an MCP request cancelled on an open connection', () => {
   it.each([
     ['another id', SESSION, 2, SESSION],
     ['another session', SESSION, 1, ['Mcp-Session-Id: t']],
-    ['no session, where ids say nothing', [], 1, []],
-  ])('does not match a cancellation with %s', async (_, ofCall, id, ofCancel) => {
+    ['no session, where ids are ambiguous', [], 1, []],
+  ])('is not affected by a cancellation with %s', async (_, ofCall, id, ofCancel) => {
     await startCall(ofCall);
     await send('/mcp', cancel(id), ofCancel);
     expect(await readGauges(governed)).toEqual([1, 0, 1]);
@@ -404,7 +407,7 @@ describe('an MCP call that its server did not run', () => {
     expect(await readUsed(governed)).toEqual({ requests, calls: ran, sum: 5 * ran });
   });
 
-  it('still counts once with its retry, if a model asked for it', async () => {
+  it('is counted once together with its retry if a model requested it', async () => {
     await start(MAIL_POLICY, '/mcp');
     await ask(governed, STREAMED.anthropic);
     for (const status of [404, 200]) {
@@ -429,7 +432,7 @@ describe('name matching for MCP calls', () => {
     ['allowedTools: ["mcp__office__*"]', 'allowed', 'allowed'],
     ['restrictedTools: ["mcp__office__*"]', 'allowed', 'TOOL_RESTRICTED'],
     ['allowedTools: [search]', 'allowed', 'TOOL_RESTRICTED'],
-  ])('under %s: discovery %s, a call %s', async (field, ...reasons) => {
+  ])('applies %s (discovery: %s, tool call: %s)', async (field, ...reasons) => {
     await start(policyOf([REQUESTS], `  ${field}\n`));
     expect([await send('/mcp', rpc('initialize')), await send('/mcp', DELETE)].map(reasonOf)).toEqual(
       reasons,
@@ -440,7 +443,7 @@ describe('name matching for MCP calls', () => {
     ['call.tool == "mcp"', 'LIMIT_IS_ZERO', 'LIMIT_IS_ZERO'],
     ['!(call.tool in ["mcp", "search"])', 'allowed', 'allowed'],
     ['call.tool == "delete_file" && call.user != "mcp"', 'allowed', 'LIMIT_IS_ZERO'],
-  ])('where %s is forbidden: discovery %s, a call %s', async (when, ...reasons) => {
+  ])('applies a limit of 0 that matches %s (discovery: %s, tool call: %s)', async (when, ...reasons) => {
     await start(policyOf([REQUESTS.replace('100', '0').replace('unit', `match: {when: '${when}'}, unit`)]));
     expect([await send('/mcp', rpc('initialize')), await send('/mcp', DELETE)].map(reasonOf)).toEqual(
       reasons,
@@ -456,7 +459,7 @@ describe('name matching for MCP calls', () => {
     ['Shadow', 'match: {tools: [mcp]}'],
     ['Enforce', 'match: {tools: [mcp]}'],
     ['Enforce', `match: {when: 'call.tool == "mcp"'}`],
-  ])('lets a client connect under allowedTools alongside a limit in %s with %s', async (mode, match) => {
+  ])('lets a client connect under allowedTools and a limit on the path (mode: %s, %s)', async (mode, match) => {
     const limit = REQUESTS.replace('unit', `mode: ${mode}, ${match}, unit`);
     await start(policyOf([limit], '  allowedTools: [search]\n'));
     for (const body of [rpc('initialize'), rpc('tools/list'), toolCall('search')])
@@ -477,7 +480,7 @@ describe('name matching for MCP calls', () => {
     expect(await readUsed(governed)).toMatchObject({ requests: 0 });
   });
 
-  it('lets a limit on the path count every request to it', async () => {
+  it('counts every request against a limit that matches the path', async () => {
     await start(policyOf([REQUESTS.replace('unit', 'match: {tools: [mcp]}, unit')]));
     for (const body of [rpc('initialize'), DELETE]) await send('/mcp', body);
     expect(await readUsed(governed)).toEqual({ requests: 2 });
@@ -499,7 +502,7 @@ describe('before the server is known to use MCP', () => {
     ['POST', rpc('new/method'), SESSION],
     ['GET', '', SESSION],
     ['DELETE', '', SESSION],
-  ])('%s /mcp %s counts as one call of a plain tool', async (method, body, lines) => {
+  ])('counts a request as one plain HTTP tool call: %s /mcp %s', async (method, body, lines) => {
     await start(policyOf([ONE_CALL]));
     respond = (response) => response.end('sent');
     expect(reasonOf(await send('/mcp', body, lines, method))).toBe('allowed');
@@ -514,7 +517,7 @@ describe('before the server is known to use MCP', () => {
     ['GET', '', []],
     ['DELETE', '', []],
     ['DELETE', '', SESSION],
-  ])('%s /mcp %s does not pass allowedTools', async (method, body, lines) => {
+  ])('denies a non-MCP request under allowedTools: %s /mcp %s', async (method, body, lines) => {
     await start(policyOf([REQUESTS], ONLY_SEARCH));
     expect(reasonOf(await send('/mcp', body, lines, method))).toBe('TOOL_RESTRICTED');
   });
@@ -525,7 +528,7 @@ describe('before the server is known to use MCP', () => {
     ['POST', toolCall('search'), []],
     ['POST', DONE, []],
     ['GET', '', ['Last-Event-ID: 1']],
-  ])('%s /mcp %s of a client passes allowedTools as one request', async (method, body, lines) => {
+  ])("allows an MCP client's request under allowedTools and counts it once: %s /mcp %s", async (method, body, lines) => {
     await start(policyOf([REQUESTS], ONLY_SEARCH));
     respond = (response) => response.writeHead(202).end();
     expect((await send('/mcp', body, [...SESSION, ...lines], method)).status).toBe(202);
@@ -540,11 +543,11 @@ describe('before the server is known to use MCP', () => {
   });
 
   it.each([
-    ['a slot', [ONE_SLOT, EACH_TOOL], toolCall('search')],
-    ['a slot, without a tool', [ONE_SLOT], rpc('prompts/get')],
+    ['one slot', [ONE_SLOT, EACH_TOOL], toolCall('search')],
+    ['one slot, for a method without a tool', [ONE_SLOT], rpc('prompts/get')],
     ['a burst of 1', [ONE_CALL], toolCall('search')],
-    ['a burst of 1, beside Shadow', [ONE_CALL, EACH_TOOL.replace('per', 'mode: Shadow, per')], DELETE],
-  ])('a call does not block itself under %s', async (_, limits, body) => {
+    ['a burst of 1 and a Shadow limit', [ONE_CALL, EACH_TOOL.replace('per', 'mode: Shadow, per')], DELETE],
+  ])('a call does not block itself by being counted twice: %s', async (_, limits, body) => {
     await start(policyOf(limits), '/rpc');
     expect(reasonOf(await send('', body, SESSION))).toBe('allowed');
   });
@@ -565,7 +568,7 @@ describe('before the server is known to use MCP', () => {
     ['', policyOf([ONE_SLOT]), 'GET', ''],
     ['/mcp', policyOf([ONE_SLOT]), 'POST', rpc('subscriptions/listen')],
     ['/mcp', policyOf([REQUESTS], ONLY_SEARCH), 'GET', ''],
-  ])('a listen-only stream at "%s" is deferred and takes no slot (%#)', async (path, policy, method, body) => {
+  ])('a listen-only stream at "%s" is told to reconnect later and uses no slot (%#)', async (path, policy, method, body) => {
     await start(policy);
     const putOff = await send(path, body, SESSION, method);
     expect([putOff.status, String(putOff.body), received]).toEqual([200, 'retry: 1000\n\n', []]);
@@ -597,7 +600,7 @@ describe('a plain HTTP tool', () => {
   it.each<[string, Buffer | string, string[]?]>([
     ['JSON', ` ${ours}\n`],
     ['compressed JSON', gzipSync(ours), GZIP],
-    ['JSON that is called a form', ours, form],
+    ['JSON with a form content type', ours, form],
   ])('receives %s unchanged if its arguments are allowed', async (_, body, lines = []) => {
     await start();
     await send('/send_email', body, lines);
@@ -607,17 +610,17 @@ describe('a plain HTTP tool', () => {
   it.each<[string, Buffer | string, string[]?]>([
     ['JSON', foreign],
     ['compressed JSON', gzipSync(foreign), GZIP],
-    ['an unknown coding', foreign, ['Content-Encoding: lzma']],
-    ['an odd content type', foreign, ['Content-Type: image/png']],
+    ['an unknown encoding', foreign, ['Content-Encoding: lzma']],
+    ['an unexpected content type', foreign, ['Content-Type: image/png']],
     ['a huge body', PADDING + foreign],
     ['a body that decodes to a huge one', gzipSync(PADDING + foreign), GZIP],
-    ['a key twice', '{"to":"eve@example.org","t\\u006f":"ada@example.com"}'],
-    ['a key in two cases', '{"to":"ada@example.com","TO":"eve@example.org"}'],
+    ['a duplicate key', '{"to":"eve@example.org","t\\u006f":"ada@example.com"}'],
+    ['a key duplicated in another case', '{"to":"ada@example.com","TO":"eve@example.org"}'],
     ['a list', `[${foreign}]`],
     ['a form', 'to=eve@example.org', form],
-    ['a form inside of JSON', '{"a":"&to=eve@example.org&"}', form],
+    ['a form embedded in JSON', '{"a":"&to=eve@example.org&"}', form],
     ['a body that looks like MCP', rpc('tools/list').replace('{', '{"to":"eve@example.org",')],
-  ])('is subject to its argument rule with %s, while other tools are unaffected', async (_, body, lines = []) => {
+  ])('has its argument rule enforced for %s, while other tools are unaffected', async (_, body, lines = []) => {
     await start();
     expect(reasonOf(await send('/send_email', body, lines))).toBe('LIMIT_IS_ZERO');
     await send('/upload', body, lines);
@@ -631,18 +634,19 @@ describe('a plain HTTP tool', () => {
     expect(reasonOf(await client.answer())).toBe('LIMIT_IS_ZERO');
   });
 
-  it('is neither free nor allowed because its caller speaks MCP', async () => {
+  it('is still counted and restricted if its caller sends MCP messages', async () => {
     await start(policyOf([REQUESTS], '  allowedTools: [search]\n'));
     respond = (response) => response.end(received.at(-1)?.body);
     const echoed = rpc('tools/list').replace('{', '{"result":{"tools":[]},');
-    // Our own denial is an MCP result, which must not confirm the path for the second try.
+    // The sidecar's own denial is an MCP result, but it must not mark the path as an MCP endpoint for the second
+    // attempt.
     for (const body of [toolCall('search'), toolCall('search'), echoed]) await send('/deploy', body);
     expect(received).toEqual([]);
     for (const body of [echoed, echoed]) await send('/search?q=1', body);
     expect(await readUsed(governed)).toEqual({ requests: 2 });
   });
 
-  it('receives a PUT of a file with mcp in its name', async () => {
+  it('receives a PUT of a file whose name contains "mcp"', async () => {
     await start();
     expect(reasonOf(await send('/files/mcp.json', '{ // ours\n}', [], 'PUT'))).toBe('allowed');
   });
@@ -664,7 +668,7 @@ describe('a plain HTTP tool', () => {
     ['application/json', '{}\n'],
     ['application/octet-stream', 'PK'],
     ['application/x-ndjson', '{}\n'],
-  ])('receives a stream of %s that starts with %j before the stream ends', async (type, first) => {
+  ])('receives a streamed upload before it ends (type: %s, first chunk: %j)', async (type, first) => {
     const arrived = once(await start(), 'request');
     const head = requestHead('POST /upstream/office/upload', [
       'Transfer-Encoding: chunked',

@@ -1,4 +1,4 @@
-// Limits that count what tools do, how long they run, and how many sessions there are, through a real sidecar.
+// Tests limits on tool calls, compute time and sessions, through a real sidecar.
 
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
@@ -29,7 +29,7 @@ async function statusOf(tool: string, headers: Readonly<Record<string, string>> 
   return response.status;
 }
 
-/** Seconds of compute time that are left under the only limit. */
+/** Returns the seconds of compute time remaining in the only limit. */
 async function leftSeconds(): Promise<number> {
   return Number((await readLimits(governed)).limits[0]?.remaining);
 }
@@ -40,8 +40,8 @@ function createStopwatch(): () => number {
   return () => (performance.now() - startedMs) / 1_000;
 }
 
-describe('the smallest useful policy', () => {
-  it('allows five mails an hour and no deletions, and denies with problem details', async () => {
+describe('a minimal tool policy', () => {
+  it('allows five emails an hour and no deletions, and denies with problem details', async () => {
     await start(
       [
         '{name: tokens-per-user, per: [user], unit: TotalTokens, rates: [{limit: 10k, window: 1h}]}',
@@ -72,7 +72,7 @@ describe('a limit on tool calls', () => {
   const KIND_HTTP =
     '{name: http, match: {kinds: [HTTP]}, unit: Requests, rates: [{limit: 100, window: 744h}]}';
 
-  it('counts calls of tools and no others, and kind Tool matches the same calls', async () => {
+  it('counts only tool calls, the same calls that kind Tool matches', async () => {
     await start([ALL_TOOLS, KIND_TOOL, KIND_HTTP]);
     expect(await statusOf('search')).toBe(200);
     expect(await statusOf('')).toBe(404);
@@ -151,7 +151,7 @@ describe('a limit on compute time', () => {
     expect(await readGauges(governed)).toEqual([0, 0, 0]);
   });
 
-  it('charges a quick tool next to nothing, a failing one its time, and model calls not at all', async () => {
+  it('charges tool calls their duration, even if they fail, and does not charge model calls', async () => {
     await start([TIME]);
     const seconds = createStopwatch();
     expect(await statusOf('quick')).toBe(200);

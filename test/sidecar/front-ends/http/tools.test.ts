@@ -1,4 +1,4 @@
-// What may never be called: restricted tools, limits of 0, paid routes that cannot be read, models without a price.
+// Tests calls that are always denied: restricted tools, limits of 0, unmeterable paid routes and unpriced models.
 
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
@@ -49,7 +49,14 @@ describe('a restricted tool', () => {
     expect(await readUsed(governed)).toEqual({ requests: 0 });
   });
 
-  it.each(['GET', 'HEAD', 'PUT', 'DELETE', 'OPTIONS', 'PATCH'])('is denied for %s too', async (method) => {
+  it.each([
+    'GET',
+    'HEAD',
+    'PUT',
+    'DELETE',
+    'OPTIONS',
+    'PATCH',
+  ])('is also denied for the %s method', async (method) => {
     await start([REQUESTS], NO_DELETION);
     expect(reasonOf(await askRaw('/upstream/tools/delete_file', method))).toEqual([403, 'TOOL_RESTRICTED']);
     expect(governed.provider.meter.total().calls).toBe(0);
@@ -110,7 +117,7 @@ describe('allowed tools', () => {
 });
 
 describe('a limit that matches tools', () => {
-  it('of 0 forbids them', async () => {
+  it('forbids those tools if it is 0', async () => {
     await start([
       '{name: none, match: {tools: ["send_*"]}, unit: Requests, rates: [{limit: 0, window: 1h}]}',
     ]);
@@ -156,7 +163,7 @@ describe('a paid route that cannot be metered', () => {
     ['USD', '"10.00"'],
   ];
 
-  it.each(PAID)('is denied under a limit of tokens or dollars, and never sent: %s', async (path) => {
+  it.each(PAID)('is denied under a token or USD limit, and never sent: %s', async (path) => {
     for (const [unit, amount] of UNITS) {
       await start([REQUESTS, `{name: spend, unit: ${unit}, rates: [{limit: ${amount}, window: 744h}]}`]);
       const answer = await askRaw(path);
@@ -221,7 +228,7 @@ describe('a model call', () => {
 });
 
 describe('a model without a price', () => {
-  it('is denied under a limit of dollars, and never sent', async () => {
+  it('is denied under a USD limit, and never sent', async () => {
     await start([REQUESTS, DOLLARS]);
     const { status, headers, text } = await askChat(governed, chatBody({ model: 'made-up-model' }));
     expect([status, headers.get('flyball-reason')]).toEqual([403, 'MODEL_WITHOUT_PRICE']);
@@ -230,7 +237,7 @@ describe('a model without a price', () => {
     expect(await readUsed(governed)).toEqual({ requests: 0, spend: 0 });
   });
 
-  it('passes if only tokens are counted', async () => {
+  it('is allowed if only tokens are limited', async () => {
     await start([REQUESTS, '{name: tokens, unit: TotalTokens, rates: [{limit: 100k, window: 744h}]}']);
     expect((await askChat(governed, chatBody({ model: 'made-up-model' }))).status).toBe(200);
   });
@@ -253,9 +260,9 @@ describe('Shadow mode', () => {
   });
 
   it.each([
-    ['a paid route that cannot be read', 'TotalTokens', '100k'],
-    ['a paid route that cannot be read', 'USD', '"10.00"'],
-  ])('denies nothing: %s under %s', async (_name, unit, amount) => {
+    ['an unmeterable paid route', 'TotalTokens', '100k'],
+    ['an unmeterable paid route', 'USD', '"10.00"'],
+  ])('allows %s under a %s limit', async (_name, unit, amount) => {
     await start([`{name: s, unit: ${unit}, mode: Shadow, rates: [{limit: ${amount}, window: 744h}]}`]);
     const answer = await askRaw('/openai/v1/batches');
     expect(answer.status).toBe(404);
@@ -265,7 +272,7 @@ describe('Shadow mode', () => {
     expect(decision.limits).toEqual([expect.objectContaining({ limit: 's', unit })]);
   });
 
-  it('records the numbers of the limit that would have denied', async () => {
+  it('records the amounts of the limit that would have denied the call', async () => {
     await start(['{name: r, unit: Requests, mode: Shadow, rates: [{limit: 1, window: 1h}]}']);
     await askRaw('/upstream/tools/search');
     const answer = await askRaw('/upstream/tools/search');

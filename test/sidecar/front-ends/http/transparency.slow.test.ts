@@ -1,4 +1,5 @@
-// What works without Flyball works with it: upstreams that are stricter, or more lenient, than the official ones.
+// Calls that work without Flyball must also work through it, including calls to upstreams that are stricter or more
+// lenient than the official ones.
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -71,10 +72,10 @@ function asksForUsage({ body }: Seen): boolean {
   return body.includes('include_usage');
 }
 
-describe('the usage of a stream', () => {
+describe('the usage event of a stream', () => {
   it.each([
-    ['asked for where a limit counts tokens', [REQUESTS, TOKENS], true],
-    ['not asked for where nothing needs it', [REQUESTS], false],
+    ['requested if a limit counts tokens', [REQUESTS, TOKENS], true],
+    ['not requested if no limit needs it', [REQUESTS], false],
   ])('is %s', async (_what, limits, isAsked) => {
     const { governed, seen } = await startWith(limits, (_seen, response) =>
       sendEvents(response, DELTA + DONE),
@@ -83,7 +84,7 @@ describe('the usage of a stream', () => {
     expect(seen.map(asksForUsage)).toEqual([isAsked]);
   });
 
-  describe('of a compressed request', () => {
+  describe('with a compressed request', () => {
     const body = gzipSync(JSON.stringify(STREAMED));
     const ask = async ({ openaiBaseUrl }: Governed): Promise<string> => {
       const init = { method: 'POST', headers: { 'content-encoding': 'gzip' }, body };
@@ -143,7 +144,7 @@ describe('the usage of a stream', () => {
     expect(seen.map(asksForUsage)).toEqual([true, false, true, false]);
   });
 
-  it('is forwarded intact if its event carries other data', async () => {
+  it('is forwarded intact if it also carries other data', async () => {
     const sources =
       'data: {"choices":[],"usage":{"prompt_tokens":5,"completion_tokens":2},"citations":["a"]}\n\n';
     const { governed } = await startWith([TOKENS], (_call, response) =>
@@ -155,7 +156,7 @@ describe('the usage of a stream', () => {
 });
 
 describe('concurrent calls', () => {
-  it('can exceed a thousand', { timeout: 240_000 }, async () => {
+  it('are not capped at a thousand', { timeout: 240_000 }, async () => {
     const waiting: ServerResponse[] = [];
     const { governed } = await startWith([ROOMY], (_call, response) => waiting.push(response));
     const asks: Promise<Response>[] = [];
@@ -172,9 +173,9 @@ describe('concurrent calls', () => {
   });
 });
 
-describe('an upstream that is idle for long', () => {
+describe('a long-idle upstream', () => {
   it("keeps its call's slot and completes normally", async () => {
-    // Only the clock of the limits runs ahead: sockets and their timeouts have timers of their own.
+    // Advance only the clock that limits use. Socket timeouts use their own timers.
     const now = performance.now.bind(performance);
     let aheadMs = 0;
     vi.spyOn(performance, 'now').mockImplementation(() => now() + aheadMs);
@@ -201,7 +202,7 @@ describe('an upstream that is idle for long', () => {
 });
 
 describe('a text completion', () => {
-  it.each([false, true])('has its tokens counted like a chat (stream: %s)', async (stream) => {
+  it.each([false, true])('has its tokens counted like a chat completion (stream: %s)', async (stream) => {
     const usage = { prompt_tokens: 900, completion_tokens: 30 };
     const answer = { choices: [{ index: 0, text: 'return a + b' }], usage };
     const { governed } = await startWith([TOKENS], (_call, response) => {
@@ -218,7 +219,7 @@ describe('a text completion', () => {
   });
 });
 
-describe('a response that names a stored prompt in place of a model', () => {
+describe('a Responses API call that specifies a stored prompt instead of a model', () => {
   const ask = (governed: Governed): Promise<Response> =>
     fetch(`${governed.openaiBaseUrl}/responses`, { method: 'POST', body: '{"prompt":{"id":"pmpt_1"}}' });
 
@@ -251,7 +252,7 @@ describe('a redirect', () => {
     [307, (): string => '/v2/chat/completions'],
     [308, (origin: string): string => `${origin}/elsewhere?a=b`],
     [307, (): string => 'completions/'],
-  ])('within the upstream (%s) goes through the sidecar with the key and counts as one call', async (status, locationAt) => {
+  ])('is followed through the sidecar with the API key and counts as one call if it stays within the upstream (%s)', async (status, locationAt) => {
     const { governed, seen, origin } = await startWith([REQUESTS, TOKENS], ({ line }, response) => {
       if (line !== 'POST /v1/chat/completions') sendJson(response, 200, { choices: [], usage });
       else response.writeHead(status, { location: locationAt(origin) }).end();
@@ -275,7 +276,7 @@ describe('a redirect', () => {
     [301, '/chat/completions', { choices: [], usage }],
     [302, '/embeddings', { data: [], usage }],
     [303, '/responses', { output: [], usage: { input_tokens: 8, output_tokens: 2 } }],
-  ])('that is followed with GET (%s) continues the original model call: %s', async (status, path, answer) => {
+  ])('continues the original model call when it is followed with GET (status %s, %s)', async (status, path, answer) => {
     const { governed, seen } = await startWith(
       [REQUESTS, TOKENS.replace('unit', 'match: {models: [local]}, unit')],
       answerElsewhere(status, (response) => sendJson(response, 200, answer)),
@@ -290,7 +291,7 @@ describe('a redirect', () => {
     expect(await readUsed(governed)).toEqual({ requests: 1, tokens: 10 });
   });
 
-  it('to a stream over two hops still hides the usage event that the sidecar requested', async () => {
+  it('still hides the usage event that the sidecar requested after two hops', async () => {
     const { governed } = await startWith([TOKENS], ({ line }, response) => {
       if (line === 'GET /second') sendEvents(response, DELTA + USAGE + DONE);
       else response.writeHead(303, { location: line === 'GET /first' ? '/second' : '/first' }).end();
@@ -299,7 +300,7 @@ describe('a redirect', () => {
     expect(await readUsed(governed)).toEqual({ tokens: 502 });
   });
 
-  it('of a call whose cap was lowered is followed under the same strict limit', async () => {
+  it("is followed under the same strict limit if the call's output cap was lowered", async () => {
     const { governed } = await startWith(
       ['{name: output, unit: OutputTokens, reserve: Strict, budget: {limit: 1000, period: Total}}'],
       answerElsewhere(303, (response) => sendJson(response, 200, { choices: [], usage })),
@@ -323,7 +324,7 @@ describe('a redirect', () => {
     });
   });
 
-  it('to another host is left as it is, and costs nothing', async () => {
+  it('is forwarded unchanged and not charged if it points to another host', async () => {
     const location = 'http://elsewhere.invalid/v1/chat/completions';
     const { governed } = await startWith([REQUESTS, TOKENS], (_call, response) =>
       response.writeHead(302, { location }).end(),
@@ -337,7 +338,7 @@ describe('a redirect', () => {
     expect(await readUsed(governed)).toEqual({ requests: 0, tokens: 0 });
   });
 
-  it('returned by a tool after it ran is charged', async () => {
+  it('is charged if a tool returns it after running', async () => {
     const { governed } = await startWith([REQUESTS], ({ line }, response) =>
       response.writeHead(line.startsWith('POST') ? 303 : 200, { location: '/tools/result' }).end(),
     );
@@ -360,8 +361,8 @@ describe('a body above the read limit', () => {
   }
 
   it.each([
-    ['with a length', (): string => body],
-    ['in chunks', inPieces],
+    ['with Content-Length', (): string => body],
+    ['chunked', inPieces],
   ])('is forwarded in full if no limit depends on its content: %s', async (_how, given) => {
     const slots = '{name: slots, unit: Concurrency, max: 4}';
     const { governed, seen } = await startWith(
@@ -374,7 +375,7 @@ describe('a body above the read limit', () => {
     expect(await readUsed(governed)).toEqual({ requests: 1, slots: 0 });
   });
 
-  it('is denied under a token limit, with the setting to change', async () => {
+  it('is denied under a token limit, and the denial names the setting to change', async () => {
     const { governed, seen } = await startWith([REQUESTS, TOKENS], () => undefined, { maxBody: 65_536 });
     const answer = await send(governed, body);
     expect([answer.status, await answer.text()]).toEqual([413, expect.stringContaining('--max-body')]);
@@ -382,7 +383,7 @@ describe('a body above the read limit', () => {
   });
 });
 
-describe('the id of a model', () => {
+describe('a model id in the path', () => {
   it.each([
     '/models/..%2f..%2fadmin',
     '/models/a%2eb',

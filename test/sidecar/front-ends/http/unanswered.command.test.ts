@@ -58,7 +58,7 @@ describe('a held call whose caller disconnects', () => {
     const [aborted] = lines.filter(
       (line) => line.includes('"event":"decision","id"') && line.includes('"outcome":"aborted"'),
     );
-    const { id } = JSON.parse(aborted ?? '{}') as LogEntry['decision']; // Written by the sidecar above.
+    const { id } = JSON.parse(aborted ?? '{}') as LogEntry['decision']; // The sidecar wrote this line.
     expect(JSON.parse(aborted ?? '{}')).toMatchObject({ class: '', reason: '', upstream: 'raw', limits: [] });
     const explained = await flyball(['explain', id, '--from', decisionLog]);
     expect(explained.out).toContain('HTTP call to raw x: held until its caller left\n');
@@ -67,7 +67,7 @@ describe('a held call whose caller disconnects', () => {
   });
 });
 
-describe('an upstream that fails', () => {
+describe('an upstream failure', () => {
   const fails: readonly {
     readonly how: string;
     readonly label: string;
@@ -76,21 +76,21 @@ describe('an upstream that fails', () => {
     act(): Promise<void>;
   }[] = [
     {
-      how: 'is not there',
+      how: 'is unreachable',
       label: 'unreachable',
       settle: { status: 502, reason: 'UPSTREAM_UNREACHABLE', origin: 'flyball' },
       settings: { upstreams: everyUpstream({ url: DEAD_UPSTREAM.origin }) },
       act: async () => undefined,
     },
     {
-      how: 'does not answer in time',
+      how: 'times out',
       label: 'timeout',
       settle: { status: 504, reason: 'UPSTREAM_TIMEOUT', origin: 'flyball' },
       settings: { upstreamTimeout: 50 },
       act: async () => undefined,
     },
     {
-      how: 'breaks off before its answer',
+      how: 'disconnects before responding',
       label: 'broken',
       settle: { status: 502, reason: 'UPSTREAM_BROKEN', origin: 'flyball' },
       act: async () => {
@@ -98,7 +98,7 @@ describe('an upstream that fails', () => {
       },
     },
     {
-      how: 'breaks off within its answer',
+      how: 'disconnects mid-response',
       label: 'broken',
       settle: { status: 200, reason: 'UPSTREAM_BROKEN', origin: 'upstream' },
       act: async () => {
@@ -108,7 +108,7 @@ describe('an upstream that fails', () => {
       },
     },
     {
-      how: 'falls silent within its answer',
+      how: 'stalls mid-response',
       label: 'timeout',
       settle: { status: 200, reason: 'UPSTREAM_TIMEOUT', origin: 'upstream' },
       settings: { streamTimeout: 50 },
@@ -118,7 +118,7 @@ describe('an upstream that fails', () => {
     },
   ];
 
-  it.each(fails)('and $how is recorded with what its caller got', async ({
+  it.each(fails)('is recorded with the status that the caller received: upstream $how', async ({
     label,
     settle,
     settings,
@@ -142,8 +142,8 @@ describe('an upstream that fails', () => {
   });
 });
 
-describe('a sidecar that stops', () => {
-  it('gives callers on different connections different waits of 1 to 5 s', async () => {
+describe('a sidecar shutting down', () => {
+  it('gives callers on different connections different retry delays of 1 to 5 s', async () => {
     await start();
     await ask();
     await upstream.next();

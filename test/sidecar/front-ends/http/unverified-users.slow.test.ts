@@ -48,7 +48,10 @@ function call(tool: string, headers: Record<string, string>): Promise<number> {
   });
 }
 
-/** Statuses of unverified users from number `from` on; one of them calls under the name of a verified user. */
+/**
+ * Sends calls from unverified users, numbered from `from`, and counts the statuses. One of them uses a verified user's
+ * name.
+ */
 async function flood(from: number): Promise<Map<number, number>> {
   const statuses = new Map<number, number>();
   let next = from;

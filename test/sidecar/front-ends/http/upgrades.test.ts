@@ -20,7 +20,7 @@ afterAll(() => governed.close());
 
 const connect = createRawClients();
 
-/** What a WebSocket client sends first (RFC 6455, 4.1). */
+/** Sends a WebSocket opening handshake (RFC 6455, 4.1). */
 async function upgrade(path: string, protocol = 'websocket'): Promise<RawAnswer> {
   const client = connect(governed.sidecar.port);
   const lines = [
@@ -34,12 +34,12 @@ async function upgrade(path: string, protocol = 'websocket'): Promise<RawAnswer>
   return client.answer();
 }
 
-describe('a WebSocket', () => {
+describe('an unsupported WebSocket upgrade', () => {
   it.each([
     '/openai/v1/realtime?model=gpt-realtime',
     '/openai/v1/responses',
     '/@crew/openai/v1/responses',
-  ])('to OpenAI is denied in its error format, with an alternative: %s', async (path) => {
+  ])("is denied in OpenAI's error format, with an alternative: %s", async (path) => {
     const answer = await upgrade(path);
     expect([answer.status, headerOf(answer, 'upgrade')]).toEqual([426, 'HTTP/1.1']);
     expect(headerOf(answer, 'flyball-reason')).toBe('UPGRADE_NOT_FORWARDED');
@@ -51,7 +51,7 @@ describe('a WebSocket', () => {
     expect(error.message).toContain('The call was not executed.');
   });
 
-  it('to any other upstream is denied with problem details', async () => {
+  it('is denied with problem details for any other upstream', async () => {
     const answer = await upgrade('/upstream/tools/live');
     expect(headerOf(answer, 'content-type')).toBe('application/problem+json');
     expect(JSON.parse(answer.body.toString())).toMatchObject({
@@ -70,7 +70,7 @@ describe('a WebSocket', () => {
     expect(governed.provider.meter.total().calls).toBe(0);
   });
 
-  it('from the official SDK fails immediately', async () => {
+  it('fails immediately in the official SDK', async () => {
     const client = new OpenAI({ apiKey: 'key', baseURL: governed.openaiBaseUrl });
     const socket = new OpenAIRealtimeWebSocket({ model: 'gpt-realtime' }, client);
     const ended = await new Promise((resolve) => {

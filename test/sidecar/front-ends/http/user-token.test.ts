@@ -61,7 +61,7 @@ describe('a verified user', () => {
     expect(await statusOf(again)).toBe(429);
   });
 
-  it('sees its own limits', async () => {
+  it('sees their own limits', async () => {
     await start();
     const token = await issuer.sign();
     await ask({ 'flyball-user-token': token });
@@ -79,14 +79,18 @@ describe('a verified user', () => {
 
 describe('a user token', () => {
   it.each<[string, () => Promise<Record<string, string>>, string]>([
-    ['is bad', async () => ({ 'flyball-user-token': 'not-ours' }), 'is no JSON Web Token that can be read.'],
+    [
+      'is malformed',
+      async () => ({ 'flyball-user-token': 'not-ours' }),
+      'is no JSON Web Token that can be read.',
+    ],
     ['has expired', async () => ({ 'flyball-user-token': await issuer.sign({ exp: 1 }) }), 'has expired.'],
     [
-      'contradicts the header beside it',
+      'contradicts the Flyball-User header',
       async () => ({ 'flyball-user-token': await issuer.sign(), 'flyball-user': 'bob' }),
       'names another user than the user token.',
     ],
-  ])('that %s is rejected, never ignored, and reaches no upstream', async (_, headers, reason) => {
+  ])('causes a 401 and is never forwarded if it %s', async (_, headers, reason) => {
     await start();
     const sent = await headers();
     const answer = await ask(sent);
@@ -96,14 +100,14 @@ describe('a user token', () => {
     expect(governed.provider.meter.total().calls).toBe(0);
   });
 
-  it('is rejected if no keys are set', async () => {
+  it('is rejected if no verification keys are configured', async () => {
     governed = await startGoverned({ policies: policyOf([PER_USER]) });
     const answer = await ask({ 'flyball-user-token': await issuer.sign() });
     expect(answer.status).toBe(401);
     expect(answer.text).toContain('User tokens cannot be verified here: set --user-keys.');
   });
 
-  it.each(['flyball-user-token', 'x-user-jwt'])('in the header %s is not forwarded', async (header) => {
+  it.each(['flyball-user-token', 'x-user-jwt'])('is not forwarded from the %s header', async (header) => {
     const upstream = await createScriptedUpstream();
     await start({ settings: { userTokenHeader: header, upstreams: everyUpstream(upstream) } });
     const token = await issuer.sign();
@@ -118,7 +122,7 @@ describe('a user token', () => {
     await upstream.close();
   });
 
-  it('leaks nothing if its caller disconnects during verification', async () => {
+  it('leaks no resources if its caller disconnects during verification', async () => {
     await start();
     const gone = Array.from({ length: 20 }, async (_, n) => {
       const token = await issuer.sign({ sub: `u${n}` });

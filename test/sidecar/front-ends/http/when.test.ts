@@ -24,7 +24,7 @@ async function ask(path: string, init: RequestInit = {}): Promise<number> {
 }
 
 describe('a limit with an expression', () => {
-  it('counts the calls for which it is true, and no others', async () => {
+  it('counts only the calls for which the expression is true', async () => {
     await start(limitWhen('call.method == "DELETE" && call.path.startsWith("/mail/")'));
     const remove = { method: 'DELETE' };
     expect(await ask('/upstream/tools/mail/1', remove)).toBe(200);
@@ -53,7 +53,7 @@ describe('a limit with an expression', () => {
     expect(statuses).toEqual([200, 200, 429, 200, 429]);
   });
 
-  it('applies to a paid route whose model it cannot read', async () => {
+  it('applies to a paid route whose model cannot be determined', async () => {
     await start(limitWhen('call.model.startsWith("gpt-5")'));
     const speak = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' };
     await ask('/openai/v1/audio/speech', speak);
@@ -70,7 +70,7 @@ describe('a limit with an expression', () => {
     expect(JSON.stringify(record)).toContain('REQUEST_RATE_EXCEEDED');
   });
 
-  it('is shown to the agent as it is written', async () => {
+  it('shows the expression to the agent verbatim', async () => {
     await start(limitWhen('call.user != "ci"'));
     expect((await readLimits(governed)).limits[0]?.match).toEqual({ when: 'call.user != "ci"' });
   });

@@ -1,4 +1,4 @@
-// When a team server warns that its issuer signs for other organizations.
+// Tests when a team server warns that its token issuer also signs tokens for other organizations.
 
 import { expect, it } from 'vitest';
 import { warnAboutPublicIssuer } from '../../../../sidecar/front-ends/team/public-issuers.ts';
@@ -22,7 +22,7 @@ it.each<[issuer: string | undefined, keys: string, required: [string, string][],
   ['https://gitlab.com', 'keys.json', [], 'namespace_id='],
   ['https://gitlab.company.example', 'keys.json', []],
   [undefined, 'keys.json', []],
-])('the issuer %s with the keys %s and the claims %j suggests %s', (userIssuer, userKeys, required, suggested) => {
+])('suggests a required claim for a public issuer (issuer: %s, keys: %s, claims: %j, suggestion: %s)', (userIssuer, userKeys, required, suggested) => {
   const userRequiredClaims = new Map(required.map(([name, glob]) => [name, [glob]]));
   expect(warnAboutPublicIssuer({ userIssuer, userKeys, userRequiredClaims })).toEqual(
     suggested && expect.stringContaining(`--user-required-claim ${suggested}`),

@@ -44,7 +44,7 @@ const joined = (): string[] => [
 ];
 const arrival = () => once(tool, 'request') as Promise<[IncomingMessage, ServerResponse]>;
 
-it('both sides say where prompts go, and the run prints what it spent', async () => {
+it('the client and the team server both print where prompts are sent, and the run prints its spend', async () => {
   const call = `await (await fetch(process.env.OPENAI_BASE_URL + '/chat/completions',
     { method: 'POST', headers: { 'content-type': 'application/json' }, body: '${JSON.stringify(CHAT)}' })).text()`;
   const { code, err } = await flyball([...joined(), '--', ...nodeCommand(call)], { env: team.env });
@@ -73,7 +73,7 @@ it('a limited function in a joined run is governed by the server', async () => {
   expect(out).toMatch(/^ran .*TOOL_RESTRICTED/);
 });
 
-it('calls for the loopback of the laptop are not sent to the loopback of the server', async () => {
+it("calls to the client's loopback address are not sent to the server's loopback address", async () => {
   const { origin } = await team.relay({ token });
   const { flyball: version } = (await (await fetch(`${origin}/v1/about`)).json()) as { flyball: string };
   const server = new URL('https://team.example');
@@ -111,7 +111,7 @@ it.each([
   ['GET', undefined, undefined],
   ['POST', '', '0'],
   ['POST', 'x'.repeat(3_000_000), '3000000'],
-])('a %s arrives unchanged, without Flyball headers', async (method, body, length) => {
+])('relays a %s request unchanged, without Flyball headers', async (method, body, length) => {
   const { base } = await team.relay({ token });
   const answer = fetch(`${base}/upstream/own/echo?a=1`, { method, body: body ?? null });
   const [sent, response] = await arrival();
@@ -125,7 +125,7 @@ it.each([
   expect(await (await answer).text()).toBe('done');
 });
 
-it('an agent that does not read slows the upstream down', async () => {
+it('an agent that stops reading applies backpressure to the upstream', async () => {
   const { base } = await team.relay({ token });
   const sent = request(`${base}/upstream/own/large`, { agent: false }).end();
   const [, response] = await arrival();
@@ -134,7 +134,7 @@ it('an agent that does not read slows the upstream down', async () => {
   const write = (): unknown => (written++ < all ? response.write(piece, write) : response.end());
   write();
   const [answer] = (await once(sent, 'response')) as [IncomingMessage];
-  // Other calls pass both hops meanwhile. Without back-pressure each of them would let megabytes through.
+  // Send other calls through both hops in the meantime. Without backpressure, megabytes would flow during each of them.
   for (let calls = 0; calls < 60; calls++) await (await fetch(`${base}/v1/about`)).text();
   expect(written).toBeLessThan(all);
   let bytes = 0;
@@ -142,7 +142,7 @@ it('an agent that does not read slows the upstream down', async () => {
   expect(bytes).toBe(all * piece.length);
 });
 
-it('a WebSocket is relayed and charged to the member, and one that is not served gets its denial', async () => {
+it('a WebSocket is relayed and charged to the team member, and an unsupported one gets 426', async () => {
   const { base } = await team.relay({ token: await team.tokenFile('ben') });
   const open = (path: string) =>
     new WebSocket(base.replace('http', 'ws') + path, { headers: { authorization: 'Bearer k' } });

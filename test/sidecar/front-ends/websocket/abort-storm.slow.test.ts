@@ -35,7 +35,7 @@ it.for([
   ['responses', RESPONSES, CREATE],
   ['realtime', '/openai/v1/realtime?model=gpt-realtime', { ...CREATE, response: { instructions: ENDLESS } }],
 ] as const)(
-  `${ABORTS} dropped sockets of %s leave every gauge at zero and the memory flat`,
+  `${ABORTS} dropped sockets at %s leave every gauge at zero and memory usage flat`,
   { timeout: 300_000 },
   async ([, path, create], { annotate }) => {
     const sockets = new MockSockets();

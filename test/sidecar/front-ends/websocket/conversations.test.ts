@@ -13,7 +13,7 @@ const UNSTORED = { ...CREATE, store: false };
 const RESTRICTED = policyOf([TOKENS], '  restrictedTools: [delete_file]\n');
 const DELETE = call('delete_file', { path: 'a' });
 
-/** The next event of an agent that has run the tools of this response. */
+/** Builds the event that an agent sends after running the tools in this response. */
 function nextEvent({ response }: Event, more: object = {}): object {
   const results = response.output
     .filter(({ type }: Event) => type === 'function_call')
@@ -28,8 +28,8 @@ describe.each([
 ])('a restricted tool call %s', (_name, more) => {
   it.each([
     ['alone', [think('Hm.'), DELETE]],
-    ['beside another', [DELETE, call('read_file', { path: 'a' })]],
-  ])('%s never reaches the agent, and the model learns why in every later turn', async (_how, answer) => {
+    ['alongside another call', [DELETE, call('read_file', { path: 'a' })]],
+  ])('is withheld from the agent and explained to the model in every later turn: %s', async (_how, answer) => {
     const world = await startWorld({
       policies: RESTRICTED,
       provider: { script: inTurn(answer, [say('Done.')]) },
@@ -48,8 +48,8 @@ describe.each([
   });
 });
 
-describe('on a socket', () => {
-  it('an allowed tool call passes byte for byte, and a later rule withholds the next', async () => {
+describe('on a WebSocket', () => {
+  it('an allowed tool call is forwarded byte for byte, and a rule added later withholds the next one', async () => {
     const policies = policyOf([TOKENS], '  restrictedTools: [send_mail]\n');
     const world = await startWorld({
       policies,
@@ -78,7 +78,7 @@ describe('on a socket', () => {
     expect((await agent.last()).response.output[0].type).toBe(type);
   });
 
-  it('a budget switches to its cheaper model, which gets the whole conversation', async () => {
+  it('a budget switches to its cheaper model, which receives the full conversation', async () => {
     const cheaper = 'cheaperModels: [{fromSpentPercent: 1, replace: gpt-5, with: gpt-5-mini}]';
     const policies = policyOf([`{name: all, unit: USD, budget: {limit: "1.00", period: Total}, ${cheaper}}`]);
     const world = await startWorld({ policies, provider: { behaviour: { outputTokens: 1_500 } } });

@@ -51,7 +51,7 @@ it('messages round-trip through frames', () => {
   );
 });
 
-it('a batch has the frames that ws writes', () => {
+it('batched frames match those that the ws library writes', () => {
   const length = fc.oneof(fc.constantFrom(0, 125, 126, 127), fc.nat(MAX_BATCH_BYTES / 4 - MAX_HEAD_BYTES));
   const message = fc.tuple(length, fc.nat(255), fc.boolean());
   fc.assert(

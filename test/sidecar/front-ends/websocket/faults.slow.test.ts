@@ -22,37 +22,34 @@ async function ask(path: string, answer: (socket: WebSocket) => void, settings =
   return { world, agent };
 }
 
-describe.each([RESPONSES, REALTIME])('a socket at %s closes with the cause', (path) => {
-  it('if its upstream disconnects before it has announced the response', async () => {
+describe.each([RESPONSES, REALTIME])('a WebSocket at %s', (path) => {
+  it('closes with the cause if its upstream disconnects before starting the response', async () => {
     const { agent } = await ask(path, (socket) => socket.terminate());
     expect(await agent.closed).toEqual([1011, expect.stringContaining('broke off')]);
   });
 
-  it('if its upstream disconnects later, and the call is charged', async () => {
+  it('closes with the cause and charges the call if its upstream disconnects mid-response', async () => {
     const { world, agent } = await ask(path, (socket) => socket.send(CREATED, () => socket.terminate()));
     expect(await agent.closed).toEqual([1011, expect.stringContaining('broke off')]);
     await untilNothingOpen(world);
     expect((await readUsed(world)).tokens).toBeGreaterThan(0);
   });
 
-  it('if its upstream stalls', async () => {
+  it('closes with the cause if its upstream stalls', async () => {
     const settings = { streamTimeout: 50, upstreamTimeout: 3_000 };
     const { agent } = await ask(path, (socket) => socket.send(CREATED), settings);
     expect(await agent.closed).toEqual([1011, expect.stringContaining('in time')]);
   });
 
-  it('if a message is too large', async () => {
+  it('closes with the cause if a message is too large', async () => {
     const agent = await connect(await startWorld({ settings: { maxBody: 1_024 } }), path);
     agent.send({ ...CREATE, input: 'a'.repeat(2_000) });
     expect(await agent.closed).toEqual([1009, expect.stringContaining('--max-body')]);
   });
 });
 
-describe.each([
-  'openai',
-  'groq',
-])('a call at a gateway with the API of %s keeps its strict reservation', (api) => {
-  it.each(['agent', 'upstream'])('if the %s closes the socket', async (side) => {
+describe.each(['openai', 'groq'])('a call through a gateway that serves the %s API', (api) => {
+  it.each(['agent', 'upstream'])('keeps its strict reservation if the %s closes the socket', async (side) => {
     const { provider, sockets } = await startWorld();
     const url = Object.assign(new URL(provider.openaiBaseUrl), { api });
     const world = await startWorld({
@@ -72,7 +69,7 @@ describe.each([
   });
 });
 
-it('events of any size that arrive together reach the agent in their order, before the close', async () => {
+it('events of any size that arrive together reach the agent in order, before the socket closes', async () => {
   const text = (length: number): string =>
     JSON.stringify({ type: 'response.output_text.delta', delta: 'é'.repeat(length) });
   const reply = JSON.stringify({ type: 'response.inject.created' });
@@ -92,7 +89,7 @@ it('events of any size that arrive together reach the agent in their order, befo
   expect(agent.texts).toEqual(events);
 });
 
-it('the reply to an event reaches the agent, although the next one in that read closes the socket', async () => {
+it('the error for one event reaches the agent even if the next event in the same read closes the socket', async () => {
   const agent = await connect(await startWorld({ settings: { maxBody: 1_024 } }));
   const { _socket: wire } = agent.socket as WebSocket & { _socket: Socket };
   wire.cork();
@@ -103,7 +100,7 @@ it('the reply to an event reaches the agent, although the next one in that read 
   expect(agent.texts).toEqual([expect.stringContaining('type of the event is not known')]);
 });
 
-it('an agent that reads slowly gets the last event of a socket that its upstream has closed', async () => {
+it('a slow agent still receives the last event after the upstream closes the socket', async () => {
   const world = await startWorld();
   const last = JSON.stringify({ type: 'response.completed', response: { id: 'a'.repeat(16e6) } });
   world.sockets.serve = (socket) =>
@@ -136,7 +133,7 @@ it.each([
   'many',
   1e30,
   undefined,
-])('a realtime response whose counts are %s is charged its estimate', async (count) => {
+])('a realtime response is charged its estimate if its token counts are %s', async (count) => {
   const response = {
     id: 'resp_1',
     status: 'completed',
@@ -156,11 +153,11 @@ it.each([
 it.each([
   ['', '?model='],
   ['?model=gpt-5-mini', 'price for audio'],
-])('a session at /realtime%s that cannot be metered gets an error with a fix', async (query, fix) => {
+])('an unmeterable session at /realtime%s is rejected with a hint', async (query, fix) => {
   expect((await refusalOf(await startWorld(), `/openai/v1/realtime${query}`)).body).toContain(fix);
 });
 
-it('a realtime session that a later policy ends is recorded under its model', async () => {
+it('a realtime session ended by a new policy is recorded under its model', async () => {
   const world = await startWorld();
   const agent = await connect(world, REALTIME);
   world.change(policyOf(['{name: none, unit: Concurrency, max: 0}']));

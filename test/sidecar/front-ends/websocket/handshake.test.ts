@@ -16,8 +16,8 @@ import { connect, RESPONSES, refusalOf, startWorld, TOKENS } from './world.ts';
 
 const USE_HTTP = { status: 426, reason: 'UPGRADE_NOT_FORWARDED' };
 
-describe('a Responses WebSocket gets 426', () => {
-  it('if its upstream does not support WebSockets, and the result is cached', async () => {
+describe('a Responses WebSocket handshake', () => {
+  it('gets 426 if the upstream does not support WebSockets, and that result is cached', async () => {
     const governed = await startGoverned({ policies: '' });
     onTestFinished(() => governed.close());
     for (let count = 0; count < 3; count++)
@@ -28,29 +28,29 @@ describe('a Responses WebSocket gets 426', () => {
     expect(governed.provider.meter.total().calls).toBe(1);
   });
 
-  it('if its upstream refuses one caller, and the next caller gets a socket', async () => {
+  it('gets 426 if the upstream refuses this caller, while the next caller can still connect', async () => {
     const world = await startWorld();
     expect(await refusalOf(world, RESPONSES, {})).toMatchObject(USE_HTTP);
     expect((await (await connect(world)).ask()).type).toBe('response.completed');
   });
 
-  it('if its upstream cannot be reached', async () => {
+  it('gets 426 if the upstream is unreachable', async () => {
     const world = await startWorld({ settings: { upstreams: new Map([['openai', DEAD_UPSTREAM]]) } });
     expect(await refusalOf(world)).toMatchObject(USE_HTTP);
   });
 
-  it('with --websockets off', async () => {
+  it('gets 426 with --websockets off', async () => {
     const world = await startWorld({ settings: { websockets: 'off' } });
     expect(await refusalOf(world)).toMatchObject(USE_HTTP);
     expect(world.sockets.handshakes).toEqual([]);
   });
 });
 
-describe('the upstream never sees the handshake', () => {
+describe('a denied handshake', () => {
   it.each([
-    ['of a stopped agent', '  stops: [{allCalls: true, reason: it loops}]\n', {}, 'STOPPED'],
-    ['from a page of another site', '', { origin: 'https://example.com' }, 'MALFORMED_REQUEST'],
-  ])('%s', async (_whose, rest, headers, reason) => {
+    ['from a stopped agent', '  stops: [{allCalls: true, reason: it loops}]\n', {}, 'STOPPED'],
+    ['from a cross-site page', '', { origin: 'https://example.com' }, 'MALFORMED_REQUEST'],
+  ])('never reaches the upstream: handshake %s', async (_whose, rest, headers, reason) => {
     const world = await startWorld({ policies: policyOf([TOKENS], rest) });
     expect((await refusalOf(world, RESPONSES, { authorization: 'Bearer key', ...headers })).reason).toBe(
       reason,
@@ -59,7 +59,7 @@ describe('the upstream never sees the handshake', () => {
   });
 });
 
-it('a key that the sidecar holds reaches the upstream, and is masked in its messages', async () => {
+it("the sidecar's provider key is sent to the upstream and masked in the upstream's messages", async () => {
   const key = 'sk-the-real-key-of-openai';
   const folder = createFolder();
   onTestFinished(folder.remove);
@@ -74,7 +74,7 @@ it('a key that the sidecar holds reaches the upstream, and is masked in its mess
   expect(world.sockets.handshakes[0]?.headers.authorization).toBe(`Bearer ${key}`);
 });
 
-it.each([false, true])('a socket trusts a private CA; through a proxy: %s', async (isProxied) => {
+it.each([false, true])('a WebSocket trusts a private CA (through a proxy: %s)', async (isProxied) => {
   const authority = await createAuthority();
   const { certFile, keyFile } = await authority.issue('private');
   const server = createServer({ key: readFileSync(keyFile), cert: readFileSync(certFile) });

@@ -47,7 +47,7 @@ describe('on a Responses WebSocket', () => {
     last('a', 'incomplete', { status: 'incomplete' }),
     last('a', 'failed', { status: 'failed' }),
     { type: 'response.error', status: 500, error: {} },
-  ])('$type ends a turn', async (end) => {
+  ])('a $type event ends the turn', async (end) => {
     const { turn } = await play(RESPONSES, [created('a'), end], [created('b'), completed('b')]);
     expect(await turn(new RegExp(end.type))).toEqual([created('a'), end]);
     expect(await turn()).toEqual([created('b'), completed('b')]);
@@ -74,7 +74,7 @@ describe('on a Responses WebSocket', () => {
       when: 'in the next turn',
       turns: [first, second.toSpliced(1, 0, late)],
     })),
-  ])('a late $late.type $when is neither passed on nor counted', async ({ turns }) => {
+  ])('a late $late.type event is neither forwarded nor counted if it arrives $when', async ({ turns }) => {
     const { turn, tokens } = await play(RESPONSES, ...turns);
     expect([await turn(), await turn()]).toEqual([first, second]);
     expect(await tokens()).toBe(2_200);
@@ -86,7 +86,7 @@ describe('on a Responses WebSocket', () => {
     [[last('b', 'failed', { status: 'failed' })]],
     [[{ type: 'response.metadata' }, ...second]],
     [first],
-  ])('the next turn may be %j', async (next) => {
+  ])('does not mistake the next turn for late events: %j', async (next) => {
     const { turn } = await play(RESPONSES, first, next);
     expect([await turn(), await turn()]).toEqual([first, next]);
   });
@@ -110,7 +110,7 @@ describe('in a realtime session', () => {
     { type: 'response.function_call_arguments.delta', response_id: 'a', item_id: 'fc', delta: 'secret' },
     { type: 'response.output_item.done', response_id: 'a', item: CALL },
     { type: 'conversation.item.done', item: CALL },
-  ])('a late $type of a denied call is dropped without blocking anything', async (late) => {
+  ])('a late $type event for a denied call is dropped without blocking other events', async (late) => {
     const { agent, turn, tokens } = await play(
       REALTIME,
       [created('a'), done('a', { output: [CALL] })],

@@ -1,4 +1,5 @@
-// OpenAI's realtime API in a mock, with its own meter: one response at a time, and voice detection that starts responses.
+// A mock of OpenAI's Realtime API with its own meter. It runs one response at a time, and its voice detection starts
+// responses.
 
 import type { WebSocket } from 'ws';
 import { type Fields, fieldsOf, parseFields, stringOf } from '../../../../examples/provider/fields.ts';
@@ -18,7 +19,10 @@ const USAGE = {
   output_token_details: { text_tokens: 100, audio_tokens: 400 },
 };
 
-/** That usage at the published prices of gpt-realtime: text 4, 0.40 cached and 16; audio 32, 0.40 and 64. */
+/**
+ * The cost of `USAGE` at gpt-realtime's published prices per million input, cached and output tokens: $4, $0.40 and $16
+ * for text, and $32, $0.40 and $64 for audio.
+ */
 export const RESPONSE_MICROS = 200 * 4 + 100 * 0.4 + 100 * 16 + 500 * 32 + 200 * 0.4 + 400 * 64;
 
 const TRANSCRIPTION_USAGE = {

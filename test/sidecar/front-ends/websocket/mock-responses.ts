@@ -1,5 +1,5 @@
-// Responses over WebSocket in the mock, by the rules that OpenAI publishes: one response at a time in each lane, events
-// that name their lane, and a connection that remembers only the latest response of a lane unless it is stored.
+// A mock of the Responses API over WebSocket that follows OpenAI's published rules: each lane runs one response at a
+// time, events name their lane, and a connection remembers only a lane's latest response unless the response is stored.
 
 import type { WebSocket } from 'ws';
 import { type Fields, fieldsOf, parseFields, stringOf } from '../../../../examples/provider/fields.ts';
@@ -22,7 +22,7 @@ export class ResponsesSocket {
   /** The responses with `store: false`. */
   readonly #unstored = new Set<string>();
 
-  /** Each event is added to `sent`. */
+  /** Every event that the mock sends is appended to `sent`. */
   constructor(socket: WebSocket, answer: AnswerCreate, sent: string[]) {
     this.#sent = sent;
     this.#socket = socket;
@@ -55,7 +55,7 @@ export class ResponsesSocket {
     } else call.end(isThere && (await this.#stream(event, { reply, behaviour, call })) ? 'completed' : 'cut');
   }
 
-  /** True if all events were sent. */
+  /** Streams a response. Resolves to true if all events were sent. */
   async #stream(event: Fields, { reply, behaviour, call }: Answered): Promise<boolean> {
     const { body, charge } = reply;
     if (body.kind === 'plain' || charge === undefined) return false;
@@ -94,7 +94,7 @@ export class ResponsesSocket {
   }
 
   #send(event: Fields): Promise<void> {
-    // With white space, so that a proxy that parses an event and writes it again changes its bytes.
+    // Add whitespace, so that re-serialization by a proxy is detectable.
     const text = `${JSON.stringify(event).slice(0, -1)} }`;
     this.#sent.push(text);
     return new Promise((resolve) => this.#socket.send(text, () => resolve()));

@@ -11,7 +11,7 @@ const DEPLOYED = 'gpt-realtime';
 
 export class MockSockets {
   readonly handshakes: IncomingMessage[] = [];
-  /** Every message that arrived, and every event of Responses that was sent, oldest first. */
+  /** Every message received and every Responses API event sent, oldest first. */
   readonly received: string[] = [];
   readonly sent: string[] = [];
   readonly realtime = { responses: 0 };
@@ -23,7 +23,7 @@ export class MockSockets {
     return this.#server.clients.size;
   }
 
-  /** A handshake needs a key. Paths of other APIs echo each message. */
+  /** Accepts a handshake only if it has an API key. Sockets on the paths of other APIs echo each message. */
   readonly onUpgrade = ({ request, socket, head, post }: Upgrade): void => {
     const { pathname, searchParams } = new URL(request.url ?? '', 'http://mock');
     this.handshakes.push(request);

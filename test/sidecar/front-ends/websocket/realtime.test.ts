@@ -26,9 +26,9 @@ const transcribing = (model: string) => ({
 
 describe('a realtime response', () => {
   it.each([
-    ['that the agent asks for', CREATE],
-    ['that voice detection starts', SPEAK],
-  ])('%s is charged its text and audio tokens at their prices', async (_how, event) => {
+    ['requested by the agent', CREATE],
+    ['started by voice detection', SPEAK],
+  ])('is charged for text and audio tokens at their own prices: response %s', async (_how, event) => {
     const world = await startWorld();
     const agent = await connect(world, REALTIME);
     for (let turn = 0; turn < 2; turn++) expect((await agent.ask(event)).type).toBe('response.done');
@@ -40,7 +40,7 @@ describe('a realtime response', () => {
     expect(world.sockets.received).toEqual([JSON.stringify(event), JSON.stringify(event)]);
   });
 
-  it('that is denied is not sent, and the session continues', async () => {
+  it('is not requested from the provider if it is denied, and the session continues', async () => {
     const world = await startWorld({ policies: policyOf([ONCE]) });
     const agent = await connect(world, REALTIME);
     await agent.ask(CREATE);
@@ -50,7 +50,7 @@ describe('a realtime response', () => {
     expect(world.sockets.realtime.responses).toBe(1);
   });
 
-  it('started by voice detection over budget ends the session and blocks new ones', async () => {
+  it('ends the session and blocks new ones if voice detection starts it over budget', async () => {
     const world = await startWorld({ policies: policyOf([ONCE, TOKENS]) });
     const agent = await connect(world, REALTIME);
     await agent.ask(SPEAK);
@@ -76,7 +76,7 @@ describe('a realtime response', () => {
     expect((await second.last()).type).toBe('response.done');
   });
 
-  it('that the provider rejects costs no tokens, and a stop interrupts the running one', async () => {
+  it('costs no tokens if the provider rejects it, and is interrupted by a stop while running', async () => {
     const world = await startWorld();
     const agent = await connect(world, REALTIME);
     agent.send({ ...CREATE, response: { instructions: ENDLESS } });
@@ -92,7 +92,7 @@ describe('a realtime response', () => {
     expect(world.sidecar.usage()[0]?.outputTokens).toBeLessThan(50);
   });
 
-  it('is charged its transcription too, at the price of that model', async () => {
+  it("is also charged for transcription, at the transcription model's price", async () => {
     const world = await startWorld();
     const agent = await connect(world, REALTIME);
     agent.send(transcribing('gpt-4o-transcribe'));
@@ -103,7 +103,7 @@ describe('a realtime response', () => {
 });
 
 describe('a tool call in a realtime response', () => {
-  it('that is restricted never reaches the agent, and the model continues with the error', async () => {
+  it('is withheld from the agent if it is restricted, and the model continues with the error', async () => {
     const world = await startWorld({ policies: RESTRICTED });
     const agent = await connect(world, REALTIME);
     expect((await agent.ask(calling('delete_file'))).response.output).toEqual([]);
@@ -116,7 +116,7 @@ describe('a tool call in a realtime response', () => {
     });
   });
 
-  it('that is allowed passes alongside a restricted one, and the agent starts the next response', async () => {
+  it('is forwarded if it is allowed, even next to a restricted one, and the agent starts the next response', async () => {
     const world = await startWorld({ policies: RESTRICTED });
     const agent = await connect(world, REALTIME);
     expect((await agent.ask(calling('delete_file read_file'))).response.output).toMatchObject([
@@ -148,8 +148,13 @@ describe('a realtime session', () => {
   it.each([
     ['a model without a price', DOLLARS, 'model=unheard-of', 'MODEL_WITHOUT_PRICE'],
     ['a model without a price for audio', DOLLARS, 'model=gpt-5', 'ROUTE_NOT_METERED'],
-    ['transcription alone', TOKENS, 'intent=transcription', 'ROUTE_NOT_METERED'],
-    ['a call that takes another way', TOKENS, 'call_id=rtc_1&model=gpt-realtime', 'ROUTE_NOT_METERED'],
+    ['transcription only', TOKENS, 'intent=transcription', 'ROUTE_NOT_METERED'],
+    [
+      'a call_id that refers to a WebRTC call',
+      TOKENS,
+      'call_id=rtc_1&model=gpt-realtime',
+      'ROUTE_NOT_METERED',
+    ],
     [
       'a strict limit',
       TOKENS.replace('budget', 'reserve: Strict, budget'),
@@ -162,12 +167,12 @@ describe('a realtime session', () => {
     expect(world.sockets.handshakes).toEqual([]);
   });
 
-  it('ends when it turns on a transcription that has no price', async () => {
+  it('ends if it enables transcription with an unpriced model', async () => {
     const agent = await connect(await startWorld(), REALTIME);
     expect((await agent.ask(transcribing('unheard-of'))).error.flyball.reason).toBe('MODEL_WITHOUT_PRICE');
   });
 
-  it('ends if the provider would run tools under a rule on tools', async () => {
+  it('ends if it enables provider-side tools under a tool rule', async () => {
     const world = await startWorld({ policies: RESTRICTED });
     world.sockets.serve = (socket) => socket.send('{"type":"mcp_list_tools.in_progress"}');
     const agent = await connect(world, REALTIME);
@@ -175,15 +180,15 @@ describe('a realtime session', () => {
     expect((await agent.closed)[0]).toBe(1008);
   });
 
-  it("that the provider rejects gets the provider's response", async () => {
+  it("receives the provider's response if the provider rejects it", async () => {
     expect(await refusalOf(await startWorld(), REALTIME, {})).toMatchObject({ status: 401, body: 'no key' });
   });
 });
 
-describe('Gemini Live', () => {
+describe('a Gemini Live session', () => {
   const Live = '/gemini/ws/google.ai.generativelanguage.v1beta.GenerativeService.BidiGenerateContent';
 
-  it('ends when a rule on tools appears, and no other session opens', async () => {
+  it('ends when a tool rule is added, and new sessions are denied', async () => {
     const world = await startWorld({ policies: policyOf([CALLS]) });
     const agent = await connect(world, Live);
     world.change(RESTRICTED);
@@ -192,7 +197,7 @@ describe('Gemini Live', () => {
     expect((await refusalOf(world, Live)).status).toBe(426);
   });
 
-  it('passes as one request, until a limit on tokens appears', async () => {
+  it('counts as one request, and is allowed until a token limit is added', async () => {
     const world = await startWorld({ policies: policyOf([CALLS]) });
     const agent = await connect(world, Live);
     agent.socket.send(Buffer.from([0, 255]));

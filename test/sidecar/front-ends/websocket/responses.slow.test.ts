@@ -1,4 +1,4 @@
-// Responses over WebSocket: each response.create is a call like the POST.
+// Tests the Responses API over WebSocket, where each response.create event is governed like a POST request.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ControlWorld } from '../../../operator/control-world.ts';
@@ -11,8 +11,8 @@ import { CREATE, connect, DOLLARS, RESPONSES, startWorld, TOKENS } from './world
 const SLOT = '{name: slot, unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}';
 const STALLS = { 'x-provider-fault': 'stall:4' };
 
-describe('a response.create', () => {
-  it('and its events pass byte for byte, even when it continues a response', async () => {
+describe('a response.create event', () => {
+  it('is forwarded byte for byte, as are its response events, even when it continues an earlier response', async () => {
     const world = await startWorld();
     const agent = await connect(world);
     const first = '{ "model":"gpt-5-mini",\n"input":"gr\\u00fcß",  "type":"response.create","store":false}';
@@ -41,12 +41,12 @@ describe('a response.create', () => {
       outputTokens: 96,
       inputTokens: billed.inputTokens + billed.cacheReadTokens,
     });
-    // The sidecar rounds each call up, the mock only the sum.
+    // The sidecar rounds up each call, but the mock rounds only the total.
     expect((await readUsed(world)).dollars).toBeGreaterThanOrEqual(billed.costMicros);
     expect((await readUsed(world)).dollars).toBeLessThan(billed.costMicros + 3);
   });
 
-  it('of an unknown model is marked as guessed', async () => {
+  it('has its price marked as guessed if its model is unknown', async () => {
     const world = await startWorld();
     await (await connect(world)).ask({ ...CREATE, model: 'gpt-99' });
     await untilNothingOpen(world);
@@ -70,7 +70,7 @@ describe('a response.create', () => {
     expect(world.sockets.handshakes[0]?.headers).not.toHaveProperty('flyball-user');
   });
 
-  it('is held until a slot is free, and an agent that leaves frees its slot', async () => {
+  it('is held until a slot is free, and releases its slot if the agent disconnects', async () => {
     const world = await startWorld({ policies: policyOf([SLOT]) });
     const [first, second] = [await connect(world, RESPONSES, STALLS), await connect(world)];
     first.send(CREATE);
@@ -84,7 +84,7 @@ describe('a response.create', () => {
     expect(world.provider.meter.total()).toMatchObject({ cut: 1, completed: 1 });
   });
 
-  it('gets the output cap of a strict limit, and still sends only what is new', async () => {
+  it("gets a strict limit's output cap, and still sends only the new input", async () => {
     const limit = '{name: output, unit: OutputTokens, reserve: Strict, budget: {limit: 1000, period: Total}}';
     const world = await startWorld({
       policies: policyOf([limit]),
@@ -102,7 +102,7 @@ describe('a response.create', () => {
     expect(world.provider.meter.total().outputTokens).toBe(1_000);
   });
 
-  it('is charged its output while it runs', async () => {
+  it('is charged for output while it runs', async () => {
     const limit = '{name: output, unit: OutputTokens, budget: {limit: 1M, period: Total}}';
     const world = await startWorld({ policies: policyOf([limit]) });
     const delta = JSON.stringify({ type: 'response.output_text.delta', delta: 'word '.repeat(40_000) });
@@ -115,7 +115,7 @@ describe('a response.create', () => {
     expect(world.sidecar.openCalls).toBe(1);
   });
 
-  it('counts in a limit that two sidecars share', async () => {
+  it('counts against a limit that two sidecars share', async () => {
     const plane = new ControlWorld();
     onTestFinished(() => plane.close());
     const { address } = await plane.start(
@@ -152,13 +152,13 @@ describe('a response.create', () => {
   });
 });
 
-describe('a warm-up', () => {
+describe('a warm-up request', () => {
   const Calls = '{name: calls, unit: Requests, budget: {limit: 1, period: Total}}';
 
   it.each([
-    ['of Codex is sent and charged under a limit on tokens', 'codex_exec/0.177.3', TOKENS, 1],
-    ['of Codex leaves a limit on requests to the real call', 'codex_exec/0.177.3', Calls, 0],
-    ['of another agent is a request', 'OpenAI/Python', Calls, 1],
+    ['is sent and charged under a token limit if it comes from Codex', 'codex_exec/0.177.3', TOKENS, 1],
+    ['is not counted against a request limit if it comes from Codex', 'codex_exec/0.177.3', Calls, 0],
+    ['counts as a request if it comes from another agent', 'OpenAI/Python', Calls, 1],
   ])('%s', async (_rule, client, limit, sent) => {
     const world = await startWorld({ policies: policyOf([limit]) });
     const agent = await connect(world, RESPONSES, { 'user-agent': client });
@@ -187,7 +187,7 @@ describe('a denial', () => {
     expect(world.sockets.received).toHaveLength(2);
   });
 
-  it('uses the formats that make Codex wait or stop immediately', async () => {
+  it('uses the error formats that make Codex wait or stop immediately', async () => {
     const limits = [
       '{name: calls, unit: Requests, rates: [{limit: 1, window: 50s}], onLimit: {action: Deny}}',
       '{name: never, unit: Requests, match: {models: [gpt-5]}, rates: [{limit: 0, window: 1h}]}',
@@ -202,7 +202,7 @@ describe('a denial', () => {
     expect(await agent.ask({ ...CREATE, model: 'gpt-5' })).toMatchObject({ status: 400 });
   });
 
-  it('from the provider is forwarded unchanged and costs no tokens', async () => {
+  it('is forwarded unchanged and costs no tokens if it comes from the provider', async () => {
     const world = await startWorld({ provider: { behaviour: { status: 429 } } });
     const agent = await connect(world);
     expect((await agent.ask()).status).toBe(429);
@@ -225,7 +225,7 @@ describe('a denial', () => {
     expect(world.sockets.received).toHaveLength(1);
   });
 
-  it('of steering returns the input, as the provider does', async () => {
+  it('echoes the input of a response.steer event, as the provider does', async () => {
     const agent = await connect(await startWorld());
     const steer = { previous_response_id: 'resp_1', input: 'Stop.' };
     expect(await agent.ask({ type: 'response.steer', ...steer })).toMatchObject({
@@ -235,8 +235,8 @@ describe('a denial', () => {
   });
 });
 
-describe('a socket ends', () => {
-  it('with an error and a closed upstream when a stop interrupts its call', async () => {
+describe('a WebSocket', () => {
+  it('ends with an error and closes its upstream when a stop interrupts its call', async () => {
     const world = await startWorld();
     const agent = await connect(world, RESPONSES, STALLS);
     agent.send(CREATE);
@@ -248,7 +248,7 @@ describe('a socket ends', () => {
     expect(world.provider.meter.total().cut).toBe(1);
   });
 
-  it('when its upstream disconnects, and the call is charged the observed usage', async () => {
+  it('closes when its upstream disconnects, and the call is charged the observed usage', async () => {
     const world = await startWorld();
     const agent = await connect(world, RESPONSES, { 'x-provider-fault': 'abort:8' });
     agent.send(CREATE);
@@ -257,14 +257,14 @@ describe('a socket ends', () => {
     expect((await readUsed(world)).tokens).toBeGreaterThan(0);
   });
 
-  it('after an error when its upstream stays silent', async () => {
+  it('sends an error and closes when its upstream stays silent', async () => {
     const world = await startWorld({ settings: { upstreamTimeout: 1_000 } });
     const agent = await connect(world, RESPONSES, { 'x-provider-fault': 'stall:0' });
     expect((await agent.ask()).status).toBe(504);
     await agent.closed;
   });
 
-  it('with the code and the reason of its upstream', async () => {
+  it("closes with its upstream's close code and reason", async () => {
     const world = await startWorld();
     world.sockets.serve = (socket) => socket.close(4_321, 'an hour is over');
     expect(await (await connect(world)).closed).toEqual([4_321, 'an hour is over']);
@@ -273,7 +273,7 @@ describe('a socket ends', () => {
   it.each([
     '{"type":"response.output_item.done","item":{}}',
     '{"item":{},"item":{},"type":"response.output_item.done"}',
-  ])('before unsolicited output reaches the agent: %s', async (event) => {
+  ])('closes before unsolicited output reaches the agent: %s', async (event) => {
     const world = await startWorld();
     world.sockets.serve = (socket) => socket.send(event);
     const agent = await connect(world);
@@ -281,13 +281,13 @@ describe('a socket ends', () => {
     expect(agent.texts).toEqual([]);
   });
 
-  it('with 1009 for a message over --max-body', async () => {
+  it('closes with 1009 for a message over --max-body', async () => {
     const agent = await connect(await startWorld({ settings: { maxBody: 1_024 } }));
     agent.send({ ...CREATE, input: 'a'.repeat(2_000) });
     expect((await agent.closed)[0]).toBe(1009);
   });
 
-  it('at shutdown with 1001, after its running call has finished', async () => {
+  it('closes with 1001 at shutdown, after its running call has finished', async () => {
     const world = await startWorld({
       provider: { behaviour: { eventDelayMs: 5 } },
       settings: { grace: 60_000 },

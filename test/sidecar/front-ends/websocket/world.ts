@@ -48,7 +48,7 @@ export async function connect(
   onTestFinished(() => socket.terminate());
   await once(socket, 'open');
   const send = (event: object): void => socket.send(JSON.stringify(event));
-  /** The unread events up to the next one of this type. */
+  /** Reads events up to the next one of this type. */
   const upTo = async (type: RegExp = LAST): Promise<Event[]> => {
     const unread = (): Event[] => texts.slice(read).map((each) => JSON.parse(each));
     const isWanted = (event: Event): boolean => type.test(event.type);
@@ -66,7 +66,7 @@ export async function connect(
   return { socket, texts, closed, send, upTo, last, ask };
 }
 
-/** The response to a handshake that is not accepted. */
+/** Attempts a handshake that should be rejected, and returns the HTTP response. */
 export async function refusalOf(
   { url }: { url: string },
   path = RESPONSES,

@@ -1,8 +1,8 @@
-// MCP messages as text, and the policy that the tests of MCP share.
+// MCP messages as strings, and the policy that the MCP tests share.
 
 import { policyOf } from '../../governed.ts';
 
-/** Two mails an hour, only to our own domain, and no deleting. */
+/** Allows two emails an hour, only to our own domain, and no deletions. */
 export const MAIL_POLICY = policyOf(
   [
     '{name: mails, match: {tools: [send_email]}, unit: ToolCalls, rates: [{limit: 2, window: 1h}]}',

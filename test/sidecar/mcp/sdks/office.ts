@@ -1,9 +1,9 @@
-// A server on the official TypeScript SDK. office.py is the same on the Python SDK.
+// An MCP server built on the official TypeScript SDK. office.py is its equivalent on the Python SDK.
 
 import { McpServer } from '@modelcontextprotocol/server';
 import { z } from 'zod';
 
-/** Its `history` tool lists the other tools that have run. */
+/** Creates the server. Its `history` tool lists the other tools that have run. */
 export function createOffice(ran: string[]): McpServer {
   const server = new McpServer({ name: 'office', version: '1.0.0' });
   const schemas = {

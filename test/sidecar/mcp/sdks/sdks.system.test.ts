@@ -95,7 +95,7 @@ async function listen(handle: Handler): Promise<number> {
     void buffer(request)
       .then(async (bytes) => {
         const { method = '', url } = request;
-        const headers = request.headers as Record<string, string>; // None of them is repeated.
+        const headers = request.headers as Record<string, string>; // No header is repeated.
         const answer = await handle(
           new Request(`http://127.0.0.1${url}`, { method, headers, body: bytes.length > 0 ? bytes : null }),
         );
@@ -136,16 +136,16 @@ async function expectVisit(
 const inRevision = (revision: string) => async (url: URL) =>
   visit(await connect(revision, new StreamableHTTPClientTransport(url)));
 
-describe.each(['/mcp', '/rpc'])('a policy is enforced for the TypeScript SDK over HTTP at %s', (path) => {
+describe.each(['/mcp', '/rpc'])('the TypeScript SDK over HTTP at %s', (path) => {
   it.each([
     ['2025-03-26', false],
     ['2025-06-18', true],
     ['2025-11-25', false],
-  ])('in a session of %s (JSON responses: %s)', async (revision, enableJsonResponse) => {
+  ])('is governed in a session with protocol revision %s (JSON responses: %s)', async (revision, enableJsonResponse) => {
     await expectVisit(await listen(await withSession({ enableJsonResponse })), path, inRevision(revision));
   });
 
-  it('without a session', async () => {
+  it('is governed without a session', async () => {
     const ran: string[] = [];
     await expectVisit(
       await listen(createMcpHandler(() => createOffice(ran)).fetch),
@@ -154,16 +154,16 @@ describe.each(['/mcp', '/rpc'])('a policy is enforced for the TypeScript SDK ove
     );
   });
 
-  it('in its first major version', async () => {
+  it('is governed in SDK version 1', async () => {
     await expectVisit(await listen(await withSession({})), path, async (url) => {
       const client = new ClientV1(INFO);
-      // Its own types do not compile with exactOptionalPropertyTypes.
+      // The v1 SDK's types do not compile with exactOptionalPropertyTypes.
       await client.connect(new TransportV1(url) as Parameters<ClientV1['connect']>[0]);
       return visit(client);
     });
   });
 
-  it('when every result comes on a resumed stream', async () => {
+  it('is governed when every result arrives on a resumed stream', async () => {
     const events: { stream: string; message: JSONRPCMessage }[] = [];
     let resumed = 0;
     const handle = await withSession({
@@ -193,7 +193,7 @@ describe.each(['/mcp', '/rpc'])('a policy is enforced for the TypeScript SDK ove
 it.each([
   ['below the URL of its upstream', '', '/mcp', '  allowedTools: [history]\n'],
   ['at an unusual path', '/rpc', '', ''],
-])('a session %s continues under one slot after a restart of the sidecar', async (_, base, path, fields) => {
+])('a session continues after a sidecar restart, with a concurrency limit of 1: endpoint %s', async (_, base, path, fields) => {
   const policies = policyOf(
     ['{name: slots, match: {upstreams: [office]}, unit: Concurrency, max: 1}'],
     fields,
@@ -215,10 +215,10 @@ it.each([
   await transport.terminateSession();
 });
 
-describe('a policy is enforced', () => {
+describe('policy enforcement', () => {
   const visitor = (mode: string): string[] => [pathOf('visit.py'), mode, JSON.stringify(CALLS)];
 
-  it('for the Python SDK over HTTP, with a session and without', async () => {
+  it('works for the Python SDK over HTTP, with and without a session', async () => {
     const server = spawn(PYTHON, [pathOf('office.py'), 'http'], { stdio: ['ignore', 'pipe', 'inherit'] });
     onTestFinished(() => void server.kill('SIGKILL'));
     const port = Number(String(await once(server.stdout, 'data')));
@@ -232,7 +232,7 @@ describe('a policy is enforced', () => {
   it.each([
     '2024-11-05',
     STATELESS,
-  ])('for the TypeScript SDK over stdio in %s, with --policies alone', async (revision) => {
+  ])('works for the TypeScript SDK over stdio with only --policies: %s', async (revision) => {
     const args = [
       'mcp',
       '--policies',
@@ -247,7 +247,7 @@ describe('a policy is enforced', () => {
     expect(await visit(await connect(revision, transport))).toMatchObject(VISIT);
   });
 
-  it("for the Python SDK over stdio by the run's sidecar, although the client drops FLYBALL_URL", async () => {
+  it("uses the run's sidecar for the Python SDK over stdio, even though the client drops FLYBALL_URL", async () => {
     const server = [
       FLYBALL,
       'mcp',

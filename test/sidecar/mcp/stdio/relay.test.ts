@@ -61,7 +61,7 @@ const cancel = (requestId: number): string =>
   JSON.stringify({ jsonrpc: '2.0', method: 'notifications/cancelled', params: { requestId } });
 
 describe('the stdio relay', () => {
-  it('passes what is allowed byte for byte', async () => {
+  it('forwards allowed messages byte for byte', async () => {
     const { client, server } = await start(MAIL_POLICY);
     const asked = [
       `${rpc('tools/list')}\r`,
@@ -76,7 +76,7 @@ describe('the stdio relay', () => {
     expect(await client.until('new/')).toBe(`${answered.join('\n')}\n`);
   });
 
-  it('keeps a slot until the response, and lets other messages pass a held call', async () => {
+  it('occupies a slot until the response arrives, and lets other messages overtake a held call', async () => {
     const { governed, client, server } = await start(ONE_SLOT);
     client.say(toolCall('first'));
     await server.until('first');
@@ -112,7 +112,7 @@ describe('the stdio relay', () => {
     const { governed, client, server } = await start(ONE_SLOT.replace('max: 1', 'max: 20'));
     client.say(...Array.from({ length: 90 }, (_, id) => toolCall('search', {}, id)), rpc('ping'));
     await server.until('ping');
-    // At a quarter of a second each, the first holds would be over before the last began.
+    // If each call blocked the relay for 250 ms, the first holds would expire before the last one began.
     await untilHeld(governed, 70);
   });
 
@@ -130,7 +130,7 @@ describe('the stdio relay', () => {
     expect(await client.until('tools')).toBe(`${rpcResult({ tools: [{ name: 'search' }] })}\n`);
   });
 
-  it('echoes each id exactly, with a sidecar and without', async () => {
+  it('echoes each request id exactly, with and without a sidecar', async () => {
     const { governed, client } = await start(MAIL_POLICY);
     const batch = `[${ODD_IDS.map((id) => withId(toolCall('delete_file'), id))}]`;
     client.say(batch);
@@ -151,7 +151,7 @@ describe('the stdio relay', () => {
     await untilNothingOpen(governed);
   });
 
-  it('denies calls once the sidecar has gone', async () => {
+  it('denies calls once the sidecar is unreachable', async () => {
     const { governed, client, server } = await start(MAIL_POLICY);
     await governed.sidecar.close();
     client.say(toolCall('search'), rpc('ping'));
@@ -159,14 +159,14 @@ describe('the stdio relay', () => {
     expect(await server.until('ping')).not.toContain('search');
   });
 
-  it('denies a task request with an error once the sidecar is gone', async () => {
+  it('denies a task request with an error once the sidecar is unreachable', async () => {
     const { governed, client } = await start(MAIL_POLICY);
     await governed.sidecar.close();
     client.say(rpc('tools/call', { name: 'search', task: {} }));
     expect(JSON.parse(await client.until('unavailable'))).toMatchObject({ id: 1, error: { code: 42_901 } });
   });
 
-  it('counts no call that the server did not run, unless its id was in use', async () => {
+  it('refunds a call that the server did not run, unless another request had the same id', async () => {
     const { governed, client, server } = await start(MAIL_POLICY);
     client.say(`[${toolCall('send_email', OURS, 'a')},${toolCall('send_email', OURS, 'b')}]`);
     await server.until('"b"');
@@ -180,7 +180,7 @@ describe('the stdio relay', () => {
     expect(await readUsed(governed)).toMatchObject({ mails: 2 });
   });
 
-  it('counts no call that a later sidecar denies', async () => {
+  it('refunds a call that a second sidecar in the chain denies', async () => {
     const later = await startGoverned({ policies: `${ONE_SLOT}  restrictedTools: [send_email]\n` });
     onTestFinished(() => later.close());
     const { governed, client } = await start(MAIL_POLICY, {}, [later.url]);

@@ -1,4 +1,4 @@
-// What a connection to an address proves.
+// Tests which connection addresses are evidence of a bypass.
 
 import { describe, expect, it } from 'vitest';
 import { AddressMatcher, type DnsResolver } from '../../../../sidecar/observe/bypass/address-matcher.ts';
@@ -52,7 +52,7 @@ function openBook(
   return { judge, asked, clock };
 }
 
-describe('a connection', () => {
+describe('bypass matching', () => {
   it.each([
     [
       'to a Service that is the upstream',
@@ -61,22 +61,40 @@ describe('a connection', () => {
       80,
       'sure openai',
     ],
-    ['to it by its shortest name', { openai: 'http://llm/v1' }, SERVICE, 80, 'sure openai'],
-    ['to it by name and namespace', { anthropic: 'https://llm.models' }, SERVICE, 443, 'sure anthropic'],
-    ['to it by its whole name', { mail: 'http://llm.models.svc.cluster.local.' }, SERVICE, 80, 'sure mail'],
-    ['to an upstream that is given by address', { openai: `https://${CDN}/v1` }, CDN, 443, 'sure openai'],
+    ['to that Service by its short name', { openai: 'http://llm/v1' }, SERVICE, 80, 'sure openai'],
     [
-      'to an upstream on a port of its own',
+      'to that Service by name and namespace',
+      { anthropic: 'https://llm.models' },
+      SERVICE,
+      443,
+      'sure anthropic',
+    ],
+    [
+      'to that Service by its fully qualified name',
+      { mail: 'http://llm.models.svc.cluster.local.' },
+      SERVICE,
+      80,
+      'sure mail',
+    ],
+    ['to an upstream configured by IP address', { openai: `https://${CDN}/v1` }, CDN, 443, 'sure openai'],
+    [
+      'to an upstream on a custom port',
       { openai: 'http://llm.corp.example:4000/v1' },
       INGRESS,
       4_000,
       'sure openai',
     ],
-    ['to an address of Anthropic', {}, '160.79.105.255', 443, 'sure anthropic'],
-    ['to one over IPv6', {}, '2607:6bc0::10', 443, 'sure anthropic'],
-    ['to one beside a gateway', { anthropic: 'http://llm' }, '160.79.104.10', 443, 'sure anthropic'],
+    ['to an Anthropic address', {}, '160.79.105.255', 443, 'sure anthropic'],
+    ['to an Anthropic address over IPv6', {}, '2607:6bc0::10', 443, 'sure anthropic'],
+    [
+      'to an Anthropic address while a gateway is configured',
+      { anthropic: 'http://llm' },
+      '160.79.104.10',
+      443,
+      'sure anthropic',
+    ],
     ['to the CDN in front of OpenAI', {}, CDN, 443, 'hint openai'],
-    ['to it beside a gateway', { openai: 'http://llm/v1' }, CDN, 443, 'hint openai'],
+    ['to that CDN while a gateway is configured', { openai: 'http://llm/v1' }, CDN, 443, 'hint openai'],
     ['to a public upstream', { gemini: 'https://router.example' }, CDN, 443, 'hint gemini'],
     [
       'to an ingress in front of the upstream',
@@ -87,25 +105,25 @@ describe('a connection', () => {
     ],
     ['to a Service that is an alias', { openai: 'http://alias.models.svc/v1' }, INGRESS, 80, 'hint openai'],
     [
-      'to a server of which one path is the upstream',
+      'to a server that hosts the upstream under one path',
       { openai: 'http://llm/team/v1' },
       SERVICE,
       80,
       'hint openai',
     ],
     ['to another port of the upstream', { openai: 'http://llm/v1' }, SERVICE, 443, ''],
-    ['to the network next to that of Anthropic', {}, '160.79.106.0', 443, ''],
+    ["to the network adjacent to Anthropic's", {}, '160.79.106.0', 443, ''],
     ['to a server in the pod', { mail: 'http://127.0.0.1:9000' }, '127.0.0.1', 9_000, ''],
-  ])('%s', async (...[, configured, address, port, judged]) => {
+  ])('classifies a connection %s', async (...[, configured, address, port, judged]) => {
     expect(await openBook(configured).judge(address, port)).toBe(judged);
   });
 
-  it('to an HTTP proxy is not evidence of a bypass, even if the proxy is also the upstream', async () => {
+  it('does not count a connection to an HTTP proxy as a bypass, even if the proxy is also the upstream', async () => {
     const { judge } = openBook({ openai: 'http://llm:3128/v1' }, {}, 'llm:3128');
     expect(await judge(SERVICE, 3_128)).toBe('');
   });
 
-  it("to an upstream's former address counts as a hint for ten minutes", async () => {
+  it("treats a connection to an upstream's former address as a possible bypass for ten minutes", async () => {
     let address = SERVICE;
     const { judge, clock } = openBook(
       { mail: 'http://mail.example:9000' },
@@ -118,8 +136,8 @@ describe('a connection', () => {
   });
 });
 
-describe('DNS', () => {
-  it("is queried only for upstreams on a connection's port, once every 30 s", async () => {
+describe('DNS lookups', () => {
+  it("are made only for upstreams on the connection's port, at most once every 30 s", async () => {
     const { judge, asked } = openBook({ openai: 'http://llm/v1', 'openai.1': 'http://llm/v1' });
     await judge(CDN, 5_432);
     expect(asked).toEqual([]);
@@ -128,7 +146,7 @@ describe('DNS', () => {
     expect(asked).toEqual(['llm']);
   });
 
-  it('that hangs blocks one lookup but does not block matching', async () => {
+  it('do not block matching if one hangs', async () => {
     let lookups = 0;
     const { judge } = openBook({}, { addressesOf: () => new Promise(() => lookups++) });
     const judged = await Promise.all([judge('160.79.104.10', 443), judge(CDN, 443)]);
@@ -136,7 +154,7 @@ describe('DNS', () => {
   });
 });
 
-it('a gateway and an HTTP proxy inside the pod carry calls of the sidecar, and a tool server does not', () => {
+it("treats in-pod gateways and HTTP proxies, but not tool servers, as relays for the sidecar's calls", () => {
   const configured = { anthropic: 'http://localhost:4000', mail: 'http://127.0.0.1:9000' };
   expect(routesOf(configured, 'socks5h://[::1]:1080').proxyPorts).toEqual([1_080, 4_000]);
 });

@@ -20,7 +20,7 @@ function row(localPort: number, remote: string, state: string, uid: number): str
   return `   0: 0200000A:${port} ${remote} ${state} 00000000:00000000 00:00000000 00000000 ${uid}        0 ${inode} 1 0000000000000000 100 0 0 10 0\n`;
 }
 
-/** 10.0.0.9:8000, and another machine. */
+/** 10.0.0.9:8000 and another host, in the hex format of the socket table. */
 const [UPSTREAM, OTHER] = ['0900000A:1F40', '0800000A:1F40'];
 const LISTENER = row(15_582, '00000000:0000', '0A', 15_580);
 const AGENT = row(40_000, UPSTREAM, '01', 1_000);
@@ -94,7 +94,7 @@ it('detected bypasses and the first call persist across restarts of the sidecar'
   expect(await (await pod.startSidecar()).scan()).toEqual({ changedAtMs: 1_002, past: PAST });
 });
 
-it("a known client's provider connection is only a hint, but one to the pod's upstream is a bypass", async () => {
+it("a known client's connection to a provider is only a possible bypass, but one to the pod's upstream is definite", async () => {
   const pod = createPod();
   const { scan } = await pod.startSidecar();
   const atProvider = { upstream: 'openai', address: '10.0.1.9:8000' };
@@ -113,8 +113,8 @@ it('starts fresh if the saved file is corrupt', async () => {
 });
 
 it.each([
-  ['there is no table', undefined],
-  ['the table lacks the sockets of the sidecar itself', [AGENT]],
+  ['the socket table is missing', undefined],
+  ["the socket table lacks the sidecar's own sockets", [AGENT]],
 ])('logs once that detection is unavailable when %s', async (_, rows) => {
   const pod = createPod();
   if (rows !== undefined) pod.list(...rows);
@@ -125,13 +125,13 @@ it.each([
   expect(await metrics()).toMatch(/^flyball_pod_sockets_visible 0$/m);
 });
 
-it('connections of a gateway in the pod do not count', async () => {
+it('ignores connections made by a gateway in the pod', async () => {
   const pod = createPod();
   pod.list(LISTENER, row(4_000, '00000000:0000', '0A', 1_000), AGENT);
   expect((await (await pod.startSidecar([4_000])).scan())?.past).toBeUndefined();
 });
 
-it("attributes a previous sidecar's closed connection to it only while it is listed", async () => {
+it('attributes a closed connection to the previous sidecar only while it stays in the socket table', async () => {
   const pod = createPod();
   const closed = row(40_000, UPSTREAM, '06', 0);
   const { scan } = await pod.startSidecar();

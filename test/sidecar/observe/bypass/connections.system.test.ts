@@ -31,7 +31,7 @@ afterAll(async () => {
   state.remove();
 });
 
-/** A new pod, whose sidecar has started. */
+/** Starts a pod and its sidecar. */
 async function startPod(upstream = `http://${outside.address}:${PORT}/v1`, machine = network.add()) {
   const start = async (uid: number, role?: 'sidecar'): Promise<PodProcess> => {
     const started = await startProcess(machine, uid, role);
@@ -54,20 +54,20 @@ function countClosed(machine: Machine, port = PORT): number {
   return runOn(machine, 'cat', '/proc/net/tcp').match(toProvider)?.length ?? 0;
 }
 
-describe('detects an agent that bypasses its sidecar', () => {
+describe('bypass detection', () => {
   it.each([
-    ['with a connection that is open', AGENT, 'hold', ''],
-    ['with a call that was over before the sidecar looked', AGENT, 'visit', ''],
-    ['on a socket of IPv6 with a mapped address', AGENT, 'hold', '::ffff:'],
+    ['with an open connection', AGENT, 'hold', ''],
+    ['with a call that ended before the scan', AGENT, 'visit', ''],
+    ['on an IPv6 socket with an IPv4-mapped address', AGENT, 'hold', '::ffff:'],
     ['with the user id of the sidecar', SIDECAR, 'hold', ''],
-  ] as const)('%s', async (_, uid, act, prefix) => {
+  ] as const)('detects an agent that bypasses its sidecar %s', async (_, uid, act, prefix) => {
     const { sidecar, start } = await startPod();
     await sidecar.do('hold', outside.address, PORT);
     await (await start(uid)).do(act, prefix + outside.address, PORT);
     expect(await sidecar.do('scan')).toEqual(sure());
   });
 
-  it('over IPv6', async () => {
+  it('detects an agent that bypasses its sidecar over IPv6', async () => {
     const machine = network.add();
     runOn(outside, 'ip', 'addr', 'add', 'fd00:f1::2/64', 'dev', 'eth0', 'nodad');
     runOn(machine, 'ip', 'addr', 'add', 'fd00:f1::3/64', 'dev', 'eth0', 'nodad');
@@ -79,8 +79,8 @@ describe('detects an agent that bypasses its sidecar', () => {
   });
 });
 
-describe('bypass detection ignores', () => {
-  it("the sidecar's own connections, open or closed", async () => {
+describe('bypass detection without false positives', () => {
+  it("ignores the sidecar's own connections, open or closed", async () => {
     const { sidecar, machine } = await startPod();
     await sidecar.do('hold', outside.address, PORT);
     await sidecar.do('visit', outside.address, PORT, 200);
@@ -88,7 +88,7 @@ describe('bypass detection ignores', () => {
     expect(countClosed(machine)).toBeGreaterThan(0);
   });
 
-  it('a connection that the sidecar aborted while connecting', async () => {
+  it('ignores a connection that the sidecar aborted while connecting', async () => {
     const { sidecar, machine } = await startPod(`http://${outside.address}:${QUIET_PORT}/v1`);
     const abandon = () =>
       sidecar.do('abandon', outside.address, QUIET_PORT).then(() => countClosed(machine, QUIET_PORT));
@@ -96,7 +96,7 @@ describe('bypass detection ignores', () => {
     expect(await sidecar.do('scan')).toEqual([]);
   });
 
-  it("a previous sidecar's connections, but not the agent's new ones", async () => {
+  it("ignores a previous sidecar's connections, but not the agent's new ones", async () => {
     const { sidecar, startSidecar, start, machine } = await startPod();
     await sidecar.do('visit', outside.address, PORT, 3);
     await sidecar.do('hold', outside.address, PORT);
@@ -108,7 +108,7 @@ describe('bypass detection ignores', () => {
     expect(await next.do('scan')).toEqual(sure());
   });
 
-  it("another port on the upstream's host, and an attempt that a firewall drops", async () => {
+  it("ignores other ports on the upstream's host, and attempts that a firewall drops", async () => {
     const { sidecar, start, machine } = await startPod();
     const agent = await start(AGENT);
     await agent.do('hold', outside.address, PORT + 1);
@@ -119,11 +119,11 @@ describe('bypass detection ignores', () => {
   });
 });
 
-describe('in a mesh', () => {
+describe('in a service mesh', () => {
   it.each([
     ['of Istio', 15_001, 'visit'],
     ['of Linkerd', 4_140, 'visit'],
-    ['of unknown make', 7_777, 'hold'],
+    ['of an unknown mesh', 7_777, 'hold'],
   ] as const)('ignores the proxy %s but detects the agent', async (_, port, act) => {
     const { sidecar, start, machine } = await startPod();
     const proxy = await start(PROXY);

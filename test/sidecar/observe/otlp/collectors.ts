@@ -18,7 +18,7 @@ export type TestCollector = {
   finish(): Promise<string>;
 };
 
-/** A server on a free port. */
+/** Starts a server on a free port. */
 export async function serve(listener: RequestListener, tls?: ServerOptions): Promise<URL> {
   const server = tls === undefined ? createServer(listener) : createTlsServer(tls, listener);
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -30,7 +30,7 @@ export async function serve(listener: RequestListener, tls?: ServerOptions): Pro
   return new URL(`${tls ? 'https' : 'http'}://127.0.0.1:${(server.address() as AddressInfo).port}`);
 }
 
-/** Any request that cannot be decoded fails the test. */
+/** Starts an OTLP receiver. Any request that it cannot decode fails the test. */
 export async function startReceiver(
   tls?: ServerOptions,
 ): Promise<TestCollector & { readonly headers: IncomingHttpHeaders[] }> {

@@ -29,18 +29,18 @@ async function pass(lines: readonly string[], settings: Partial<SidecarSettings>
 describe('trace headers', () => {
   it.each<[string, string, Partial<SidecarSettings>]>([
     ['without an endpoint', TRACEPARENT, { otlpEndpoint: undefined }],
-    ['where only metrics are exported', TRACEPARENT, { otlpSignals: 'metrics' }],
-    ['where the caller does not sample', `00-${TRACE_ID}-${CALLER_ID}-00`, {}],
-    ['where the ratio leaves the request out', 'nonsense', { traceRatio: 0 }],
+    ['if only metrics are exported', TRACEPARENT, { otlpSignals: 'metrics' }],
+    ['if the caller does not sample', `00-${TRACE_ID}-${CALLER_ID}-00`, {}],
+    ['if the sampling ratio excludes the request', 'nonsense', { traceRatio: 0 }],
   ])('pass through unchanged %s', async (_, parent, settings) => {
     const lines = [`TraceParent: ${parent}`, ...STATE];
     expect(await pass(lines, settings)).toEqual({ sent: lines, spans: [] });
   });
 
   it.each([
-    ['of this version', TRACEPARENT, '01'],
-    ['of a later version, with flags that are not known', `cc-${TRACE_ID}-${CALLER_ID}-ff-more`, '03'],
-  ])("carry the sidecar's span under a parent %s, and keep tracestate", async (_, parent, flags) => {
+    ['of the current version', TRACEPARENT, '01'],
+    ['of a later version with unknown flags', `cc-${TRACE_ID}-${CALLER_ID}-ff-more`, '03'],
+  ])("carry the sidecar's span id and preserve tracestate, given a traceparent %s", async (_, parent, flags) => {
     const { sent, spans } = await pass([`TraceParent: ${parent}`, ...STATE], { traceRatio: 0 });
     expect(spans).toMatchObject([{ name: 'execute_tool search', traceId: TRACE_ID, parentId: CALLER_ID }]);
     expect(sent).toEqual([...STATE, `traceparent: 00-${TRACE_ID}-${spans[0]?.spanId}-${flags}`]);
@@ -48,8 +48,8 @@ describe('trace headers', () => {
 
   it.each([
     ['is missing', []],
-    ['has an id of zeros', [`traceparent: 00-${'0'.repeat(32)}-${CALLER_ID}-01`]],
-    ['comes twice', [`traceparent: ${TRACEPARENT}`, `traceparent: ${TRACEPARENT}`]],
+    ['has an all-zero id', [`traceparent: 00-${'0'.repeat(32)}-${CALLER_ID}-01`]],
+    ['is repeated', [`traceparent: ${TRACEPARENT}`, `traceparent: ${TRACEPARENT}`]],
   ])('start a new trace without tracestate if the parent %s', async (_, lines) => {
     const { sent, spans } = await pass([...lines, ...STATE]);
     expect(spans).toMatchObject([{ parentId: undefined, state: undefined }]);
@@ -73,7 +73,7 @@ describe('the sampler', () => {
     [undefined, 'traceidratio', '0.25', [0.25, 0.25, 0.25]],
     [undefined, 'always_on', '', [1, 1, 1]],
     [undefined, 'always_off', '', [0, 0, 0]],
-  ])('with the ratio %s and the variables "%s" and "%s" samples %j of new, sampled and unsampled traces', (given, name, arg, shares) => {
+  ])('samples new, sampled and unsampled traces as configured (ratio: %s, sampler: "%s", argument: "%s", expected: %j)', (given, name, arg, shares) => {
     const isSampled = chooseSampler(given, { OTEL_TRACES_SAMPLER: name, OTEL_TRACES_SAMPLER_ARG: arg });
     const shareOf = (traceFlags?: number): number =>
       ids.filter((traceId) =>
@@ -82,7 +82,7 @@ describe('the sampler', () => {
     expect([shareOf(), shareOf(1), shareOf(0)]).toEqual(shares);
   });
 
-  it('names the variable and the fix if its value is not supported', () => {
+  it('rejects an unsupported value with the variable name and a hint', () => {
     expect(() => chooseSampler(undefined, { OTEL_TRACES_SAMPLER: 'xray' })).toThrow(
       /OTEL_TRACES_SAMPLER.*xray.*--trace-ratio/,
     );

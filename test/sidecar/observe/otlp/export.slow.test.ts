@@ -40,7 +40,7 @@ const AGENT = `
     method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(${JSON.stringify(chatBody({}))}) });
   console.log(status, process.env.OTEL_SERVICE_NAME);`;
 
-/** `flyball run` of an agent that makes one call, and whose own service name is `shop`. */
+/** Uses `flyball run` to run an agent that makes one call and has the service name `shop`. */
 async function run(flags: readonly string[], variables: NodeJS.ProcessEnv) {
   const provider = await createProvider({});
   const folder = createFolder({ 'policies.yaml': ROOMY, 'watch.mjs': WATCH_MODULES, 'agent.mjs': AGENT });
@@ -67,7 +67,7 @@ async function run(flags: readonly string[], variables: NodeJS.ProcessEnv) {
   return flyball(['run', ...usual, ...flags, '--', process.execPath, folder.pathOf('agent.mjs')], { env });
 }
 
-it('the OTEL_ variables of an agent switch nothing on, and no library is loaded', async () => {
+it("an agent's OTEL_ variables do not enable export or load any library", async () => {
   const receiver = await startReceiver();
   const variables = {
     OTEL_EXPORTER_OTLP_ENDPOINT: receiver.url.href,
@@ -128,7 +128,7 @@ it('a stalled export blocks no calls; rejections are counted and logged once wit
   ]);
 });
 
-it('headers, certificates and the interval come from the standard variables', async () => {
+it('reads headers, certificates and the export interval from the standard OTEL_ variables', async () => {
   const folder = createFolder();
   onTestFinished(() => folder.remove());
   const { certFile, keyFile } = await createCertificate(folder, 'collector', 'IP:127.0.0.1');
@@ -154,18 +154,18 @@ it('headers, certificates and the interval come from the standard variables', as
   ).rejects.toThrow(/OTEL_EXPORTER_OTLP_CLIENT_KEY: .* cannot be read/);
 });
 
-it('client-supplied models share one series beyond the bound', () => {
+it('client-supplied model names share one series beyond the cardinality limit', () => {
   const telemetry = createTelemetry(createClock());
   const metrics = new GenAiMetrics(telemetry, []);
   for (let at = 0; at < 2 * MAX_SERIES; at++) {
     const call = { kind: 'LLM', model: `model-${at}`, upstream: `upstream-${at}`, path: '' };
-    // These are the only fields that it reads.
+    // `settled` reads only these fields.
     metrics.settled({ call, outcome: 'complete', status: 404, durationMs: 1 } as SettledCall);
   }
   expect(telemetry.snapshot().flatMap(({ points }) => points)).toHaveLength(MAX_SERIES + 1);
 });
 
-it('an operator exports its metrics to the collector of its sidecars', async () => {
+it('an operator exports its metrics to the same collector as its sidecars', async () => {
   setVariables(PATIENT);
   const collector = await startCollector();
   const clock = createClock();

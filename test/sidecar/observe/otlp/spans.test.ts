@@ -47,7 +47,7 @@ async function send(url: string, body: string, headers: Record<string, string> =
   return (await fetch(url, { method: 'POST', body, headers: { ...usual, ...headers } })).text();
 }
 
-it('a model call is a child of its caller and the parent of its upstream, with the tokens and dollars of the provider', async () => {
+it("a model call's span is a child of the caller's span and the parent of the upstream's, and records tokens and cost", async () => {
   const { received, behaviour } = recording();
   const policies = policyOf(['{name: spend, unit: USD, rates: [{limit: "2.50", window: 744h}]}']);
   const traced = await startTraced({ policies, provider: { behaviour } });
@@ -105,7 +105,7 @@ it('a model call is a child of its caller and the parent of its upstream, with t
   expect(resources[0]).toMatchObject({ 'service.name': 'flyball', 'flyball.namespace': 'default' });
 });
 
-it('each API has its operation and provider, and the metrics count calls that are not sampled too', async () => {
+it("spans record each API's operation and provider, and metrics also count unsampled calls", async () => {
   const traced = await startTraced({ settings: { traceRatio: 0 } });
   const embeddings = {
     ...PLAIN.chat,
@@ -187,7 +187,7 @@ it("a denied call's span has its limit, reason and wait, and a Shadow denial is 
   });
 });
 
-it('the span of a held call covers its hold, and one whose caller leaves has a span too', async () => {
+it("a held call's span includes the hold, and is exported even if the caller disconnects", async () => {
   const policies = policyOf([
     '{name: slots, unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 60s}}',
   ]);
@@ -223,7 +223,7 @@ it('the span of a held call covers its hold, and one whose caller leaves has a s
   expect(attributes?.['flyball.held_ms']).toBeLessThan(endMs - startMs + 1);
 });
 
-it('a tool call in a response is a child of its model call, and a follow-up gets a second span', async () => {
+it("a tool call's span is a child of the model call's span, and a follow-up request gets its own span", async () => {
   const { received, behaviour } = recording();
   const script = inTurn([call('delete_file', { path: 'a' })], [call('read_file', { path: 'a' })]);
   const traced = await startTraced({ policies: noDeletes(), provider: { script, behaviour } });
@@ -249,7 +249,7 @@ it('a tool call in a response is a child of its model call, and a follow-up gets
   ]);
 });
 
-it('an MCP call is a child of the context in its message, else of its header; a free message has no span', async () => {
+it("an MCP call's span takes its parent from the message, then from the header, and uncounted messages have no span", async () => {
   const { parents, settings } = await startMcpServer();
   const traced = await startTraced({ policies: noDeletes(), settings });
   const url = `${traced.url}/upstream/office`;
@@ -280,7 +280,7 @@ it('an MCP call is a child of the context in its message, else of its header; a 
   expect(parents).toEqual([first, second, TRACEPARENT, third]);
 });
 
-it('a reservation is a span from Reserve to Settle, a child of the context in its metadata', async () => {
+it("a reservation's span lasts from Reserve to Settle, and takes its parent from the gRPC metadata", async () => {
   const traced = await startTraced({ settings: { grpcPort: 0 } });
   const client = new LimitsClient(traced.sidecar.grpcTarget ?? '');
   onTestFinished(() => client.close());
@@ -359,7 +359,7 @@ it('exports contain no prompts, responses, arguments, keys, paths, users or sess
   expect(text).not.toMatch(/canary/i);
 });
 
-it('a span says that its cost comes from a guessed price', async () => {
+it('a span records that its cost is based on a guessed price', async () => {
   const traced = await startTraced({ policies: policyOf(['{name: slots, unit: Concurrency, max: 5}']) });
   await askChat(traced, chatBody({ model: 'gpt-99' }), TRACED.headers);
   expect((await traced.finish()).spans[0]?.attributes).toMatchObject({ 'flyball.price_guessed': true });

@@ -39,7 +39,7 @@ function createTestDecisionLogger(change: Partial<DecisionLoggerOptions> = {}) {
 }
 
 describe('the decision log', () => {
-  it('finds a decision by its id, first open, then with its settlement', () => {
+  it('finds a decision by id, both before and after its settlement', () => {
     const { decisionLogger } = createTestDecisionLogger();
     const ids = createDecisionIds(0, 1);
     const [first, second] = [ids.next(), ids.next()];
@@ -155,7 +155,7 @@ describe('the decision log', () => {
     expect(events()).toHaveLength(1_000);
   });
 
-  it('says how many lines were dropped', () => {
+  it('reports how many lines were dropped', () => {
     const { decisionLogger, dropped } = createTestDecisionLogger({ write: () => false });
     const id = createDecisionIds(0, 1).next();
     decisionLogger.decide(decisionOf(id));
@@ -167,7 +167,7 @@ describe('the decision log', () => {
     expect(decisionLogger.find(id)?.settle?.id).toBe(id);
   });
 
-  it('writes lines immediately after it is closed', () => {
+  it('writes lines without buffering once it is closed', () => {
     const { decisionLogger, events } = createTestDecisionLogger();
     const id = createDecisionIds(0, 1).next();
     decisionLogger.decide(decisionOf(id));

@@ -14,12 +14,12 @@ const line = new LogFormat().decision(decisionOf('01JD8ZK3Q6V7N2M5R8T0W4X1Y3', {
 const decision = parseLogLine(line) as DecisionLine;
 
 describe("a tool call in a model's response", () => {
-  it('is explained as such, and logged without its arguments', () => {
+  it('is explained as requested by the model, and logged without its arguments', () => {
     expect(describeDecision({ decision, settle: undefined })).toContain('tool Bash, asked for by openai m');
     expect(line).not.toContain('secret');
   });
 
-  it('is not explained as a forbidden tool, since its arguments may be the cause', () => {
+  it('is explained as a denied call rather than a forbidden tool, since its arguments may be the cause', () => {
     expect(
       describeDecision({ decision: { ...decision, policy: 'default/mail' }, settle: undefined }),
     ).toContain('policy default/mail does not allow this call');

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { LineIndex, LineRing } from '../../../../sidecar/observe/records/decision-log.ts';
 
 describe('the line ring buffer', () => {
-  it('evicts the oldest lines beyond its line count', () => {
+  it('evicts the oldest lines when the line limit is exceeded', () => {
     const ring = new LineRing(10_000);
     const places = new LineIndex(3);
     for (let sequence = 0; sequence < 5; sequence += 1) ring.put(`line ${sequence}`, sequence, places);
@@ -11,7 +11,7 @@ describe('the line ring buffer', () => {
     expect(found).toEqual(['', '', 'line 2', 'line 3', 'line 4', '']);
   });
 
-  it('evicts the oldest lines when newer ones need their bytes', () => {
+  it('evicts the oldest lines when the byte limit is exceeded', () => {
     const ring = new LineRing(100);
     const places = new LineIndex(1_000);
     for (let sequence = 0; sequence < 1_000; sequence += 1) ring.put(`line ${sequence}`, sequence, places);
@@ -24,7 +24,7 @@ describe('the line ring buffer', () => {
     );
   });
 
-  it('does not let a line that comes late push out a newer one', () => {
+  it('does not let a late line evict a newer one', () => {
     const ring = new LineRing(10_000);
     const places = new LineIndex(3);
     ring.put('newer', 4, places);
@@ -32,7 +32,7 @@ describe('the line ring buffer', () => {
     expect([ring.get(4, places), ring.get(1, places)]).toEqual(['newer', '']);
   });
 
-  it('leaves out a line that cannot fit', () => {
+  it('skips a line that is too large to fit', () => {
     const ring = new LineRing(30);
     const places = new LineIndex(3);
     ring.put('short', 0, places);
@@ -40,7 +40,7 @@ describe('the line ring buffer', () => {
     expect([ring.get(0, places), ring.get(1, places)]).toEqual(['short', '']);
   });
 
-  it('returns each line whole or not at all, and always the newest', () => {
+  it('never returns a partial line, and always returns the newest line', () => {
     const text = fc
       .array(fc.constantFrom('a', 'é', '東', '😀'), { maxLength: 12 })
       .map((parts) => parts.join(''));
@@ -64,7 +64,7 @@ describe('the line ring buffer', () => {
 
 const TWIN_CAPACITY = 7;
 
-/** The reference model: every line added under each sequence number, and which must still be retained. */
+/** The reference model. It records every line by sequence number, and tracks which lines must still be retained. */
 function createTwin() {
   const places = new LineIndex(TWIN_CAPACITY);
   const lines = new Map<number, string>();

@@ -16,7 +16,7 @@ afterAll(() => folder.remove());
 
 const format = new LogFormat();
 const ids = createDecisionIds(0, 1);
-/** Spans several blocks. User names may contain characters that end a JSON string or object. */
+/** Enough records to span several blocks. User names may contain characters that end a JSON string or object. */
 const RECORDS = Array.from({ length: 600 }, () => ids.next())
   .flatMap((id) => [format.decision(decisionOf(id)), format.settlement(settlementOf(id))])
   .map((line, i) => ({ ...JSON.parse(line), ts: 1_800_000_000_000 + 100 * i, user: 'ü "}\\' }));
@@ -45,20 +45,17 @@ describe('a decision log', () => {
     ['gzip', gzipSync],
     ['zstd', zstdCompressSync],
     [
-      'two parts of gzip joined by cat',
+      'two concatenated gzip parts',
       (log) => Buffer.concat([gzipSync(log.slice(0, 99)), gzipSync(log.slice(99))]),
     ],
     ['UTF-16 in gzip', (log) => gzipSync(Buffer.from(`\ufeff${log}`, 'utf16le'))],
-    ['the spacing of Python', (log) => log.replaceAll('":', '": ').replaceAll(',"', ', "')],
+    ["JSON with Python's spacing", (log) => log.replaceAll('":', '": ').replaceAll(',"', ', "')],
     ['the output of jq .', () => linesOf((record) => JSON.stringify(record, null, 2))],
     ['the output of jq -s', () => JSON.stringify(RECORDS, null, 2)],
     ['the output of jq -sc', () => JSON.stringify(RECORDS)],
-    [
-      'the records of Docker',
-      () => linesOf((record) => JSON.stringify({ log: `${JSON.stringify(record)}\n` })),
-    ],
-    ['the records of a collector', () => linesOf((record) => JSON.stringify({ host: 'a', message: record }))],
-  ])('has the same lines in %s', async (_form, rewrite) => {
+    ['Docker log records', () => linesOf((record) => JSON.stringify({ log: `${JSON.stringify(record)}\n` }))],
+    ['log collector records', () => linesOf((record) => JSON.stringify({ host: 'a', message: record }))],
+  ])('yields the same lines when saved as %s', async (_form, rewrite) => {
     expect(CLEAN).toHaveLength(RECORDS.length);
     expect(await read(rewrite(LOG))).toEqual(CLEAN);
   });
@@ -71,12 +68,12 @@ describe('a decision log', () => {
   it.each([
     [gzipSync(LOG).subarray(0, 500), /compressed with gzip, and damaged or cut off/],
     [Buffer.from('fd377a585a00', 'hex'), /compressed with xz: unpack it/],
-  ])('that cannot be decompressed is not silently skipped', async (content, message) => {
+  ])('is not silently skipped if it cannot be decompressed', async (content, message) => {
     await expect(read(LOG, content)).rejects.toThrow(message);
   });
 });
 
-it('flyball suggest warns of lines that a tool has damaged', async () => {
+it('flyball suggest warns about lines that another tool has corrupted', async () => {
   const inSeconds = linesOf(
     JSON.stringify,
     RECORDS.map((record) => ({ ...record, ts: record.ts / 1_000 })),
@@ -86,7 +83,7 @@ it('flyball suggest warns of lines that a tool has damaged', async () => {
   expect((await flyball(['suggest', renamed])).err).toContain('600 lines are left out');
 });
 
-describe('rotated parts give the result of the whole log', () => {
+describe('reading a rotated log', () => {
   const whole = fileOf(LOG);
   // The first decision is in the old part, and its settlement in the new one.
   const old = fileOf(gzipSync(linesOf(JSON.stringify, RECORDS.slice(0, 1))));
@@ -97,13 +94,13 @@ describe('rotated parts give the result of the whole log', () => {
     ['explain', [RECORDS[0].id, '--from']],
     ['suggest', []],
     ['simulate', [policy, '--from']],
-  ])('in flyball %s', async (command, words) => {
+  ])('gives the same result as the unrotated log in flyball %s', async (command, words) => {
     const expected = await flyball([command, ...words, whole]);
     expect(expected.code).toBe(0);
     expect(await flyball([command, ...words, ...parts])).toEqual(expected);
   });
 
-  it('and - is standard input', async () => {
+  it('accepts - for standard input', async () => {
     const { out } = await flyball(['explain', RECORDS[0].id, '--from', '-'], { input: LOG });
     expect(out).toContain('ended ok');
   });

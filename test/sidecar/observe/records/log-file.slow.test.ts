@@ -53,7 +53,7 @@ describe('a decision log file', () => {
     expect(await readLogFile(file, id)).toBeUndefined();
   });
 
-  it('may contain other output, broken lines and overlong ones', async () => {
+  it('is read even if it contains unrelated output, corrupt lines and overlong lines', async () => {
     const ids = createDecisionIds(0, 1);
     const [id, other] = [ids.next(), ids.next()];
     const parts = [
@@ -72,7 +72,7 @@ describe('a decision log file', () => {
     expect(entry).toMatchObject({ decision: { id, revision: 12 }, settle: { id } });
   });
 
-  it('is read with bounded memory, one endless line included', async () => {
+  it('is read with bounded memory, even if a line never ends', async () => {
     const id = createDecisionIds(0, 1).next();
     // A sparse file, so the zeros take no disk space.
     writeFileSync(file, '');

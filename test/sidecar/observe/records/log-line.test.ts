@@ -60,15 +60,15 @@ describe('a decision log line', () => {
   });
 
   it.each([
-    { what: 'the tightest limit of an admitted call', change: {}, limits: 1 },
-    { what: 'no limit where none matched', change: { tightest: undefined }, limits: 0 },
+    { what: 'the tightest limit of an allowed call', change: {}, limits: 1 },
+    { what: 'no limit if none matched', change: { tightest: undefined }, limits: 0 },
     {
-      what: 'no limit where none was the cause',
+      what: 'no limit if none caused the denial',
       change: { denial: { ...DENIAL, violations: [] } },
       limits: 0,
     },
     {
-      what: 'all of two violated limits',
+      what: 'both violated limits',
       change: { denial: { ...DENIAL, violations: Array(2).fill(VIOLATION) } },
       limits: 2,
     },
@@ -97,7 +97,7 @@ describe('a decision log line', () => {
     expect([parsed.user.length, parsed.session.length, parsed.model.length]).toEqual([64, 64, 128]);
   });
 
-  it('never names the paths of a call', () => {
+  it("never contains a call's URL paths", () => {
     const call = { ...CALL, toolNames: ['v1', 'secret-segment'] };
     expect(new LogFormat().decision(decisionOf(ID, { call }))).not.toContain('secret-segment');
   });
@@ -182,14 +182,14 @@ describe('reading a line', () => {
   it.each([
     ['nothing', ''],
     ['another log line', '{"level":"info","msg":"started"}'],
-    ['a line cut short', decision.slice(0, -20)],
+    ['a truncated line', decision.slice(0, -20)],
     ['a line without an id', decision.replace(ID, '')],
-    ['an id that is none', decision.replace(ID, 'ID')],
+    ['an invalid id', decision.replace(ID, 'ID')],
     ['another event', decision.replace('"decision"', '"hold"')],
-    ['a text for a number', decision.replace('"waitMs":0', '"waitMs":"0"')],
-    ['a number beyond all bounds', decision.replace('"waitMs":0', '"waitMs":1e999')],
-    ['limits that are no list', decision.replace(/"limits":.*/, '"limits":{}}')],
-    ['a limit without its numbers', decision.replace('"quota":10000,', '')],
+    ['a string in place of a number', decision.replace('"waitMs":0', '"waitMs":"0"')],
+    ['an out-of-range number', decision.replace('"waitMs":0', '"waitMs":1e999')],
+    ['limits that are not a list', decision.replace(/"limits":.*/, '"limits":{}}')],
+    ['a limit without its amounts', decision.replace('"quota":10000,', '')],
     ['a settlement without its tokens', settlement.replace('"outputTokens":120,', '')],
     ['a list', '[]'],
     ['null', 'null'],

@@ -41,12 +41,12 @@ describe('several decision log files', () => {
     );
   });
 
-  it('are read once each, however often they are named', async () => {
+  it('are each read once, even if listed more than once', async () => {
     folder.write('twice', new LogFormat().decision(decisionOf(createDecisionIds(0, 2).next())));
     expect(await merged([folder.pathOf('twice'), folder.pathOf('twice')])).toHaveLength(1);
   });
 
-  it('fail with the path of an unreadable file', async () => {
+  it('fail to merge if one is unreadable, and the error names its path', async () => {
     folder.write('there', '');
     await expect(merged([folder.pathOf('there'), folder.pathOf('gone')])).rejects.toThrow(
       `cannot read the decision log ${folder.pathOf('gone')}`,

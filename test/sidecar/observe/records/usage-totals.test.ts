@@ -44,7 +44,7 @@ describe('the usage totals', () => {
     expect(rows.reduce((sum, { admitted }) => sum + admitted, 0)).toBe(3_000);
   });
 
-  it('stay bounded when callers supply many agent names, and keep rows for those that are listed', () => {
+  it('stay bounded when callers supply many agent names, and keep the rows of listed agents', () => {
     const totals = new UsageTotals();
     const madeUp = (i: number) => createCall({ agent: `x${i}`, agentListed: false, model: 'm' });
     for (let i = 0; i < 3_000; i++) totals.decided(madeUp(i), undefined, 0);

@@ -5,7 +5,7 @@ import { costOf, createCall, createRule } from '../../../core/sample-rules.ts';
 import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { WORKLOAD } from '../../defaults.ts';
 
-it("a key without its own bucket shows the overflow bucket's remainder", () => {
+it("a key without its own bucket shows the overflow bucket's remaining amount", () => {
   const governor = new Governor({ maxBuckets: 100, maxKeysPerAgent: 3, maxChains: 10 }, createFakeClock());
   const shape = { capacity: 20_000, limit: 20_000, windowMs: 744 * 3_600_000 };
   governor.apply({ revision: 1, rules: [createRule({ per: ['session', 'model'], shape })], tools: [] });

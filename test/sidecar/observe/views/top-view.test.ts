@@ -27,7 +27,7 @@ describe('the limits in the top view', () => {
     );
   });
 
-  it('are the 500 most used, and say how many others there are', () => {
+  it('are truncated to the 500 most used, with a count of the rest', () => {
     const { limits, omittedKeys } = limitsOf(Array.from({ length: 600 }, (_, i) => entry(`u${i}`, i % 101)));
     expect([limits.length, omittedKeys, limits[0]?.usedPercent]).toEqual([500, 100, 100]);
     expect(limits.at(-1)?.usedPercent).toBeGreaterThan(10);

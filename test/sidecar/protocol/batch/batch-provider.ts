@@ -1,8 +1,8 @@
-// A mock of the batch APIs of Anthropic and OpenAI, with a meter of its own. It shares no code with the sidecar.
+// A mock of the Anthropic and OpenAI batch APIs, with its own meter. It shares no code with the sidecar.
 //
-// It follows what both providers publish: only requests that succeed are billed, each at the batch price for its own
-// length. Anthropic's status has an absolute `results_url` and no usage. OpenAI's has the sum of the usage, without cache
-// writes, and its results name the default tier. A batch runs until the test calls `finish`.
+// It follows both providers' documentation: only successful requests are billed, each at the batch price for its own
+// length. Anthropic's status has an absolute `results_url` and no usage. OpenAI's status has the total usage without
+// cache writes, and its results report the default tier. A batch runs until the test calls `finish`.
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { buffer } from 'node:stream/consumers';
@@ -62,7 +62,7 @@ export class BatchProvider {
   readonly requests: { readonly line: string; readonly body: Buffer }[] = [];
   compresses = false;
   reportsUsage = true;
-  /** If set, it runs after a request has had its effect, and before its response is sent. */
+  /** An optional hook that runs after a request has taken effect and before its response is sent. */
   beforeResponse: ((response: ServerResponse) => unknown) | undefined;
   /** If set, results end after this many lines, as if they were complete. */
   maxResultLines: number | undefined;
@@ -231,7 +231,7 @@ export class BatchProvider {
   }
 }
 
-/** OpenAI reports failed requests in another file, so they have no line. */
+/** OpenAI reports failed requests in a separate file, so they produce no line here. */
 function toResultLine(endpoint: string, { model, failure, tokens }: Result, at: number): object | undefined {
   const { input, read, written, output, searches } = tokens;
   const custom_id = `request-${at}`;

@@ -1,4 +1,4 @@
-// The reader of a batch's results, on files that are split or damaged anywhere.
+// Tests the batch results parser on files that are split or corrupted at any offset.
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -52,7 +52,7 @@ const FILES = [
   ['OpenAI', openaiBatches, OPENAI],
 ] as const;
 
-it.each(FILES)('reads the same results of %s however they are split', (_, api, file) => {
+it.each(FILES)('reads the same %s results for any chunking', (_, api, file) => {
   fc.assert(
     fc.property(fc.array(fc.nat(), { maxLength: 60 }), (cuts) => {
       expect(read(api, file, cuts)).toEqual({ results: 4, outputTokens: 14 });
@@ -60,20 +60,20 @@ it.each(FILES)('reads the same results of %s however they are split', (_, api, f
   );
 });
 
-it.each(FILES)('does not count all results of %s in a truncated file', (_, api, file) => {
+it.each(FILES)('never reports the full result count for a truncated %s file', (_, api, file) => {
   for (let length = 1; length < file.length; length++)
     expect(read(api, file.slice(0, length)).results ?? 0).toBeLessThan(4);
 });
 
 it.each([
   ['a success without usage', { result: { type: 'succeeded', message: {} } }],
-  ['an unknown type of result', { result: { type: 'deferred' } }],
-  ['a usage that cannot be true', { result: { message: { usage: { input_tokens: 2 ** 40 } } } }],
+  ['an unknown result type', { result: { type: 'deferred' } }],
+  ['implausible usage', { result: { message: { usage: { input_tokens: 2 ** 40 } } } }],
 ])('treats a file with %s as unreadable', (_, line) => {
   expect(read(anthropicBatches, `${JSON.stringify(line)}\n${ANTHROPIC}`).results).toBeUndefined();
 });
 
-it('reads a line with more values than a request may have', () => {
+it('reads a line with more JSON values than the per-request limit', () => {
   const vectors = { data: [{ embedding: new Array(300_000).fill(0.5) }], usage: { prompt_tokens: 3 } };
   expect(read(openaiBatches, toFile([{ response: { body: vectors } }])).results).toBe(1);
 });

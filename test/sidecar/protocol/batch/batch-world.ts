@@ -131,7 +131,7 @@ export class BatchWorld {
     return (await this.openai.files.content(file)).text();
   }
 
-  /** What a limit is charged once no call is open. Dollars are in micro-dollars. */
+  /** Waits until no call is open, and returns the amount charged to a limit. USD amounts are in micro-dollars. */
   async used(limit = 'dollars'): Promise<number> {
     await untilNothingOpen(this.governed);
     return (await readUsed(this.governed))[limit] ?? 0;
@@ -150,7 +150,7 @@ export class BatchWorld {
     expect(used).toBeGreaterThanOrEqual(Math.floor(billedMicros));
   }
 
-  /** Expects that nothing has settled a batch. A restart completes every write to the store. */
+  /** Expects the batch to be still unsettled. Restarts the sidecar first, to flush all writes to the store. */
   async expectStillReserved(micros: number): Promise<void> {
     await this.restart();
     expect(await this.used()).toBe(micros);

@@ -1,4 +1,4 @@
-// Batches through the official SDKs: every way to end, to read results, and to be denied.
+// Tests batches through the official SDKs: each way that a batch can end, have its results read, or be denied.
 
 import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -62,7 +62,7 @@ describe('an Anthropic batch', () => {
     await world.expectBill(20);
   });
 
-  it('is settled although its client left before it was accepted', async () => {
+  it('is settled even if its client disconnected before the provider accepted it', async () => {
     const world = await BatchWorld.start([dollars(100)]);
     const client = connect(world.governed.sidecar.port, '127.0.0.1').resume();
     world.provider.beforeResponse = () => once(client.end(), 'close');
@@ -90,7 +90,7 @@ describe('an Anthropic batch', () => {
     await world.expectBill(0);
   });
 
-  it('prices each request by its own length, and does not discount the fees for searches', async () => {
+  it('prices each request by its own length, and does not discount search fees', async () => {
     const world = await BatchWorld.start([dollars(100)]);
     const sonnet = (tokens: number) => ({ ...HAIKU, model: 'claude-sonnet-4-5', messages: prompt(tokens) });
     const id = await world.createMessages([
@@ -105,7 +105,7 @@ describe('an Anthropic batch', () => {
     await world.expectBill(5);
   });
 
-  it('may have more values than one request may', async () => {
+  it('may contain more JSON values than the per-request limit', async () => {
     const world = await BatchWorld.start([dollars(100)]);
     const id = await world.createMessages(times(40_000, { ...HAIKU, max_tokens: 10, messages: prompt(5) }));
     world.provider.finish(id);
@@ -148,7 +148,7 @@ describe('a batch with several models', () => {
       'as an advisor',
       { ...HAIKU, tools: [{ type: 'advisor_20260301', name: 'advisor', model: OPUS.model } as const] },
     ],
-  ])('is denied as a whole if it has a forbidden model %s', async (_, request) => {
+  ])('is denied entirely if it uses a forbidden model %s', async (_, request) => {
     const world = await BatchWorld.start([dollars(100), opusOnly(0)]);
     await expect(world.createMessages([HAIKU, request])).rejects.toThrow(/not allowed by test\/opus/);
     expect([world.provider.batchCount, await world.used()]).toEqual([0, 0]);
@@ -165,7 +165,7 @@ describe('a batch with several models', () => {
 });
 
 describe('an OpenAI batch', () => {
-  it('is uploaded, created, polled and downloaded by four processes', async () => {
+  it('can be uploaded, created, polled and downloaded by four different processes', async () => {
     const world = await BatchWorld.start([dollars(100, STRICT)]);
     world.provider.reportsUsage = false;
     world.provider.compresses = true;
@@ -200,7 +200,7 @@ describe('an OpenAI batch', () => {
       '/v1/embeddings',
     ],
     ['responses', times(4, RESPONSE), '/v1/responses'],
-  ] as const)('is settled by its usage if it has %s', async (_, bodies, endpoint) => {
+  ] as const)('is settled from its reported usage if it has %s', async (_, bodies, endpoint) => {
     const world = await BatchWorld.start([dollars(100)]);
     const id = await world.createOpenAI(bodies, endpoint);
     world.provider.finish(id);
@@ -227,7 +227,7 @@ describe('an OpenAI batch', () => {
       { searches: 2 },
       '/v1/responses',
     ],
-  ] as const)('is settled by its output file if its usage would hide %s', async (_, bodies, outcome, endpoint) => {
+  ] as const)('is settled from its output file if its reported usage would not reveal %s', async (_, bodies, outcome, endpoint) => {
     const world = await BatchWorld.start([dollars(100)]);
     const id = await world.createOpenAI(bodies, endpoint);
     const reserved = await world.used();
@@ -253,7 +253,7 @@ describe('an OpenAI batch', () => {
     await world.expectBill(0);
   });
 
-  it("reserves the model's longest response for each choice without a cap", async () => {
+  it("reserves the model's maximum output for each uncapped choice", async () => {
     const world = await BatchWorld.start([dollars(100, STRICT)]);
     const id = await world.createOpenAI(times(2, { model: 'gpt-5', n: 3, messages: prompt() }));
     const reserved = await world.used();
@@ -263,13 +263,13 @@ describe('an OpenAI batch', () => {
     );
   });
 
-  it('of moderations is free', async () => {
+  it('is free if it contains only moderation requests', async () => {
     const world = await BatchWorld.start([dollars(100)]);
     await world.createOpenAI([{ input: 'text' }], '/v1/moderations');
     expect([world.provider.batchCount, await world.used()]).toEqual([1, 0]);
   });
 
-  it('stores no text of its prompts', async () => {
+  it('has none of its prompt text stored', async () => {
     const world = await BatchWorld.start([dollars(100)]);
     await world.createOpenAI([GPT]);
     await world.restart();
@@ -282,7 +282,7 @@ describe('an OpenAI batch', () => {
 });
 
 describe('a batch whose cost is unknown', () => {
-  it('is denied with the true reason if the store is unavailable', async () => {
+  it('is denied with the actual cause if the store is unavailable', async () => {
     const world = await BatchWorld.start([dollars(100)]);
     writeFileSync(join(world.state, 'late.db'), 'x'.repeat(4_096));
     await expect(world.createFrom('file-9')).rejects.toThrow('its store of open jobs is unavailable');
@@ -294,16 +294,20 @@ describe('a batch whose cost is unknown', () => {
     world.createFrom(await world.upload(lines));
   const CASES: readonly [string, (world: BatchWorld) => Promise<string>, RegExp][] = [
     [
-      'was uploaded past Flyball',
+      'was uploaded without going through Flyball',
       async (world) => world.createFrom(await world.upload(toLines([GPT]), direct(world))),
       /has not seen the batch's input file.*: upload it again through Flyball/,
     ],
     [
-      'is too large an upload',
+      'is an oversized upload',
       fromLines(toLines(times(200, GPT))),
       /larger than 65536 bytes: split it, or raise --max-body/,
     ],
-    ['is too large a request', (world) => world.createMessages(times(200, HAIKU)), /larger than 65536 bytes/],
+    [
+      'is an oversized request',
+      (world) => world.createMessages(times(200, HAIKU)),
+      /larger than 65536 bytes/,
+    ],
     [
       'has an invalid line',
       fromLines(toLines([GPT, { ...GPT, model: 5 }])),
@@ -351,14 +355,14 @@ describe('a batch whose cost is unknown', () => {
     await world.createMessages([HAIKU]);
   });
 
-  it('is denied by a strict limit if the provider runs its tools', async () => {
+  it('is denied by a strict limit if it uses provider-side tools', async () => {
     const world = await BatchWorld.start([dollars(100, STRICT)]);
     await expect(world.createMessages([HAIKU, { ...HAIKU, tools: [WEB_SEARCH] }])).rejects.toThrow(
       /COST_NOT_BOUNDED|more within the call/,
     );
   });
 
-  it('passes unchanged, and is not read, without a rule that needs it', async () => {
+  it('is forwarded unchanged and unparsed if no rule needs its content', async () => {
     const world = await BatchWorld.start([REQUESTS]);
     const id = await world.createMessages([HAIKU, OPUS]);
     expect(await world.used('requests')).toBe(1);
@@ -395,7 +399,7 @@ describe('under tool rules', () => {
     expect(world.provider.batchCount).toBe(0);
   });
 
-  it('a batch without tools is allowed, unless its input was not seen', async () => {
+  it('a batch without tools is allowed, unless the sidecar has not seen its input file', async () => {
     const world = await BatchWorld.start([REQUESTS], RULE);
     await world.createMessages([HAIKU]);
     await world.createOpenAI([GPT]);

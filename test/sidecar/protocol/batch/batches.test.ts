@@ -1,5 +1,5 @@
-// The main path of a batch at each provider, through the official SDKs. Results are checked against the provider's own
-// meter.
+// Tests the happy path of a batch at each provider, through the official SDKs. Results are checked against the
+// provider's own meter.
 
 import { expect, it } from 'vitest';
 import { BatchWorld, dollars, GPT, HAIKU, TOKENS, times } from './batch-world.ts';
@@ -7,7 +7,7 @@ import { BatchWorld, dollars, GPT, HAIKU, TOKENS, times } from './batch-world.ts
 it('an Anthropic batch reserves its maximum cost and is settled by its results', async () => {
   const world = await BatchWorld.start([dollars(1), TOKENS]);
   const id = await world.createMessages(times(50, HAIKU));
-  // 200,000 output tokens at the batch price of $2.50 per million, and a little input.
+  // 200,000 output tokens at the batch price of $2.50 per million, plus a few input tokens.
   expect(await world.used()).toSatisfy((micros: number) => micros > 500_000 && micros < 520_000);
   await expect(world.createMessages(times(50, HAIKU))).rejects.toThrow(/reserves the most that it can cost/);
 

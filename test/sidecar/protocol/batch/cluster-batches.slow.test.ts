@@ -10,7 +10,7 @@ import { until } from '../../until.ts';
 import { BatchProvider } from './batch-provider.ts';
 import { dollars, GPT, HAIKU, times, toLines } from './batch-world.ts';
 
-it('one pod uploads, a second creates, and a third reads the results', async () => {
+it('a batch can be uploaded, created and read by three different pods', async () => {
   const [cluster, provider] = [new ControlWorld(), await BatchProvider.start()];
   provider.reportsUsage = false;
   onTestFinished(async () => {

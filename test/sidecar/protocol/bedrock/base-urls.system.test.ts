@@ -52,7 +52,7 @@ it("boto3 calls under flyball run are signed with a profile's keys and metered",
   });
 });
 
-it('boto3 that has an endpoint and keys in its variables is metered without a flag', async () => {
+it('boto3 is metered without a flag if its endpoint and keys are in environment variables', async () => {
   const mock = await startBedrock();
   const folder = createFolder({ 'policy.yaml': policyOf([ROOMY]) });
   onTestFinished(() => mock.close().finally(folder.remove));
@@ -73,27 +73,27 @@ it('boto3 that has an endpoint and keys in its variables is metered without a fl
   expect(err).not.toContain('not governed');
 });
 
-describe('a run suggests the Bedrock flag on exit', () => {
+describe('flyball run', () => {
   const CALL = [process.execPath, '-e', 'fetch(process.env.FLYBALL_URL + "/upstream/s3/a")'];
   const NO_AWS = Object.fromEntries(Object.keys(awsEnvironment()).map((name) => [name, undefined]));
   const HINT =
     'flyball: if it makes calls to Amazon Bedrock, say where they go with --upstream bedrock=bedrock+';
 
   it.each([
-    ['if it has keys and a region', { env: awsEnvironment(), url: ENDPOINT }],
-    ['if it has settings of AWS in its home', { files: { '.aws': '' }, url: 'URL' }],
+    ['suggested with keys and a region', { env: awsEnvironment(), url: ENDPOINT }],
+    ['suggested with AWS settings in the home folder', { files: { '.aws': '' }, url: 'URL' }],
     [
-      'with the endpoint that it has for all of AWS',
+      'suggested with the global AWS endpoint',
       { env: { ...awsEnvironment(), AWS_ENDPOINT_URL: 'http://127.0.0.1:9/' }, url: 'http://127.0.0.1:9' },
     ],
     [
-      'without an endpoint that holds a password',
+      'suggested without an endpoint that contains a password',
       { env: { ...awsEnvironment(), AWS_ENDPOINT_URL: 'http://a:b@127.0.0.1:9' }, url: 'URL' },
     ],
-    ['but not without AWS', {}],
-    ['but not if a call was governed', { env: awsEnvironment(), command: CALL }],
-    ['but not if Bedrock is named', { env: awsEnvironment(), upstream: 'us=bedrock+' }],
-  ])('%s', async (_, given: {
+    ['not suggested without AWS settings', {}],
+    ['not suggested if a call was governed', { env: awsEnvironment(), command: CALL }],
+    ['not suggested if Bedrock is configured', { env: awsEnvironment(), upstream: 'us=bedrock+' }],
+  ])('suggests the Bedrock flag on exit only when it is relevant: %s', async (_, given: {
     env?: object;
     files?: object;
     url?: string;
@@ -114,7 +114,7 @@ describe('a run suggests the Bedrock flag on exit', () => {
 const BASE = 'http://127.0.0.1:15580/@a';
 const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' };
 
-/** The variables for Bedrock that `flyball run` changes. */
+/** Returns the Bedrock environment variables that `flyball run` overrides. */
 function changed(env: NodeJS.ProcessEnv, providers = overriddenProviders(env)) {
   const all = Object.entries(governedEnvironment(env, BASE, providers));
   return Object.fromEntries(all.filter(([name, value]) => name.includes('BEDROCK') && value !== env[name]));
@@ -125,7 +125,7 @@ it.each([
   ['ANTHROPIC_BEDROCK_BASE_URL', '/bedrock'],
   ['AWS_BEDROCK_BASE_URL', '/bedrock-openai/v1'],
   ['ANTHROPIC_BEDROCK_MANTLE_BASE_URL', '/bedrock-anthropic'],
-])('with an API key or AWS keys, overrides %s but no variable that other SDKs read', (variable, path) => {
+])("with an API key or AWS keys, overrides %s and leaves other SDKs' variables unchanged", (variable, path) => {
   for (const keys of [KEYS, { AWS_BEARER_TOKEN_BEDROCK: 'key' }]) {
     const env = { [variable]: ENDPOINT, ...keys };
     expect(changed(env)).toEqual({ [variable]: BASE + path });
@@ -140,14 +140,14 @@ it.each([
   ['its region may be in its code', { AWS_BEARER_TOKEN_BEDROCK: 'key', AWS_REGION: 'eu-west-1' }, FLAG],
   ['it has no region', { CLAUDE_CODE_USE_BEDROCK: '1' }, 'bedrock=bedrock+URL'],
   ['it may have a role', AT, `${FLAG}; with a role or SSO, add --aws-signing any`],
-  ['its profile may win over its keys', { ...AT, ...KEYS, AWS_PROFILE: 'sso' }, FLAG],
-  ['it trusts CAs of its own', { ...OWN, AWS_CA_BUNDLE: 'ca.pem' }, '--upstream-ca'],
+  ['its profile may override its keys', { ...AT, ...KEYS, AWS_PROFILE: 'sso' }, FLAG],
+  ['it uses custom CAs', { ...OWN, AWS_CA_BUNDLE: 'ca.pem' }, '--upstream-ca'],
   [
     'its endpoints differ',
     { ...OWN, ANTHROPIC_BEDROCK_BASE_URL: 'https://other.test' },
     'different addresses',
   ],
-])('a command keeps its variables and is warned if %s', (_, env, fix) => {
+])("warns and leaves the command's variables unchanged if %s", (_, env, fix) => {
   expect(changed(env)).toEqual({});
   expect(describeUnclearProviders(env)).toMatch(
     /^flyball: warning: calls to bedrock are not governed: .*\n$/,
@@ -155,7 +155,7 @@ it.each([
   expect(describeUnclearProviders(env)).toContain(fix);
 });
 
-it('Claude Code is warned if only the variable of other SDKs is set', () => {
+it("warns that Claude Code is not governed if only other SDKs' endpoint variable is set", () => {
   expect(describeUnclearProviders({ ...OWN, CLAUDE_CODE_USE_BEDROCK: '1' })).toMatch(
     /Claude Code.* not governed/,
   );
@@ -165,11 +165,11 @@ it('AWS keys alone do not imply that a command uses Bedrock', () => {
   expect(describeUnclearProviders({ ...KEYS, AWS_REGION: 'eu-west-1' })).toBe('');
 });
 
-it('a command keeps its variables if bedrock is the name of a plain upstream', () => {
+it("leaves the command's variables unchanged if a plain upstream is named bedrock", () => {
   expect(changed(OWN, overriddenProviders(OWN, new Map([['bedrock', new URL(ENDPOINT)]])))).toEqual({});
 });
 
-it('a joined command is redirected only with an API key, since the sidecar may lack its AWS keys', () => {
+it('redirects a command in a joined run only if it has an API key, since the sidecar may lack its AWS keys', () => {
   expect(changed(OWN, joinedProviders(OWN))).toEqual({ AWS_ENDPOINT_URL_BEDROCK_RUNTIME: `${BASE}/bedrock` });
   expect(changed({ ...AT, ...KEYS }, joinedProviders({ ...AT, ...KEYS }))).toEqual({});
   expect(describeUnclearProviders({ ...AT, ...KEYS }, undefined, 'joined')).toContain(
@@ -195,7 +195,10 @@ describe('a pod', () => {
     expect(Object.values(sidecar ?? { none: 'secret' })).not.toContain('secret');
   });
 
-  it.each([OWN, { ...AT, ...KEYS }])('with an endpoint and a key is routed to that endpoint: %o', (own) => {
+  it.each([
+    OWN,
+    { ...AT, ...KEYS },
+  ])('is routed through the sidecar to its endpoint if it has an endpoint and a key: %o', (own) => {
     const [agent, sidecar] = inject({}, own);
     expect(agent?.AWS_ENDPOINT_URL_BEDROCK_RUNTIME).toMatch(/^http:\/\/127\.0\.0\.1:15580\/.*\/bedrock\.1$/);
     expect(agent).not.toHaveProperty('ANTHROPIC_BEDROCK_BASE_URL');
@@ -221,7 +224,7 @@ describe('a pod', () => {
     expect([warningsOf(OWN), warningsOf(KEYS)]).toEqual([[], []]);
   });
 
-  it('that names Bedrock is routed to the sidecar, which gets its keys', () => {
+  it('is routed through the sidecar, which receives its keys, if it names Bedrock as an upstream', () => {
     const [agent, sidecar] = inject({
       'flyball.dev/upstreams': `bedrock=bedrock+${ENDPOINT}`,
       'flyball.dev/aws-signing': 'any',

@@ -12,7 +12,7 @@ export const BOTO3_AGENT = [pathOf('../../../../.venv/bin/python'), '-B', pathOf
 /** The outcome of one call. */
 export type Outcome = { readonly error?: string; readonly text: string; readonly attempts: number };
 
-/** Each call is `ACTION:MODEL`. They run concurrently. */
+/** Runs calls concurrently with boto3. Each call is written as `ACTION:MODEL`. */
 export async function askBoto3(endpoint: string, calls: readonly string[]): Promise<Outcome[]> {
   const [python, ...words] = BOTO3_AGENT;
   const env = { ...awsEnvironment(), AWS_ENDPOINT_URL_BEDROCK_RUNTIME: endpoint };

@@ -18,7 +18,7 @@ import { CLAUDE, converse, governBedrock, HELLO, ROOMY } from './governed-bedroc
 import { CODEC, frameOf } from './mock/answers.ts';
 import { API_KEY } from './mock/signature.ts';
 
-/** The exception that ends the call; none if the SDK tries again. */
+/** The exception that ends the call for each class, or undefined if the SDK retries. */
 const ENDS_WITH: Readonly<Record<DenyClass, string | undefined>> = {
   THROTTLED: undefined,
   DEFERRED: 'ServiceQuotaExceededException',
@@ -86,7 +86,7 @@ const SDKS: Record<string, (endpoint: string) => Promise<Outcome[]>> = {
 
 it.each(
   Object.entries(SDKS),
-)('%s retries retryable denials, and otherwise stops with the message', async (_, ask) => {
+)('%s retries retryable denials, and otherwise fails with the denial message', async (_, ask) => {
   const expected = DENY_CLASSES.map((each) => ENDS_WITH[each]).map((error) =>
     error === undefined
       ? { attempts: 2, text: expect.any(String) }
@@ -95,7 +95,7 @@ it.each(
   expect(await ask(await startDenying())).toEqual(expected);
 });
 
-it('the AWS SDK for JavaScript waits as long as it is told', async () => {
+it('the AWS SDK for JavaScript honours the retry delay', async () => {
   const limit = '{name: one, unit: Requests, rates: [{limit: 1, window: 2s}], onLimit: {action: Deny}}';
   const { client, mock } = await governBedrock({ policies: policyOf([limit]) });
   for (const _ of [1, 2]) await converse(client({ maxAttempts: 2 }), HELLO, false);
@@ -103,13 +103,13 @@ it('the AWS SDK for JavaScript waits as long as it is told', async () => {
 });
 
 describe.each([
-  ['as it passes', ''],
-  ['under a rule on tools', '  restrictedTools: [delete_file]\n'],
-])('a stop ends a stream %s with an exception that is raised', (_name, rest) => {
+  ['in pass-through mode', ''],
+  ['under a tool rule', '  restrictedTools: [delete_file]\n'],
+])('a stop that interrupts a stream %s', (_name, rest) => {
   const stopped = policyOf([ROOMY], `${rest}  stops: [{allCalls: true, reason: it loops}]\n`);
   const SAID = 'Stopped by the policy test: it loops.';
 
-  it('by the AWS SDK for JavaScript', async () => {
+  it('raises an exception in the AWS SDK for JavaScript', async () => {
     const { client, mock, governed } = await governBedrock({ policies: policyOf([ROOMY], rest) });
     mock.stallAtBytes = frameOf('messageStart', { role: 'assistant' }).length;
     const { stream } = await client().send(new ConverseStreamCommand(HELLO));
@@ -123,7 +123,7 @@ describe.each([
     await untilNothingOpen(governed);
   });
 
-  it("by boto3 and by Anthropic's SDK", async () => {
+  it("raises an exception in boto3 and in Anthropic's SDK", async () => {
     const { endpoint, mock, governed } = await governBedrock({ policies: policyOf([ROOMY], rest) });
     mock.stallAtBytes = 0;
     const { messages } = new AnthropicBedrock({ baseURL: endpoint });
@@ -139,7 +139,7 @@ describe.each([
   });
 });
 
-it('a stop in the middle of a frame lets that frame end first', () => {
+it('a stop in the middle of a frame waits for that frame to end', () => {
   const { out, writes } = recordWrites();
   const response = new InterruptibleResponse(out);
   const frame = frameOf('messageStart', { role: 'assistant' });
@@ -154,7 +154,7 @@ it('a stop in the middle of a frame lets that frame end first', () => {
 it.each([
   [400, '{name: none, unit: Requests, rates: [{limit: 0, window: 1h}]}'],
   [429, '{name: once, unit: Requests, budget: {limit: 1, period: Total}}'],
-])('Claude Code gets %i, so that it shows the message, for %s', async (status, limit) => {
+])('returns %i to Claude Code so that it shows the denial message: %s', async (status, limit) => {
   const { endpoint } = await governBedrock({ policies: policyOf([limit]) });
   const ask = () =>
     fetch(`${endpoint}/model/${CLAUDE}/invoke`, {

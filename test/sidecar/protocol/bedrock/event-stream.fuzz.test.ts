@@ -63,7 +63,7 @@ function filter({ tools }: Endpoint, pieces: readonly Buffer[], forbidden: strin
   return { output: Buffer.concat(guarded.writes), failures: guarded.failures };
 }
 
-/** The events as AWS's codec reads them. It checks both checksums. */
+/** Decodes the events with AWS's codec, which verifies both checksums. */
 function decodeAll(bytes: Buffer): string {
   if (bytes.length === 0) return '';
   const payload = Buffer.from(CODEC.decode(bytes.subarray(0, bytes.readUInt32BE(0))).body).toString();
@@ -124,7 +124,7 @@ describe('the usage of a stream', () => {
     });
   });
 
-  it('is not final after an exception, or if only the first event came', () => {
+  it('is not final after an exception, or if only the first event arrived', () => {
     const [start = Buffer.alloc(0)] = anthropicAnswer(PARTS, TOKENS).frames;
     expect(read(CONVERSE, [frameOf('throttlingException', { message: '' }, 'exception')]).ending).toBe(
       'failed',
@@ -136,7 +136,7 @@ describe('the usage of a stream', () => {
   });
 });
 
-describe('under tool rules, a stream', () => {
+describe('a stream under tool rules', () => {
   const streams = fc.constantFrom(...WITH_TOOLS);
 
   it('is unchanged except for forbidden calls, for any chunking', () =>
@@ -149,7 +149,7 @@ describe('under tool rules, a stream', () => {
       }),
     ));
 
-  it('that is corrupt passes unchanged in Shadow mode, and otherwise fails only with a known reason', () =>
+  it('is forwarded unchanged in Shadow mode even if corrupt, and otherwise fails only with a known reason', () =>
     fc.assert(
       fc.property(streams, damages, offsets, ({ endpoint, bytes }, changes, cuts) => {
         const wrong = damaged(bytes, changes);
@@ -189,7 +189,7 @@ it("AWS's codec reads the sidecar's frames, and the sidecar reads every header t
     ),
   ));
 
-it('a request of any shape is parsed, and a lowered cap is the cap that is read back', () => {
+it('parses a request of any shape, and a lowered output cap round-trips', () => {
   const names =
     'messages system toolConfig tools inferenceConfig maxTokens additionalModelRequestFields thinking budget_tokens serviceTier type prompt';
   const key = fc.constantFrom(...names.split(' '));
@@ -213,7 +213,7 @@ it('never throws on an arbitrary path or signature', () =>
     fc.property(fc.string({ unit: 'binary-ascii' }), (text) => {
       expect(bedrock.route('POST', `/model/a${text}/converse`)?.kind).toBeOneOf([
         'late',
-        // Once any test of this worker has loaded the endpoints.
+        // Returned once any test in this worker has loaded the endpoints.
         'metered',
         'invalid',
         undefined,

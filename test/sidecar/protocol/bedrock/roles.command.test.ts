@@ -28,7 +28,7 @@ const OF_STS = `<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityRes
 <SessionToken>${sessionToken}</SessionToken><Expiration>${EXPIRATION}</Expiration>
 </Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`;
 
-/** The variables that EKS gives to a container. */
+/** The environment variables that EKS sets in a container, for each credential service. */
 const WAYS: Record<string, (url: string, file: string) => NodeJS.ProcessEnv> = {
   IRSA: (url, file) => ({
     AWS_ROLE_ARN: 'arn:aws:iam::123456789012:role/agent',

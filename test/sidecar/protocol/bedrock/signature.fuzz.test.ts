@@ -1,4 +1,4 @@
-// The sidecar's signatures against those of AWS's own library, for requests of any shape.
+// Compares the sidecar's signatures with those of AWS's own library, for arbitrary requests.
 
 import { createHash, createHmac, hash } from 'node:crypto';
 import { SignatureV4 } from '@smithy/signature-v4';

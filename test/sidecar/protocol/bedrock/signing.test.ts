@@ -31,15 +31,15 @@ describe('the mock', () => {
   });
 });
 
-describe('by default, a call is signed again only with the keys that it was signed with', () => {
-  it('from variables, with a session token, and for a long body', async () => {
+describe('by default, a call is re-signed only with the keys that originally signed it', () => {
+  it('re-signs a large body with keys and a session token from environment variables', async () => {
     const { client, mock } = await governBedrock({ env: awsEnvironment(ROLE_KEYS) });
     const long = { ...HELLO, system: [{ text: 'word '.repeat(200_000) }] };
     await converse(client({ credentials: { ...ROLE_KEYS } }), long, true);
     expect(callersAt(mock)).toEqual([ROLE_KEYS.accessKeyId]);
   });
 
-  it('from a profile', async () => {
+  it('re-signs with keys from a profile', async () => {
     const { accessKeyId, secretAccessKey } = AGENT_KEYS;
     const folder = createFolder({
       keys: `[default]\naws_access_key_id=${accessKeyId}\naws_secret_access_key=${secretAccessKey}\n`,
@@ -50,7 +50,7 @@ describe('by default, a call is signed again only with the keys that it was sign
     expect(callersAt(mock)).toEqual([accessKeyId]);
   });
 
-  it("of a pod's container, and not with the role of the sidecar", async () => {
+  it("re-signs with the agent container's keys, not the sidecar's role", async () => {
     const env = {
       ...awsEnvironment(ROLE_KEYS),
       FLYBALL_1_AWS_ACCESS_KEY_ID: AGENT_KEYS.accessKeyId,
@@ -63,15 +63,19 @@ describe('by default, a call is signed again only with the keys that it was sign
 
   it.each([
     ['other keys', { credentials: { ...ROLE_KEYS } }, '--aws-signing any'],
-    ['the id alone', { credentials: { ...AGENT_KEYS, secretAccessKey: 'another' } }, 'is wrong'],
+    [
+      'the right key id but a wrong secret',
+      { credentials: { ...AGENT_KEYS, secretAccessKey: 'another' } },
+      'is wrong',
+    ],
     ['an old signature', { systemClockOffset: -20 * 60_000, maxAttempts: 1 }, 'older than 15 minutes'],
-  ])('a call with %s is denied, and told why', async (_, config, words) => {
+  ])('denies a call signed with %s, and explains why', async (_, config, words) => {
     const { client, mock } = await governBedrock();
     await expect(converse(client(config), HELLO, false)).rejects.toMatchObject(refusal(words));
     expect(mock.calls).toEqual([]);
   });
 
-  it('a body that was changed after signing is denied', async () => {
+  it('denies a body that was changed after signing', async () => {
     const { client, mock } = await governBedrock();
     const changing = client();
     changing.middlewareStack.add(
@@ -90,7 +94,7 @@ describe('by default, a call is signed again only with the keys that it was sign
 describe('with --aws-signing any', () => {
   const any = { env: awsEnvironment(ROLE_KEYS), settings: { awsSigning: 'any' } } as const;
 
-  it('a call with dummy keys is signed as the sidecar', async () => {
+  it("a call with dummy keys is signed with the sidecar's credentials", async () => {
     const { client, mock } = await governBedrock(any);
     await converse(client({ credentials: { accessKeyId: 'dummy', secretAccessKey: 'dummy' } }), HELLO, false);
     expect(callersAt(mock)).toEqual([ROLE_KEYS.accessKeyId]);
@@ -138,7 +142,7 @@ it('a bidirectional stream is denied immediately, with the reason', async () => 
   await expect(client().send(command)).rejects.toThrow('the endpoint of Bedrock itself');
 });
 
-it('an API key that the sidecar holds replaces the placeholder', async () => {
+it("replaces the placeholder with the sidecar's API key", async () => {
   const folder = createFolder({ key: 'bedrock-api-key-of-the-test' });
   const { client, mock } = await governBedrock({
     settings: { providerKeys: new Map([['bedrock', folder.pathOf('key')]]) },
@@ -152,7 +156,7 @@ it.each([
   ['bedrock-runtime.eu-west-1.amazonaws.com', 'bedrock'],
   ['vpce-1.bedrock-runtime.eu-west-1.vpce.amazonaws.com', 'bedrock'],
   ['bedrock-mantle.eu-west-1.api.aws', 'bedrock-mantle'],
-])('a call that is signed for Mantle goes to %s signed for %s', async (host, service) => {
+])('a call signed for Mantle and sent to %s is re-signed for the %s service', async (host, service) => {
   for (const [name, value] of Object.entries(awsEnvironment())) vi.stubEnv(name, value);
   onTestFinished(() => void vi.unstubAllEnvs());
   const body = Buffer.from('{}');

@@ -37,8 +37,8 @@ function toMessage(events: readonly Event[]): { content: ContentBlock[]; stopRea
   return { content, stopReason: events.at(-2).messageStop.stopReason };
 }
 
-describe.each([false, true])('a restricted call (stream: %s)', (isStream) => {
-  it("in Converse is withheld, and the follow-up request includes the model's reasoning", async () => {
+describe.each([false, true])('a restricted tool call (stream: %s)', (isStream) => {
+  it("is withheld in Converse, and the follow-up request includes the model's reasoning", async () => {
     const { client, mock } = await governBedrock(RESTRICTED);
     mock.script.push([{ reasoning: 'Hm.' }, DELETE]);
     const { content, stopReason } = toMessage(await converse(client(), ASKING, isStream));
@@ -60,9 +60,9 @@ describe.each([false, true])('a restricted call (stream: %s)', (isStream) => {
   });
 
   it.each([
-    ['beside an allowed call', [[DELETE, READ]], 3],
-    ['before the model was asked again', [[DELETE], [READ]], 5],
-  ])('in Converse %s is restored in the next request', async (_, script, length) => {
+    ['alongside an allowed call', [[DELETE, READ]], 3],
+    ['before a follow-up request', [[DELETE], [READ]], 5],
+  ])('is restored in the next Converse request if it was withheld %s', async (_, script, length) => {
     const { client, mock } = await governBedrock(RESTRICTED);
     mock.script.push(...script);
     const { content, stopReason } = toMessage(await converse(client(), ASKING, isStream));
@@ -81,7 +81,7 @@ describe.each([false, true])('a restricted call (stream: %s)', (isStream) => {
     expect(sent).toMatch(/"toolUse":\{"toolUseId":"d1".*"toolResult":\{"toolUseId":"d1"/);
   });
 
-  it("of Claude on invoke is withheld from Anthropic's SDK", async () => {
+  it("is withheld from Anthropic's SDK when Claude is called through invoke", async () => {
     const { endpoint, mock } = await governBedrock(RESTRICTED);
     mock.script.push([DELETE], [READ]);
     const { messages } = new AnthropicBedrock({ baseURL: endpoint });
@@ -97,7 +97,7 @@ describe.each([false, true])('a restricted call (stream: %s)', (isStream) => {
   it.each([
     'us.amazon.nova-pro-v1:0',
     'openai.gpt-oss-120b-1:0',
-  ])('of %s on invoke is withheld', async (modelId) => {
+  ])('is withheld when %s is called through invoke', async (modelId) => {
     const { client, mock } = await governBedrock(RESTRICTED);
     mock.script.push([DELETE, READ]);
     const text = JSON.stringify(await invoke(client(), { ...ASKING, modelId }, isStream));
@@ -150,7 +150,7 @@ function polling(tool: string, polls: number): ConverseCommandInput {
   };
 }
 
-it('hidden tools are not offered, and the request stays valid without the last one', async () => {
+it('hidden tools are removed from the request, which stays valid even if no tool is left', async () => {
   const policies = policyOf([ROOMY], '  restrictedTools: [delete_file]\n  hideRestrictedTools: true\n');
   const { client, mock } = await governBedrock({ policies });
   for (const input of [ASKING, polling('delete_file', 0), polling('delete_file', 1)])
@@ -162,7 +162,7 @@ it('hidden tools are not offered, and the request stays valid without the last o
   ]);
 });
 
-it('a loop in converse gets a note that Bedrock accepts', async () => {
+it('a loop in Converse gets a runaway note in a format that Bedrock accepts', async () => {
   const { client, mock } = await governBedrock({ policies: watching('Quarantine') });
   for (let polls = 1; polls <= 6; polls++) await converse(client(), polling('process_log', polls), false);
   expect(mock.calls.map(({ body }) => body.includes('brought nothing new (`process_log`'))).toEqual([
@@ -171,7 +171,7 @@ it('a loop in converse gets a note that Bedrock accepts', async () => {
   ]);
 });
 
-it('under a rule on tools, a call is denied if it offers tools to a model whose calls cannot be read', async () => {
+it('under a tool rule, denies a request that offers tools to a model whose tool calls cannot be parsed', async () => {
   const { client, mock } = await governBedrock(RESTRICTED);
   const modelId = 'arn:aws:bedrock:eu-west-1:123456789012:application-inference-profile/abc123';
   await expect(invoke(client(), { ...ASKING, modelId }, false)).rejects.toThrow('tools');

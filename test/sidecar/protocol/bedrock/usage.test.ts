@@ -49,15 +49,12 @@ async function expectCharged({ governed, mock }: GovernedBedrock, prices: readon
 const REGIONAL = [3.3, 16.5, 0.33, 4.125];
 const GLOBAL = [3, 15, 0.3, 3.75];
 
-describe.each([
-  false,
-  true,
-])("a call is charged Bedrock's token counts at Bedrock's price (stream: %s)", (isStream) => {
+describe.each([false, true])('Bedrock metering (stream: %s)', (isStream) => {
   it.each([
     [CLAUDE, REGIONAL],
     ['global.anthropic.claude-sonnet-4-5-20250929-v1:0', GLOBAL],
     [`${ARN}inference-profile/${CLAUDE}`, REGIONAL],
-  ])('converse with %s', async (modelId, prices) => {
+  ])("charges a Converse call Bedrock's token counts at Bedrock's price: %s", async (modelId, prices) => {
     const bedrock = await governBedrock();
     expect(JSON.stringify(await converse(bedrock.client(), { ...HELLO, modelId }, isStream))).toContain(
       ANSWER,
@@ -71,13 +68,13 @@ describe.each([
     ['us.meta.llama3-3-70b-instruct-v1:0', { prompt: 'hi', max_gen_len: 9 }, [0.72, 0.72, 0.72, 0.72]],
     ['us.amazon.nova-pro-v1:0', { messages: HELLO.messages }, [0.8, 3.2, 0.2, 0]],
     ['openai.gpt-oss-120b-1:0', { messages: MESSAGES.messages }, [0.15, 0.6, 0.15, 0.15]],
-  ])('invoke with %s', async (modelId, body, prices) => {
+  ])("charges an invoke call Bedrock's token counts at Bedrock's price: %s", async (modelId, body, prices) => {
     const bedrock = await governBedrock();
     await invoke(bedrock.client(), { modelId, ...body }, isStream);
     await expectCharged(bedrock, prices);
   });
 
-  it("Anthropic's SDK for Bedrock", async () => {
+  it("charges a call from Anthropic's SDK Bedrock's token counts at Bedrock's price", async () => {
     const bedrock = await governBedrock();
     const { messages } = new AnthropicBedrock({ baseURL: bedrock.endpoint });
     const request = { model: CLAUDE, max_tokens: 99, messages: [{ role: 'user' as const, content: 'hi' }] };
@@ -97,7 +94,7 @@ it.each(['/bedrock/openai/v1', '/bedrock-openai/v1'])("OpenAI's SDK is metered a
   await expectCharged(bedrock, [0.15, 0.6, 0.15]);
 });
 
-it('signed streams ask for usage only until Bedrock has rejected that option', async () => {
+it('stops requesting usage in signed streams once Bedrock has rejected that option', async () => {
   const { endpoint, mock } = await governBedrock({ settings: { awsSigning: 'any' } });
   const body = JSON.stringify({ model: 'openai.gpt-oss-120b-1:0', stream: true, messages: [] });
   for (let call = 0; call < 3; call++)
@@ -112,7 +109,7 @@ it.each([
   'converse-stream',
   'invoke',
   'invoke-with-response-stream',
-])('%s passes byte for byte, even under a tool rule', async (action) => {
+])('forwards %s calls byte for byte, even under a tool rule', async (action) => {
   const bedrock = await governBedrock({
     policies: policyOf(['{name: a, unit: ToolCalls, rates: [{limit: 9, window: 1h}]}']),
   });
@@ -152,7 +149,7 @@ it.each([
   {},
   { inferenceConfig: { temperature: 0 } },
   { inferenceConfig: { maxTokens: 60_000 } },
-])('a strict limit lowers the cap of %o, and the edited body is signed', async (config) => {
+])('a strict limit lowers the output cap, and the edited body is re-signed: %o', async (config) => {
   const strict = '{name: out, unit: OutputTokens, reserve: Strict, budget: {limit: 5000, period: Total}}';
   const bedrock = await governBedrock({ policies: policyOf([strict]) });
   await converse(bedrock.client(), { ...HELLO, ...config }, false);

@@ -1,4 +1,4 @@
-// The catalog's providers at a sidecar: their routes, their prices, and the names that users have taken.
+// Tests the catalog's providers in a sidecar: their routes, their prices, and conflicts with users' upstream names.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { describePlainUpstreams } from '../../../../cli/serve/environment.ts';
@@ -40,7 +40,7 @@ it.each([
   expect(catalogProtocol.route('POST', path)?.kind).toBe(kind);
 });
 
-it('opens a default upstream on demand, but none for a host that serves unrelated APIs', () => {
+it('creates a default upstream on demand, except for a host that also serves unrelated APIs', () => {
   const { upstreams, catalog } = open();
   expect(upstreams.has('together')).toBe(false);
   expect(catalog.get('together')).toMatchObject({
@@ -52,7 +52,7 @@ it('opens a default upstream on demand, but none for a host that serves unrelate
   ).toEqual([]);
 });
 
-it('governs an unknown write below a base URL, and every write at a provider that the user has named', () => {
+it("governs unknown write requests under a provider's base URL, and all writes to a provider that the user configured", () => {
   const urls = [
     'https://api.perplexity.ai/v1/sonar',
     'https://api.minimax.io/v1/t2a_v2',
@@ -64,7 +64,7 @@ it('governs an unknown write below a base URL, and every write at a provider tha
   );
 });
 
-it('tells the providers at one host apart by their paths', () => {
+it('distinguishes providers on the same host by path', () => {
   const { captured } = open();
   const paths = [
     '/api/paas/v4/chat/completions',
@@ -78,7 +78,7 @@ it('tells the providers at one host apart by their paths', () => {
   ]);
 });
 
-it("keeps the meaning of a user's upstream that has the name of a provider, and still governs the provider", () => {
+it("leaves a user's upstream unchanged if it shares a provider's name, and still governs that provider", () => {
   const own = named('echo', 'https://tools.test/echo');
   const { upstreams, catalog, captured } = open(own);
   expect([upstreams.get('echo')?.service, catalog.get('echo')]).toEqual([OTHER_SERVICE, undefined]);
@@ -90,7 +90,7 @@ it.each([
   ['deepseek', undefined],
   ['deepseek', 'openai'],
   ['cheap', 'openai'],
-])("keeps the name and the API of the upstream %s=%s at a provider's host", (name, api) => {
+])("preserves the name and API of a user's upstream at a provider's host (name: %s, API: %s)", (name, api) => {
   const { upstreams, captured } = open(named(name, 'https://api.deepseek.com/v1', api));
   const upstream = captured('https://api.deepseek.com/v1/chat/completions');
   expect([upstream?.name, upstream?.service]).toEqual([name, upstreams.get(name)?.service]);
@@ -102,7 +102,7 @@ it("applies a provider's prices when OpenAI's base URL points at it", () => {
   expect(upstreams.get('openai')?.seller).toEqual({ name: 'together', billing: 'list' });
 });
 
-it('forwards $FLYBALL_URL/NAME to the host of that provider, and says how to price an unknown model', async () => {
+it("forwards $FLYBALL_URL/NAME to that provider's host, and explains how to price an unknown model", async () => {
   const internet = await startInternet();
   onTestFinished(internet.close);
   const before = process.env.HTTPS_PROXY;

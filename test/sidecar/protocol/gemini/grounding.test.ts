@@ -1,4 +1,4 @@
-// Google bills grounding by the query, and not the tokens that it retrieves.
+// Google bills grounding per query, not for the tokens that it retrieves.
 
 import { describe, expect, it } from 'vitest';
 import { isPlausible } from '../../../../core/call/plausible-usage.ts';
@@ -9,7 +9,7 @@ import type { Endpoint } from '../../../../sidecar/protocol/protocol.ts';
 import { inPieces } from '../cuts.ts';
 import { factsWith, PLAIN, readThrough, STREAM } from '../transcript.ts';
 
-/** Web searches, searches of Maps, and the input tokens that are billed. */
+/** The billed web searches, Maps searches and input tokens. */
 type Billed = readonly [web: number, maps: number, input: number];
 
 /** Reads a plain response and a stream, each in one piece and in many. */
@@ -50,7 +50,7 @@ describe('generated content', () => {
     ['queries for places', { groundingChunks: [PLACE], ...TWO }, [0, 2, 10]],
     ['places and pages', { ...TWO, groundingChunks: [PLACE, WEB] }, [2, 1, 10]],
     ['pages without a query', { groundingChunks: [WEB, { maps: null }] }, [0, 0, 510]],
-    ['a search beside files', { ...TWO, groundingChunks: [{ retrievedContext: {} }] }, [2, 0, 510]],
+    ['a search alongside files', { ...TWO, groundingChunks: [{ retrievedContext: {} }] }, [2, 0, 510]],
     ['very many sources', { groundingSupports: ['x'.repeat(70_000)], ...TWO }, [2, 0, 10]],
   ])('is billed for %s', (_name, groundingMetadata, billed) => {
     expectBilled(read([{ groundingMetadata }]), billed);
@@ -59,11 +59,11 @@ describe('generated content', () => {
   it.each([
     { urlContextMetadata: { urlMetadata: [{ retrievedUrl: 'u' }] } },
     { content: { parts: [{ codeExecutionResult: { output: '1' } }] } },
-  ])('is billed for all input from tools if it has %j in addition to a search', (other) => {
+  ])('is billed for all tool input if it has %j in addition to a search', (other) => {
     expectBilled(read([{ ...other, groundingMetadata: TWO }]), [2, 0, 510]);
   });
 
-  it('is billed for all input from tools if code with a very long result ran alongside a search', () => {
+  it('is billed for all tool input if code with a very long result ran alongside a search', () => {
     const content = { parts: [{ codeExecutionResult: { output: 'x'.repeat(70_000) } }] };
     expectBilled(read([{ content, groundingMetadata: TWO }]), [2, 0, 510]);
   });
@@ -104,7 +104,7 @@ describe('an interaction', () => {
     [{ google_search: 2 }, ['url_context_result'], [2, 0, 510]],
     [{ google_search: 2, retrieval: 1 }, [], [2, 0, 510]],
     [{}, [], [0, 0, 510]],
-  ])('is billed for %j with the steps %j', (counts, types, billed) => {
+  ])('is billed according to its tool counts %j and steps %j', (counts, types, billed) => {
     expectBilled(read(counts, types), billed);
   });
 
@@ -113,7 +113,7 @@ describe('an interaction', () => {
     expect([usage, usage?.parts?.[0]].map((each) => each?.media?.image?.inputTokens)).toEqual([304, 4]);
   });
 
-  it('is not billed for an implausible million Maps searches', () => {
+  it('is not billed for an implausible count of a million Maps searches', () => {
     expect(read({ google_maps: 1e6 }).map((usage) => usage && isPlausible(usage))).toEqual(
       Array(4).fill(false),
     );

@@ -41,7 +41,7 @@ describe('a key', () => {
       );
     fc.assert(
       fc.property(fc.oneof(fc.string(), near), (key) => {
-        const reference = NAMES.indexOf(key as (typeof NAMES)[number]); // Any text may be looked for.
+        const reference = NAMES.indexOf(key as (typeof NAMES)[number]); // indexOf accepts any string.
         const found = find(JSON.stringify(key).slice(1, -1));
         expect(found === LOOK_ALIKE ? NO_KEY : found).toBe(reference);
       }),
@@ -49,14 +49,14 @@ describe('a key', () => {
   });
 
   it.each([
-    ['another case', 'Model'],
+    ['different case', 'Model'],
     ['upper case', 'MAX_TOKENS'],
     ['one letter in upper case', 'maX_tokens'],
     ['another case in an escape', '\\u004dodel'],
-    ['a long s, which Go takes for an s', 'meſſages'],
-    ['a Kelvin sign, which Go takes for a k', 'lin\u212as'],
+    ['a long s, which Go folds to s', 'meſſages'],
+    ['a Kelvin sign, which Go folds to k', 'lin\u212as'],
     ['a bad escape, which a lenient parser might repair', 'mode\\x6c'],
-  ])('is a look-alike in %s', (_name, written) => {
+  ])('is flagged as a look-alike if it is written with %s', (_name, written) => {
     expect(find(written)).toBe(LOOK_ALIKE);
   });
 
@@ -64,10 +64,10 @@ describe('a key', () => {
     ['a longer key', 'models'],
     ['the empty key', ''],
     ['a key of the same length', 'modem'],
-    ['upper case of another length', 'MO'],
+    ['an upper-case key of another length', 'MO'],
     ['other letters', 'módel'],
-    ['a key that is longer than any name in escapes', 'M'.repeat(1_000)],
-  ])('matches none of the names: %s', (_name, written) => {
+    ['a key longer than any escaped name', 'M'.repeat(1_000)],
+  ])('does not match any known name: %s', (_name, written) => {
     expect(find(written)).toBe(NO_KEY);
   });
 });

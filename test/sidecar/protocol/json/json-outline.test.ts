@@ -10,15 +10,15 @@ const STEPS = 12;
 const many = (element: string): string => element.repeat(Math.ceil((STEPS * STEP_BYTES) / element.length));
 const pausesOf = (steps: Steps<unknown>): number => Array.from(steps).length;
 
-describe('reading a large body yields to the event loop', () => {
+describe('parsing a large body', () => {
   it.each([
-    ['a text', `"${many('word ')}"`],
+    ['a string', `"${many('word ')}"`],
     ['escapes', `"${many('\\"\\\\')}"`],
     ['a key', `{"${many('k')}":1}`],
-    ['white space', `[${many(' ')}]`],
+    ['whitespace', `[${many(' ')}]`],
     ['a number', `0.${many('1')}`],
     ['small values', `[${many('{"a":[1]},')}0]`],
-  ])('when the outline skips %s', (_, document) => {
+  ])('yields to the event loop while skipping %s', (_, document) => {
     expect(pausesOf(outlineOf(Buffer.from(document)))).toBeGreaterThanOrEqual(STEPS - 1);
   });
 
@@ -35,16 +35,16 @@ describe('reading a large body yields to the event loop', () => {
     ['generate', 'functions', `{"tools":[{"functionDeclarations":[${many('{},')}{}]}]}`],
     ['generate', 'tools of the provider', `{"tools":[{${many('"a":1,')}"b":1}]}`],
     ['batch', 'requests', `{"requests":[${many('{},')}{}]}`],
-  ] as const)('when %s has many %s', (name, _, request) => {
+  ] as const)('yields to the event loop when a %s request has many %s', (name, _, request) => {
     const steps = parseOutlined(ENDPOINTS[name], Buffer.from(request), STEP_BYTES);
     expect(pausesOf(steps)).toBeGreaterThanOrEqual(STEPS - 1);
   });
 
   it.each([
-    ['a text', `"${many('word ')}"`, 1],
+    ['a long string', `"${many('word ')}"`, 1],
     ['items', `[${many('[1],')}1]`, 2],
     ['fields', `{${many('"name":1,')}"b":1}`, 2],
-  ])('when a tool call has %s', (_, document, passes) => {
+  ])('yields to the event loop when a tool call has %s', (_, document, passes) => {
     const steps = readJsonInSteps(outlined(Buffer.from(document), STEP_BYTES));
     expect(pausesOf(steps)).toBeGreaterThanOrEqual(passes * (STEPS - 1));
   });
@@ -53,21 +53,21 @@ describe('reading a large body yields to the event loop', () => {
 it.each([
   ['items', `[${many('{},')}1]`],
   ['fields', `{${many('"a":1,')}"b":1}`],
-])('short %s of a long container are parsed together', (_, document) => {
+])('parses the short %s of a large container in batches', (_, document) => {
   const parse = vi.spyOn(JSON, 'parse');
   onTestFinished(() => parse.mockRestore());
   atOnce(takeValue(outlined(Buffer.from(document), STEP_BYTES)));
   expect(parse.mock.calls.length).toBeLessThan(2 * STEPS);
 });
 
-it('the search for a hidden tool call yields, and finds a call split across steps', () => {
+it('the search for a hidden tool call yields to the event loop, and finds a call split across steps', () => {
   expect(pausesOf(findToolCall(Buffer.from(many('x'))))).toBe(STEPS);
   const method = Array.from('"tools/call"', (letter) => `\\u00${letter.charCodeAt(0).toString(16)}`).join('');
   for (let before = 1; before < method.length; before += 1)
     expect(atOnce(findToolCall(Buffer.from('x'.repeat(STEP_BYTES - before) + method)))).toBe(true);
 });
 
-describe('scan limits are the same with and without an outline', () => {
+describe('scan limits', () => {
   const values = (count: number): string => '1,'.repeat(count);
   it.each([
     ['the last value allowed', `{"messages":[${values(249_998)}1]}`, undefined],
@@ -77,8 +77,8 @@ describe('scan limits are the same with and without an outline', () => {
       `{"a":[${values(150_000)}1],"messages":[${values(150_000)}1]}`,
       /250000 values/,
     ],
-    ['a fault before too many values', `{"a":[${values(249_998)}x,1,1]}`, /well-formed/],
-    ['a fault in place of one value too many', `{"a":[${values(249_999)}x]}`, /250000 values/],
+    ['a syntax error before too many values', `{"a":[${values(249_998)}x,1,1]}`, /well-formed/],
+    ['a syntax error in place of the first excess value', `{"a":[${values(249_999)}x]}`, /250000 values/],
     ['too many numbers', `{"prompt":[${values(2_000_000)}1]}`, /2000000 numbers/],
     [
       'the deepest level allowed',
@@ -86,7 +86,7 @@ describe('scan limits are the same with and without an outline', () => {
       undefined,
     ],
     ['one level more', `{"messages":${'['.repeat(64)}${values(9_000)}1${']'.repeat(64)}}`, /64 levels/],
-  ])('%s', (_, request, problem) => {
+  ])('are the same with and without an outline: %s', (_, request, problem) => {
     const body = Buffer.from(request);
     const expected = problem ? { problem: expect.stringMatching(problem) } : { kind: 'parsed' };
     for (const parsed of [

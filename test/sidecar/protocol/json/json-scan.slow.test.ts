@@ -22,7 +22,7 @@ function parses(text: string): boolean {
 const nested = (depth: number) => `${'['.repeat(depth)}${']'.repeat(depth)}`;
 
 describe('skipping a JSON document', () => {
-  it('accepts whatever JSON.parse accepts, however it is spaced', () => {
+  it('accepts everything that JSON.parse accepts, with any whitespace', () => {
     fc.assert(
       fc.property(jsonText(), (text) => {
         expect(isWellFormed(Buffer.from(text))).toBe(true);
@@ -84,7 +84,7 @@ describe('skipping a JSON document', () => {
 
   it.each([
     ['an empty document', ''],
-    ['white space alone', ' \n'],
+    ['only whitespace', ' \n'],
     ['NaN', '{"a":NaN}'],
     ['Infinity', '[-Infinity]'],
     ['a comment', '{"a":1/**/}'],
@@ -95,19 +95,19 @@ describe('skipping a JSON document', () => {
     ['a missing value', '{"a":}'],
     ['a missing colon', '{"a" 1}'],
     ['two values', '{} {}'],
-    ['garbage behind', '{}x'],
-    ['a string without end', '{"a":"b'],
+    ['trailing garbage', '{}x'],
+    ['an unterminated string', '{"a":"b'],
     ['a string that ends in an escaped quote', '"a\\"'],
     ['a number with a leading zero', '[01]'],
     ['a number with a plus', '[+1]'],
     ['a number without fraction', '[1.]'],
     ['a number without exponent', '[1e]'],
-    ['a minus alone', '[-]'],
+    ['a lone minus sign', '[-]'],
     ['a hexadecimal number', '[0x1]'],
     ['an unknown word', '[nul]'],
     ['a word in upper case', '[TRUE]'],
     ['mixed brackets', '[{]}'],
-    ['a bracket too many', '[]]'],
+    ['an extra bracket', '[]]'],
     ['a NUL byte', '[\0]'],
     ['UTF-16', Buffer.from('{"a":1}', 'utf16le').toString('latin1')],
   ])('rejects %s', (_name, text) => {
@@ -116,7 +116,7 @@ describe('skipping a JSON document', () => {
 
   it.each([
     ['a byte order mark', '\ufeff{"a":1}'],
-    ['white space around everything', ' \t\r\n{ "a" : [ 1 , 2 ] } \n'],
+    ['whitespace around every token', ' \t\r\n{ "a" : [ 1 , 2 ] } \n'],
     ['a backslash in front of the closing quote', '"a\\\\"'],
     ['numbers of every shape', '[0,-0,10,1.5,-1.5e+10,2E-3,1e400]'],
     [`${MAX_DEPTH} levels`, nested(MAX_DEPTH)],
@@ -124,7 +124,7 @@ describe('skipping a JSON document', () => {
     expect(isWellFormed(Buffer.from(text))).toBe(true);
   });
 
-  it(`rejects more than ${MAX_DEPTH} levels with an explanation`, () => {
+  it(`rejects more than ${MAX_DEPTH} levels of nesting with an explanation`, () => {
     for (const depth of [MAX_DEPTH + 1, 100_000]) {
       const scan = new JsonScan(Buffer.from(nested(depth)));
       expect(scan.skip()).toBe(false);
@@ -132,7 +132,7 @@ describe('skipping a JSON document', () => {
     }
   });
 
-  it('counts the levels that the caller entered itself', () => {
+  it('applies the depth limit to levels that the caller enters explicitly', () => {
     const scan = new JsonScan(Buffer.from(nested(MAX_DEPTH + 1)));
     let levels = 0;
     while (scan.enterArray() && scan.nextItem()) levels += 1;
@@ -140,9 +140,9 @@ describe('skipping a JSON document', () => {
   });
 
   it.each([
-    ['quotes in escapes', `"${'\\"'.repeat(1_000)}"`],
+    ['escaped quotes', `"${'\\"'.repeat(1_000)}"`],
     ['backslashes', `"${'\\\\'.repeat(1_000)}"`],
-    ['a backslash at each place around the native search', null],
+    ['backslashes at each position around the native search threshold', null],
   ])('finds the end of a string of %s', (_name, text) => {
     const texts = text === null ? Array.from({ length: 140 }, (_, n) => `"${'a'.repeat(n)}\\"b"`) : [text];
     for (const each of texts) {
@@ -197,14 +197,14 @@ describe('reading fields', () => {
 
   it.each([
     ['escapes', '{"text":"a\\u00e9\\n\\"\\\\\\/"}', 'aé\n"\\/'],
-    ['a surrogate pair in escapes', '{"text":"\\ud83d\\ude80"}', '🚀'],
+    ['an escaped surrogate pair', '{"text":"\\ud83d\\ude80"}', '🚀'],
     ['half a surrogate pair', '{"text":"\\ud83d"}', '\ud83d'],
     ['an escaped key', '{"te\\u0078t":"a"}', 'a'],
     ['a bad escape', '{"text":"\\x"}', undefined],
     ['a short escape', '{"text":"\\u12"}', undefined],
     ['a raw line break', '{"text":"a\nb"}', undefined],
     ['bytes that are not UTF-8', '{"text":"a\xff"}', undefined],
-    ['UTF-8 that is cut off', '{"text":"\xe2\x82"}', undefined],
+    ['truncated UTF-8', '{"text":"\xe2\x82"}', undefined],
     ['a string that is too long', `{"text":"${'a'.repeat(33)}"}`, undefined],
     ['a number in place of a string', '{"text":1}', undefined],
   ])('decodes a string with %s', (_name, text, expected) => {
@@ -221,11 +221,11 @@ describe('reading fields', () => {
   });
 
   it.each([
-    ['a whole number', '12', 12],
+    ['an integer', '12', 12],
     ['a negative fraction', '-1.5e3', -1_500],
-    ['a number beyond doubles', '1e999', Number.POSITIVE_INFINITY],
+    ['a number beyond the range of a double', '1e999', Number.POSITIVE_INFINITY],
     ['sixteen digits', '9007199254740993', 9_007_199_254_740_992],
-    ['more digits than anyone needs', '1'.repeat(65), undefined],
+    ['very many digits', '1'.repeat(65), undefined],
     ['a string', '"12"', undefined],
     ['null', 'null', undefined],
   ])('parses a number: %s', (_name, text, expected) => {

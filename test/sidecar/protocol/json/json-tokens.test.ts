@@ -9,7 +9,7 @@ function plainStringEnd(text: string, start: number, end: number): number {
 }
 
 describe('a string', () => {
-  it('ends at its first quote that is not escaped, however near or far', () => {
+  it('ends at its first unescaped quote, at any distance', () => {
     const piece = fc.oneof(
       fc.constantFrom('\\"', '\\"', '\\\\', '\\', '"'),
       fc.oneof(fc.nat(40), fc.nat(140)).map((count) => 'a'.repeat(count)),

@@ -4,7 +4,7 @@ import { KeySearch } from '../../../../sidecar/protocol/json/key-search.ts';
 
 const KEY = /"usage"[ \n\r\t]*(?::|$)/g;
 
-/** All offsets of the key in a text that ends where the searched part ends. */
+/** The reference model: returns all offsets of the key in a text that is cut at the end of the searched range. */
 function referenceOf(text: string): number[] {
   return [...text.matchAll(KEY)].map(({ index }) => index);
 }
@@ -15,7 +15,7 @@ const eventText = fc
   })
   .map((pieces) => pieces.join(''));
 
-describe('a search for a key', () => {
+describe('key search', () => {
   const search = new KeySearch('usage');
 
   it('finds the same first match as a naive search, and nothing past the end', () => {

@@ -21,7 +21,7 @@ const APIS = [
   { endpoint: ENDPOINTS.generate, history: 'contents', system: 'systemInstruction' },
 ];
 
-/** A request may have an item for every 128 bytes. */
+/** Pads the request, because at most one item is indexed per 128 bytes. */
 const PADDING = 'x'.repeat(2_000);
 const NOTICE = `[The tool x was not run. (flyball ${'0'.repeat(24)})]`;
 const RUNTIME = 'Runtime: agent=main | session=a | sessionId=b | host=c';

@@ -56,7 +56,7 @@ describe('cached byte ranges', () => {
     expect(parsedItems).toEqual([5, 2, 2]);
   });
 
-  it('follow cache marks that move', () => {
+  it('still match when cache markers move', () => {
     const known = new KnownRuns();
     const turns = history(40).map((_, at) => {
       const marked = (each: object, place: number) =>
@@ -87,7 +87,7 @@ describe('cached byte ranges', () => {
     expect(read(known, { messages: history(10) }, 'a').newItems).toBe(0);
   });
 
-  it('are neither found nor dropped by a scope with the same hash', () => {
+  it('are neither matched nor evicted by another scope with the same hash', () => {
     const [mine, other] = ['costarring', 'liquid'];
     expect(hashString(other)).toBe(hashString(mine));
     const known = new KnownRuns();
@@ -131,7 +131,7 @@ describe('cached byte ranges', () => {
     expect(read(known, { messages: history(10, 'b') }).foundBytes).toBe(0);
   });
 
-  it('limit the number of listed items by the request size', () => {
+  it('cap the number of indexed items in proportion to the request size', () => {
     const body = Buffer.from(JSON.stringify({ messages: Array.from({ length: 12_000 }, () => '') }));
     const scan = atOnce(scanOf(body, () => new KnownRuns().within(''), 0));
     expect(scan.outline?.items?.size).toBe(Math.ceil(body.length / 128));
@@ -154,7 +154,7 @@ describe('cached byte ranges', () => {
     expect(provedBytes).toBeLessThanOrEqual(body.length);
   });
 
-  it('are not looked for in a small request', () => {
+  it('are not looked up for a small request', () => {
     const scan = atOnce(
       scanOf(Buffer.from(JSON.stringify({ messages: history(12) })), () => expect.unreachable()),
     );

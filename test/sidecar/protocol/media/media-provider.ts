@@ -1,5 +1,5 @@
-// A provider of images, audio and video, with its own meter and its own copy of the published prices. It reads forms
-// with Node's parser, and rejects what the APIs reject.
+// A mock provider of images, audio and video, with its own meter and its own copy of the published prices. It parses
+// forms with Node's parser, and rejects what the real APIs reject.
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -9,7 +9,7 @@ import { buffer } from 'node:stream/consumers';
 // biome-ignore lint/suspicious/noExplicitAny: requests are checked where they are read
 type Fields = Record<string, any>;
 
-/** `events` are sent as a stream, `text` as it is, `json` as JSON. `micros` may have a fraction. */
+/** `events` are sent as a stream, `text` verbatim, and `json` as JSON. `micros` may be fractional. */
 type Reply = {
   readonly micros: number;
   readonly tokens?: number;
@@ -20,14 +20,14 @@ type Reply = {
 
 export type MediaProvider = {
   readonly url: string;
-  /** What was billed, each call rounded up, and the bodies that arrived. */
+  /** The billed totals, with each call rounded up, and the request bodies received. */
   readonly meter: { micros: number; tokens: number; bodies: Buffer[] };
   /** While set, streams stop after their first event. */
   isStalled: boolean;
   close(): Promise<void>;
 };
 
-/** More than the 64 KiB of an event that a reader buffers. */
+/** Larger than the 64 KiB that a reader buffers for one event. */
 const PICTURE = 'A'.repeat(100_000);
 
 /** Dollars per million tokens: text and image input, text and image output. */

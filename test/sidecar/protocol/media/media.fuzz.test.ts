@@ -33,7 +33,7 @@ const parts = fc.array(fc.tuple(fc.constantFrom('model', 'n', 'image[]'), bytes)
   maxLength: 4,
 });
 
-it("a form that is accepted has the parts that Node's parser finds, and every form that Node writes is accepted", async () => {
+it("multipart parsing agrees with Node's parser, and accepts every form that Node writes", async () => {
   await fc.assert(
     fc.asyncProperty(parts, edits, async (fields, changes) => {
       const form = new FormData();
@@ -48,7 +48,7 @@ it("a form that is accepted has the parts that Node's parser finds, and every fo
         .formData()
         .catch(() => undefined);
       if (ours === undefined || theirs === undefined) return;
-      // Node decodes a value that has lost its file name as text.
+      // Skip forms in which a part has lost its file name, because Node then decodes its value as text.
       if ([...theirs.values()].some((value) => typeof value === 'string')) return;
       const values = await Promise.all(
         [...theirs.values()].map((value) => new Response(value).arrayBuffer()),

@@ -152,9 +152,9 @@ const BOUNDED: Record<string, () => Promise<unknown>> = {
 };
 
 const UNBOUNDED: Record<string, () => Promise<unknown>> = {
-  'an image of a deployment at Azure': () => azure('painter').images.generate({ ...OTTER, model: 'painter' }),
+  'an image from an Azure deployment': () => azure('painter').images.generate({ ...OTTER, model: 'painter' }),
   'an SVG, which a second model writes': () => openai.images.generate({ ...OTTER, output_format: 'svg' }),
-  'speech by tokens': async () =>
+  'speech billed by token': async () =>
     (await openai.audio.speech.create({ ...SPEECH, model: 'gpt-4o-mini-tts', stream_format: 'sse' })).text(),
   'a transcription of a file that cannot be measured': () =>
     openai.audio.transcriptions.create({ model: 'whisper-1', file: webm() }),
@@ -162,7 +162,7 @@ const UNBOUNDED: Record<string, () => Promise<unknown>> = {
     openai
       .withOptions({ baseURL: `${governed.url}/mistral/v1` })
       .audio.transcriptions.create({ model: 'voxtral-mini-latest', file: webm() }),
-  'a transcription by tokens': () =>
+  'a transcription billed by token': () =>
     openai.audio.transcriptions.create({ model: 'gpt-4o-transcribe', file: wav() }),
   'a streamed transcription': () =>
     drain(openai.audio.transcriptions.create({ model: 'gpt-4o-transcribe', file: wav(), stream: true })),
@@ -180,15 +180,15 @@ const drawingResponse = (): Promise<unknown> =>
 const audioChat = (): Promise<unknown> =>
   openai.chat.completions.create({ model: 'gpt-audio', messages: [{ role: 'user', content: 'Sing' }] });
 
-describe("limits, metrics and usage match the provider's bill", () => {
+describe('metering of media routes', () => {
   it.each(
     Object.entries({
       ...BOUNDED,
       ...UNBOUNDED,
       'a chat with audio': audioChat,
-      'a response that draws': drawingResponse,
+      'a response with image generation': drawingResponse,
     }),
-  )('%s', async (_name, call) => {
+  )("limits, metrics and usage match the provider's bill: %s", async (_name, call) => {
     await start([TOKENS, dollars('100')]);
     await call();
     await untilNothingOpen(governed);
@@ -202,7 +202,7 @@ describe("limits, metrics and usage match the provider's bill", () => {
     expect(usage.reduce((sum, row) => sum + row.spendMicros, 0)).toBe(micros);
   });
 
-  it('as does the decision log, which does not mark request-based prices as estimates', async () => {
+  it('logs a per-request price as an exact cost, not an estimate', async () => {
     await start([dollars('100')]);
     const { response } = await openai.videos.create({ prompt: 'otter' }).withResponse();
     const { decision, settle } = await readRecord(governed, response);
@@ -210,7 +210,7 @@ describe("limits, metrics and usage match the provider's bill", () => {
     expect(settle).toMatchObject({ costMicros: 400_000, estimated: false });
   });
 
-  it('which is zero for a rejected request', async () => {
+  it('charges nothing for a request that the provider rejects', async () => {
     await start([dollars('100')]);
     await expect(openai.images.generate({ ...OTTER, n: 11 })).rejects.toMatchObject({ status: 400 });
     await expect(openai.videos.create({ prompt: 'otter', seconds: '5' as '4' })).rejects.toMatchObject({
@@ -224,7 +224,7 @@ describe("limits, metrics and usage match the provider's bill", () => {
 describe('a strict budget', () => {
   it.each(
     Object.entries(BOUNDED).filter(([name]) => !name.includes('Gemini')),
-  )('never forwards a call that costs more than it has left: %s', async (_name, call) => {
+  )('never forwards a call that costs more than the remaining budget: %s', async (_name, call) => {
     await start([dollars('100', STRICT)]);
     await call();
     await untilNothingOpen(governed);
@@ -242,7 +242,7 @@ describe('a strict budget', () => {
   });
 });
 
-it('a budget is enforced when many images are requested at once', async () => {
+it('a budget is enforced when many images are requested concurrently', async () => {
   await start([dollars('1', ', onLimit: {action: Deny}')]);
   const client = openai.withOptions({ maxRetries: 0 });
   const calls = await Promise.allSettled(
@@ -252,22 +252,22 @@ it('a budget is enforced when many images are requested at once', async () => {
   expect(provider.meter.micros).toBeLessThanOrEqual(1_000_000);
 });
 
-describe('a call whose cost cannot be known is denied with its own reason', () => {
+describe('a call whose cost cannot be determined', () => {
   const batch = { completion_window: '24h', endpoint: '/v1/responses', input_file_id: 'file-1' } as const;
 
   it.each<[string, () => Promise<unknown>, RegExp]>([
-    ['a batch of OpenAI', () => openai.batches.create(batch), /has not seen the batch's input file/],
+    ['an OpenAI batch', () => openai.batches.create(batch), /has not seen the batch's input file/],
     [
-      'a batch of Azure',
+      'an Azure batch',
       () => azure('other').batches.create(batch),
       /Anthropic's and OpenAI's own.*one by one/,
     ],
     [
-      'a batch of Gemini',
+      'a Gemini batch',
       () => google.batches.create({ model: 'gemini-2.5-flash', src: 'files/a' }),
       /Anthropic's and OpenAI's own/,
     ],
-    ['a cache of Gemini', () => google.caches.create({ model: 'gemini-2.5-flash' }), /billed by time/],
+    ['a Gemini cache', () => google.caches.create({ model: 'gemini-2.5-flash' }), /billed by time/],
     ['a deployment without a price', () => azure('other').images.generate(OTTER), /no price is known/],
     ['a remix', () => openai.videos.remix('video_1', { prompt: 'otter' }), /stored video/],
     [
@@ -291,23 +291,23 @@ describe('a call whose cost cannot be known is denied with its own reason', () =
       /no price is known for the model .{1,2}flux/,
     ],
     [
-      'an interaction in the background',
+      'a background interaction',
       () => google.interactions.create({ ...INTERACTION, background: true }),
       /runs on at the provider/,
     ],
-  ])('%s', async (_name, call, reason) => {
+  ])('is denied with a specific reason: %s', async (_name, call, reason) => {
     await start([dollars('100')]);
     await expect(call()).rejects.toThrow(reason);
     expect(provider.meter.bodies).toEqual([]);
     expect(await readMetric(governed, 'flyball_decisions_total')).toBe(1);
   });
 
-  it('a video, if only tokens are limited', async () => {
+  it('is denied if it generates a video and only tokens are limited', async () => {
     await start([TOKENS]);
     await expect(openai.videos.create({ prompt: 'otter' })).rejects.toThrow(/add a limit in USD/);
   });
 
-  it('an interaction with tools, if a policy has rules on tools', async () => {
+  it('is denied if it is an interaction with tools under tool rules', async () => {
     await start([dollars('100')], '  restrictedTools: [delete_*]\n');
     await expect(
       google.interactions.create({ ...INTERACTION, tools: [{ type: 'function', name: 'delete_all' }] }),
@@ -316,7 +316,7 @@ describe('a call whose cost cannot be known is denied with its own reason', () =
   });
 });
 
-describe('a body', () => {
+describe('a media request body', () => {
   const formOf = (...seconds: string[]): string => toFormBody(seconds.map((value) => ['seconds', value]));
 
   it('arrives byte for byte', async () => {
@@ -326,11 +326,11 @@ describe('a body', () => {
   });
 
   it.each([
-    ['a field twice', formOf('4', '12'), FORM_TYPE],
-    ['another boundary than its header', formOf('4'), `${FORM_TYPE}x`],
-    ['a number that is none', '{"seconds":"1e1"}', 'application/json'],
-    ['no JSON', '{', 'application/json'],
-  ])('with %s is denied under a limit in dollars, and passes without one', async (_name, body, type) => {
+    ['a duplicate field', formOf('4', '12'), FORM_TYPE],
+    ['a boundary that differs from its header', formOf('4'), `${FORM_TYPE}x`],
+    ['an invalid number', '{"seconds":"1e1"}', 'application/json'],
+    ['invalid JSON', '{', 'application/json'],
+  ])('is denied under a USD limit, and otherwise allowed, if it has %s', async (_name, body, type) => {
     await start([dollars('100')]);
     expect(await (await post(`${governed.openaiBaseUrl}/videos`, body, type)).text()).toContain(
       'one valid value',

@@ -1,6 +1,6 @@
 // Silent recordings of a known length.
 
-/** 16-bit mono samples. */
+/** Builds a WAV file of 16-bit mono samples. */
 export function wavOf(seconds: number, hz = 8_000): Buffer<ArrayBuffer> {
   const dataBytes = 2 * Math.round(seconds * hz);
   const file = Buffer.alloc(44 + dataBytes);
@@ -18,7 +18,7 @@ export function wavOf(seconds: number, hz = 8_000): Buffer<ArrayBuffer> {
   return file;
 }
 
-/** Frames of 24 ms: MPEG-1 layer III at 48 kHz and 32 kbit/s. */
+/** Builds an MP3 file of 24 ms frames: MPEG-1 layer III at 48 kHz and 32 kbit/s. */
 export function mp3Of(frames: number): Buffer<ArrayBuffer> {
   const frame = Buffer.concat([Buffer.from([0xff, 0xfb, 0x14, 0xc0]), Buffer.alloc(92)]);
   return Buffer.concat(Array.from({ length: frames }, () => frame));

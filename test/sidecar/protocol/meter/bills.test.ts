@@ -73,7 +73,7 @@ const BILLS: Readonly<Record<string, readonly Bill[]>> = {
       dollars: 0.028,
     },
     {
-      of: 'a batch: half',
+      of: 'a batch: half price',
       endpoint: messages,
       asked: 'claude-opus-5-5',
       answer: {
@@ -83,7 +83,7 @@ const BILLS: Readonly<Record<string, readonly Bill[]>> = {
       dollars: 0.007,
     },
     {
-      of: 'a prompt above 100,000 tokens: $0.50 and $2.50 a million, all of it',
+      of: 'a prompt above 100,000 tokens: $0.50 and $2.50 a million for the entire call',
       endpoint: messages,
       asked: 'claude-haiku-5-5',
       answer: {
@@ -121,7 +121,7 @@ const BILLS: Readonly<Record<string, readonly Bill[]>> = {
       dollars: 0.027,
     },
     {
-      of: 'inference in the US: a tenth more',
+      of: 'inference in the US: 10 percent more',
       endpoint: messages,
       asked: 'claude-opus-5-5',
       answer: {
@@ -131,7 +131,7 @@ const BILLS: Readonly<Record<string, readonly Bill[]>> = {
       dollars: 0.0154,
     },
     {
-      of: 'the model that served',
+      of: 'the serving model',
       endpoint: messages,
       asked: 'claude-fable-5-2',
       answer: { model: 'claude-opus-5-5', usage: { input_tokens: 1_000, output_tokens: 500 } },
@@ -155,7 +155,7 @@ const BILLS: Readonly<Record<string, readonly Bill[]>> = {
       dollars: 0.007_25,
     },
     {
-      of: 'flex: half',
+      of: 'flex: half price',
       endpoint: responses,
       asked: 'gpt-6-sol',
       answer: {
@@ -168,7 +168,7 @@ const BILLS: Readonly<Record<string, readonly Bill[]>> = {
       dollars: 0.0035,
     },
     {
-      of: 'a prompt above 272,000 tokens: input and caches twice, output one and a half times',
+      of: 'a prompt above 272,000 tokens: 2x for input and caches, 1.5x for output',
       endpoint: responses,
       asked: 'gpt-6.2-sol',
       answer: {
@@ -197,7 +197,7 @@ const BILLS: Readonly<Record<string, readonly Bill[]>> = {
       dollars: 0.023,
     },
     {
-      of: 'two file searches beside a web search: $2.50 a thousand',
+      of: 'two file searches and a web search: $2.50 a thousand',
       endpoint: responses,
       asked: 'gpt-6.2-sol',
       answer: {
@@ -234,8 +234,8 @@ function asStream(endpoint: Endpoint, answer: Readonly<Record<string, unknown>>)
   return Buffer.from(events.map((event) => `data: ${JSON.stringify(event)}\n\n`).join(''));
 }
 
-describe.each(Object.entries(BILLS))('according to %s', (_source, bills) => {
-  test.each(bills)('$of', ({ endpoint, asked, answer, dollars }) => {
+describe.each(Object.entries(BILLS))('the prices documented at %s', (_source, bills) => {
+  test.each(bills)('are charged for: $of', ({ endpoint, asked, answer, dollars }) => {
     const plain = Buffer.from(JSON.stringify(answer));
     expect(billOf(endpoint, asked, [plain])).toBe(dollars);
     expect(billOf(endpoint, asked, bytewise(plain))).toBe(dollars);
@@ -259,7 +259,7 @@ describe('a call priced according to developers.openai.com/api/docs/guides/data-
   });
 });
 
-test('a stream that is truncated while reporting 0 input is charged the estimated input', () => {
+test('a truncated stream that has reported 0 input tokens is charged the estimated input', () => {
   const body = { model: 'claude-sonnet-4-5', stream: true, messages: [{ role: 'user', content: 'hi' }] };
   const facts = factsOf(messages.parseRequest(Buffer.from(JSON.stringify(body))));
   const call = meter.open(facts, { ...facts, isRegional: false }, 'a');
@@ -275,7 +275,7 @@ test.each([
   [responses, { service_tier: 'priority' }, 'gpt-6.2-sol'],
   [chat, { service_tier: 'priority' }, 'gpt-6.2-sol'],
   [messages, { speed: 'fast' }, 'claude-opus-5-5'],
-])('dollars are reserved for the tier that is asked for', (endpoint, tier, model) => {
+])('reserves the price of the requested service tier', (endpoint, tier, model) => {
   const body = { model, input: 'hi', messages: [{ role: 'user', content: 'hi' }], max_tokens: 100 };
   const [plain = 0, fast] = [body, { ...body, ...tier }].map((asked) => {
     const facts = factsOf(endpoint.parseRequest(Buffer.from(JSON.stringify(asked))));
@@ -306,7 +306,7 @@ describe('a stream that is cut off', () => {
     [4_000, 100],
     [60_000, 100 + 60 * 70],
     [600_000, 30_000],
-  ])('after thinking for %d ms, at a provider that stops, costs %d output tokens', (ranMs, tokens) => {
+  ])('is charged for thinking time if the provider stops generating (%d ms: %d output tokens)', (ranMs, tokens) => {
     const call = open();
     call.progress(0, ranMs);
     const cutOff = { mayContinue: false, isStrict: false, ranMs };
@@ -316,7 +316,7 @@ describe('a stream that is cut off', () => {
   test.each([
     { mayContinue: true, ranMs: 0 },
     { mayContinue: false, ranMs: 30_000 },
-  ])('costs exactly its strict reservation with %j', (cutOff) => {
+  ])('is charged exactly its strict reservation: %j', (cutOff) => {
     const call = open();
     const { spendMicros } = call.guessed(300, undefined, 30_000, { ...cutOff, isStrict: true });
     expect(spendMicros).toBe(call.cost[STRICT + UNIT_INDEX.USD]);

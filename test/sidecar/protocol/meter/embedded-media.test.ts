@@ -54,7 +54,7 @@ it.each([
   ['IMAGE', 1_800],
   ['DOCUMENT', 1_800],
   ['VIDEO', 48_000],
-])('4,000 tokens of %s cost %d micro-dollars at every route of Google', async (modality, micros) => {
+])('4,000 tokens of %s cost %d micro-dollars on every Google route', async (modality, micros) => {
   const details = (tokenCount: number) => [{ modality, tokenCount }];
   const report = (key: string) => ({ usageMetadata: { promptTokenCount: 4_000, [key]: details(4_000) } });
   const prediction = { embeddings: { statistics: { token_count: 2_000, tokensDetails: details(2_000) } } };
@@ -70,7 +70,7 @@ it.each([
   ]).toEqual([micros, micros, micros, micros]);
 });
 
-it("images cost their own price in OpenAI's format", async () => {
+it("images in OpenAI's format are charged at the image price", async () => {
   const usage = { prompt_tokens: 3_000, total_tokens: 3_000, prompt_tokens_details: { image_tokens: 2_000 } };
   const body = { model: 'embed-v-4-0', input: [{ image_url: { url: 'data:image/png;base64,AAAA' } }] };
   expect(await costOf('/azure/openai/v1/embeddings', body, { model: 'embed-v-4-0', usage })).toBe(120 + 940);
@@ -90,7 +90,7 @@ it.each([
   ['cohere.embed-multilingual-v3', { images: ['data:,A', 'data:,B'] }, 0, 200],
   ['cohere.embed-english-v3', { texts: ['hello'], images: [] }, 2_000, 200],
   ['cohere.embed-v4:0', { images: ['data:,A'] }, 2_000, 240],
-])('%s at Bedrock with %j and %s tokens costs %d micro-dollars', async (model, body, tokens, micros) => {
+])('prices embedded media at Bedrock (model: %s, body: %j, tokens: %s, micro-dollars: %d)', async (model, body, tokens, micros) => {
   const header = tokens === undefined ? '' : `x-amzn-bedrock-input-token-count: ${tokens}\r\n`;
   expect(await costOf(`/bedrock/model/${model}/invoke`, body, { embeddings: [] }, header)).toBe(micros);
 });
@@ -99,7 +99,7 @@ it.each([
   `${VERTEX}/multimodalembedding@001:predict`,
   '/bedrock/model/amazon.titan-embed-image-v1/invoke',
   '/bedrock/model/twelvelabs.marengo-embed-3-0-v1:0/invoke',
-])('%s, whose media are not priced, is denied instead of being charged as text', async (path) => {
+])('denies a call with unpriced media instead of charging it as text: %s', async (path) => {
   const response = await post(path, { instances: [{ image: { bytesBase64Encoded: 'AAAA' } }] });
   expect([response.status, response.headers.get('flyball-reason')]).toEqual([403, 'ROUTE_NOT_METERED']);
 });

@@ -48,26 +48,26 @@ function open(prices: Prices, model: string, seller?: Seller) {
 }
 
 test.each<[string, string, string | undefined, number | undefined]>([
-  ['before the answer the model that is asked for', 'gpt-5', undefined, 1.25],
-  ['after it the one that served', 'gpt-5', 'gpt-5-mini', 0.25],
-  ['one of its own before a built-in one', 'my-gpt', 'gpt-5', 0.5],
-  ['one that is known before one that is guessed', 'gpt-5-mini', 'gpt-99', 0.25],
-  ['what is asked for where an unknown model served', 'gpt-5', 'llama4', 1.25],
-  ['the one that served where an unknown one was asked for', 'router', 'gpt-5', 1.25],
-  ['the family of the one that served where neither has a price', 'router', 'gpt-5.2-mini', 0.25],
-  ['the family of the one asked for where the other has none', 'gpt-5.1-nano', 'llama4', 0.05],
+  ['the requested model before the response', 'gpt-5', undefined, 1.25],
+  ['the serving model after the response', 'gpt-5', 'gpt-5-mini', 0.25],
+  ['a user-defined price over a built-in one', 'my-gpt', 'gpt-5', 0.5],
+  ['a known price over a guessed one', 'gpt-5-mini', 'gpt-99', 0.25],
+  ['the requested model if the serving model is unknown', 'gpt-5', 'llama4', 1.25],
+  ['the serving model if the requested model is unknown', 'router', 'gpt-5', 1.25],
+  ["the serving model's family if neither has a price", 'router', 'gpt-5.2-mini', 0.25],
+  ["the requested model's family if the serving model has none", 'gpt-5.1-nano', 'llama4', 0.05],
   [
-    "Bedrock's model where the answer names its maker's",
+    "the Bedrock model even if the response uses the vendor's model name",
     'us.anthropic.claude-haiku-4-5',
     'claude-haiku-4-5',
     1.1,
   ],
-  ['none where neither is known', 'router', 'llama4', undefined],
-])('a call costs the price of %s', (_rule, model, served, price) => {
+  ['no price if neither model is known', 'router', 'llama4', undefined],
+])('chooses the price of a call: %s', (_rule, model, served, price) => {
   expect(lookUp({ 'my-gpt': costing('0.5') })(undefined, model, served)).toBe(price);
 });
 
-describe('a start date', () => {
+describe('a scheduled price change', () => {
   const NEW_YEAR_MS = Date.parse('2027-01-01T00:00:00Z');
 
   test.each([
@@ -75,7 +75,7 @@ describe('a start date', () => {
     'gemini-flash-latest',
     'my-alias',
     'gemini-3.9-flash',
-  ])('changes the price of %s at that millisecond, and reverts if the clock is set back', (model) => {
+  ])('takes effect for %s at the exact millisecond, and reverts if the clock is set back', (model) => {
     const { prices, clock } = startPrices(bookOf({ 'my-alias': 'gemini-3.8-flash' }));
     const seen = [-1, 0, -1].map((ms) => {
       clock.setWall(NEW_YEAR_MS + ms);
@@ -92,7 +92,7 @@ describe('a start date', () => {
     expect([before().spendMicros, open(prices, 'gemini-3.8-flash')().spendMicros]).toEqual([750, 1_500]);
   });
 
-  test("does not touch the user's own price", () => {
+  test('does not override a user-defined price', () => {
     const { prices, clock } = startPrices(bookOf({ 'gemini-3.8-flash': costing('0.6') }));
     clock.setWall(NEW_YEAR_MS);
     expect(inputDollars(prices.of('gemini-3.8-flash'))).toBe(0.6);
@@ -113,13 +113,13 @@ describe('a guessed price', () => {
 
   test.each<[string, string, string, object, boolean]>([
     ['a listed model', 'openai', 'gpt-5', {}, false],
-    ['an unknown one', 'openai', 'gpt-99', {}, true],
-    ['an unknown one that a listed one served', 'openai', 'gpt-99', { model: 'gpt-5' }, false],
+    ['an unknown model', 'openai', 'gpt-99', {}, true],
+    ['an unknown model served by a listed one', 'openai', 'gpt-99', { model: 'gpt-5' }, false],
     ['a tier with a price', 'openai', 'gpt-5', { tier: 'flex' }, false],
-    ['a tier without one', 'openai', 'gpt-5', { tier: 'warp' }, true],
-    ['a deployment whose model is not named', 'azure', 'prod', {}, true],
+    ['a tier without a price', 'openai', 'gpt-5', { tier: 'warp' }, true],
+    ['a deployment whose model is unknown', 'azure', 'prod', {}, true],
     ['an unknown model whose cost is reported', 'openrouter', 'acme/new', { reportedMicros: 7 }, false],
-  ])('marks the cost of %s only if it was guessed', (...[, provider, model, usage, isGuessed]) => {
+  ])('is flagged on the cost only when it was used: %s', (...[, provider, model, usage, isGuessed]) => {
     expect(open(startPrices().prices, model, sellerOf(provider))(usage).isPriceGuessed).toBe(isGuessed);
   });
 
@@ -149,13 +149,13 @@ test('an unpriced tier uses the standard price and is logged once', () => {
   expect([spent, warned]).toEqual([[1_250, 1_250, 625], [{ name: 'gpt-5', value: 'warp' }]]);
 });
 
-describe('a seller', () => {
+describe('provider-specific prices', () => {
   test.each([
     ['groq', 'llama-3.3-70b-versatile', 0.59],
     ['azure', 'Llama-3.3-70B-Instruct', 0.71],
     ['gemini', 'gemma-4-31b-it', 0],
     ['vertex', 'mistral-medium-3@001', 0.4],
-  ])('%s has a price for %s that applies nowhere else', (provider, model, dollars) => {
+  ])('the %s price for %s applies to no other provider', (provider, model, dollars) => {
     const priceOf = lookUp(undefined, 'deny');
     expect(priceOf(sellerOf(provider), model)).toBe(dollars);
     expect(priceOf(undefined, model.replace('mistral-', 'mistralai/'))).toBeUndefined();
@@ -167,7 +167,7 @@ describe('a seller', () => {
     ]);
   });
 
-  test('that is self-hosted is free unless a price file names the model or its server', () => {
+  test('a self-hosted model is free unless a price file lists the model or its server', () => {
     const ollama = sellerOf('ollama');
     expect(lookUp()(ollama, 'gpt-oss-20b')).toBe(0);
     const priced = lookUp({
@@ -180,13 +180,13 @@ describe('a seller', () => {
     ]);
   });
 
-  test('is not free for Ollama cloud models, whatever name the response reports', () => {
+  test('Ollama cloud models are not free, whatever name the response reports', () => {
     const [priceOf, ollama] = [lookUp(), sellerOf('ollama')];
     expect(priceOf(ollama, 'glm-5:cloud', 'glm-5')).toBeUndefined();
     expect(priceOf(ollama, 'gpt-oss:120b-cloud')).toBeGreaterThan(0);
   });
 
-  test('prices a deployment as an expensive model until a response from that upstream names its model', () => {
+  test('a deployment is priced as an expensive model until a response from its upstream names the model', () => {
     const [one, other] = [sellerOf('azure'), sellerOf('azure')];
     const priceOf = lookUp();
     expect(priceOf(one, 'prod')).toBe(30);
@@ -194,7 +194,7 @@ describe('a seller', () => {
     expect([priceOf(one, 'prod'), priceOf(other, 'prod')]).toEqual([0.15, 30]);
   });
 
-  test('remembers its deployments when new prices arrive', () => {
+  test('the models of known deployments are remembered when new prices arrive', () => {
     const [{ prices }, seller] = [startPrices(), sellerOf('azure')];
     prices.of('prod', { served: 'gpt-4o-mini', seller });
     prices.use({ book: bookOf({ 'gpt-4o-mini': costing('0.1') }), unpriced: 'newest' });

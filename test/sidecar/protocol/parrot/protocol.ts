@@ -29,7 +29,7 @@ function toDenialResponse({ reason }: Denial): HttpResponse {
 
 const ONE_ANSWER = { stream: false, background: false };
 
-/** The body is the text itself. */
+/** An endpoint whose request body is the prompt as plain text. */
 function squawkOf(model: string): Endpoint {
   return {
     parseRequest: (body) => {
@@ -48,7 +48,7 @@ function squawkOf(model: string): Endpoint {
   };
 }
 
-/** Each line calls a tool: its name, and a number. */
+/** Each line of the body is a tool call: the tool's name and a number. */
 const tools: Endpoint = {
   parseRequest: (body) => {
     const calls = body.toString().split('\n').map(toToolCall);

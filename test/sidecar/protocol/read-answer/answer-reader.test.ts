@@ -10,7 +10,7 @@ import { factsWith, PLAIN, readFixture, readThrough } from '../transcript.ts';
 const openaiReader = (): UsageReader => chat.createUsageReader(factsWith(), PLAIN);
 const anthropicReader = (): UsageReader => messages.createUsageReader(factsWith(), PLAIN);
 
-/** The bytes of all strings that are values, escapes as written. */
+/** Counts the bytes of all string values, with escapes as written. */
 function stringBytes(value: unknown): number {
   if (typeof value === 'string') return Buffer.byteLength(JSON.stringify(value)) - 2;
   if (typeof value !== 'object' || value === null) return 0;
@@ -55,7 +55,7 @@ describe.each([
     for (const chunks of everyCut(bytes)) expect(readThrough(createReader(), chunks)).toEqual(expected);
   });
 
-  it('that is cut off reports no more than was seen', () => {
+  it('reports no more than the observed usage if it is truncated', () => {
     for (let at = 0; at < bytes.length; at += 1) {
       const { out, usage: seen, outputBytes } = readThrough(createReader(), [bytes.subarray(0, at)]);
       expect(out).toBe(expected.out.slice(0, at));
@@ -104,61 +104,57 @@ describe('a non-streamed response', () => {
 
   it.each([
     [
-      'the cache read apart',
+      'cache reads are counted separately',
       '{"prompt_tokens":10,"completion_tokens":5,"prompt_tokens_details":{"cached_tokens":4}}',
       [6, 4, 0, 5],
     ],
     [
-      'the cache written apart',
+      'cache writes are counted separately',
       '{"prompt_tokens":10,"completion_tokens":5,"prompt_tokens_details":{"cached_tokens":4,"cache_write_tokens":3}}',
       [3, 4, 3, 5],
     ],
     [
-      'never more parts than prompt',
+      'cache counts never exceed the prompt',
       '{"prompt_tokens":10,"completion_tokens":5,"prompt_tokens_details":{"cached_tokens":99,"cache_write_tokens":9}}',
       [0, 10, 0, 5],
     ],
     [
-      'reasoning that only the total has',
+      'reasoning that appears only in the total',
       '{"prompt_tokens":32,"completion_tokens":9,"total_tokens":4135,"completion_tokens_details":{"reasoning_tokens":4094}}',
       [32, 0, 0, 4_103],
     ],
     [
-      'reasoning beside the completion that not even the total has',
+      'reasoning that neither the completion nor the total includes',
       '{"prompt_tokens":32,"completion_tokens":9,"total_tokens":41,"completion_tokens_details":{"reasoning_tokens":40}}',
       [32, 0, 0, 49],
     ],
     [
-      'reasoning beside the completion without details',
+      'reasoning outside the completion, without details',
       '{"prompt_tokens":32,"completion_tokens":9,"reasoning_tokens":40,"total_tokens":41}',
       [32, 0, 0, 49],
     ],
     [
-      'reasoning within the completion once',
+      'reasoning within the completion counts once',
       '{"prompt_tokens":32,"completion_tokens":50,"total_tokens":82,"completion_tokens_details":{"reasoning_tokens":40}}',
       [32, 0, 0, 50],
     ],
     [
-      'never less than the completion, whatever the total says',
+      'output is never less than the completion, whatever the total',
       '{"prompt_tokens":32,"completion_tokens":9,"total_tokens":3}',
       [32, 0, 0, 9],
     ],
-    ['an explicit zero as a zero', '{"prompt_tokens":0,"completion_tokens":0}', [0, 0, 0, 0]],
-    ['a missing completion as zero', '{"prompt_tokens":7}', [7, 0, 0, 0]],
-    [
-      'details of null',
-      '{"prompt_tokens":7,"completion_tokens":1,"prompt_tokens_details":null}',
-      [7, 0, 0, 1],
-    ],
-    ['nothing without counts', '{"total_tokens":7}', undefined],
-    ['nothing of null', 'null', undefined],
-    ['nothing of text', '"many"', undefined],
-    ['nothing negative', '{"prompt_tokens":-7}', undefined],
-    ['nothing fractional', '{"prompt_tokens":1.5}', undefined],
-    ['nothing beyond safe integers', '{"prompt_tokens":1e300}', undefined],
-    ['nothing twice', '{"prompt_tokens":1,"prompt_tokens":2}', undefined],
-    ['nothing of broken JSON', '{"prompt_tokens":1 2}', undefined],
-  ])('counts %s', (_name, usage, expected) => {
+    ['an explicit zero counts as zero', '{"prompt_tokens":0,"completion_tokens":0}', [0, 0, 0, 0]],
+    ['a missing completion counts as zero', '{"prompt_tokens":7}', [7, 0, 0, 0]],
+    ['null details', '{"prompt_tokens":7,"completion_tokens":1,"prompt_tokens_details":null}', [7, 0, 0, 1]],
+    ['no usage without counts', '{"total_tokens":7}', undefined],
+    ['no usage for null', 'null', undefined],
+    ['no usage for a string', '"many"', undefined],
+    ['no usage for negative counts', '{"prompt_tokens":-7}', undefined],
+    ['no usage for fractional counts', '{"prompt_tokens":1.5}', undefined],
+    ['no usage for counts beyond safe integers', '{"prompt_tokens":1e300}', undefined],
+    ['no usage for duplicate counts', '{"prompt_tokens":1,"prompt_tokens":2}', undefined],
+    ['no usage for malformed JSON', '{"prompt_tokens":1 2}', undefined],
+  ])('is parsed for token counts: %s', (_name, usage, expected) => {
     const bytes = Buffer.from(`{"choices":[],"usage":${usage},"id":"x"}`);
     for (const chunks of coarseAndFine(bytes)) {
       const seen = readThrough(openaiReader(), chunks).usage;
@@ -170,7 +166,7 @@ describe('a non-streamed response', () => {
 
   it.each([
     ['a choice', '{"choices":[{"message":{"content":"a"}},{"usage":{"prompt_tokens":3}}]}'],
-    ['a field of its own', '{"x_groq":{"id":"x","usage":{"prompt_tokens":3}},"choices":[]}'],
+    ['a vendor-specific field', '{"x_groq":{"id":"x","usage":{"prompt_tokens":3}},"choices":[]}'],
   ])('may report usage in %s', (_name, text) => {
     for (const chunks of everyCut(Buffer.from(text))) {
       expect(readThrough(openaiReader(), chunks).usage?.inputTokens).toBe(3);
@@ -185,7 +181,7 @@ describe('a non-streamed response', () => {
       '{"choices":[{"message":{"content":"{\\"usage\\":{\\"prompt_tokens\\":1}}"}}]}',
     ],
     ['a second document', '{"id":1}{"usage":{"prompt_tokens":1}}'],
-    ['no JSON', '<html>"usage":{"prompt_tokens":1}</html>'],
+    ['invalid JSON', '<html>"usage":{"prompt_tokens":1}</html>'],
     ['nothing', ''],
   ])('reports no usage for %s', (_name, text) => {
     const bytes = Buffer.from(text);
@@ -214,7 +210,7 @@ describe('a non-streamed response', () => {
       'a million brackets',
       `{"x":${'['.repeat(1_000_000)}${']'.repeat(1_000_000)},"usage":{"prompt_tokens":3}}`,
     ],
-  ])('with %s is read in bounded memory', (_name, text) => {
+  ])('is read in bounded memory even with %s', (_name, text) => {
     const bytes = Buffer.from(text);
     const chunks = inPieces(bytes, 65_536);
     const reader = openaiReader();
@@ -227,7 +223,7 @@ describe('a non-streamed response', () => {
   it.each([
     [65_536, 3],
     [65_537, undefined],
-  ])('with a usage object of %i bytes reports %s, for any chunking', (length, expected) => {
+  ])('has its usage object parsed up to 64 KiB, for any chunking (bytes: %i, input tokens: %s)', (length, expected) => {
     const [before, behind] = ['{"x":"', '","prompt_tokens":3}'];
     const usage = `${before}${'a'.repeat(length - before.length - behind.length)}${behind}`;
     for (const cuts of [[], [30_000], [30_000, 65_000]]) {

@@ -17,7 +17,7 @@ function scanned(...values: readonly unknown[]): boolean[] {
   });
 }
 
-describe('a long value in the events of a stream', () => {
+describe('a long value repeated across stream events', () => {
   it('is scanned only the first time', () => {
     expect(scanned(LONG, [LONG], LONG, [LONG])).toEqual([true, true, false, false]);
   });
@@ -31,7 +31,7 @@ describe('a long value in the events of a stream', () => {
     expect(scanned(first, second, first, second)).toEqual([true, true, false, true]);
   });
 
-  it('hides no usage that follows it', () => {
+  it('does not hide the usage that follows it', () => {
     const head = { status: 200, contentType: 'text/event-stream', contentEncoding: '' };
     const reader = responses.createUsageReader({ stream: true, usageSpliced: false }, head);
     for (const usage of [null, { input_tokens: 3, output_tokens: 7 }]) {

@@ -43,7 +43,7 @@ const SENTENCE = 'The governor holds the engine at one speed, and never asks why
 const untilRead = (reader: UsageReader): Promise<void> => new Promise((done) => whenRead(reader, done));
 
 describe.each(CODINGS)('a response encoded with %s', (coding, encode) => {
-  it.each(ANSWERS)('parses like %s and is forwarded unchanged', (fixture, endpoint, head) => {
+  it.each(ANSWERS)('is parsed like the unencoded %s and forwarded unchanged', (fixture, endpoint, head) => {
     const plain = readFixture(fixture);
     const encoded = encode(plain);
     const { usage, outputBytes } = readThrough(endpoint.createUsageReader(factsWith(), head), [plain]);
@@ -56,7 +56,7 @@ describe.each(CODINGS)('a response encoded with %s', (coding, encode) => {
     }
   });
 
-  it('that is a decompression bomb uses bounded memory and reports no usage', async () => {
+  it('uses bounded memory and reports no usage if it is a decompression bomb', async () => {
     const bomb = encode(Buffer.alloc(64 * 1_048_576));
     const reader = createReader(chat, PLAIN, coding);
     const before = process.memoryUsage().arrayBuffers;
@@ -67,7 +67,7 @@ describe.each(CODINGS)('a response encoded with %s', (coding, encode) => {
     expect([reader.usage(), reader.outputBytes]).toEqual([undefined, bomb.length]);
   });
 
-  it('that is corrupt is forwarded and estimated from its byte count', () => {
+  it('is forwarded and estimated from its byte count if it is corrupt', () => {
     const garbage = Buffer.from(`not ${coding} at all`);
     expect(readThrough(createReader(chat, STREAM, coding), [garbage])).toEqual({
       out: garbage.toString(),
@@ -76,7 +76,7 @@ describe.each(CODINGS)('a response encoded with %s', (coding, encode) => {
     });
   });
 
-  it('that is corrupt and large is estimated from its byte count without buffering', async () => {
+  it('is estimated from its byte count without buffering if it is corrupt and large', async () => {
     const reader = createReader(chat, PLAIN, coding);
     const chunk = Buffer.alloc(65_536, 1);
     const before = process.memoryUsage().arrayBuffers;
@@ -92,10 +92,10 @@ describe.each(CODINGS)('a response encoded with %s', (coding, encode) => {
 
   it.each([
     ['dense', Array.from({ length: 25_000 }, () => randomBytes(8).toString('hex') + SENTENCE).join('')],
-    ['a model that repeats itself', SENTENCE.repeat(8_000)],
-    ['the same without end', SENTENCE.repeat(30_000)],
-    ['hardly smaller than plain', randomBytes(600_000).toString('base64')],
-  ])('that is large before or after decoding is read fully and forwarded unchanged: %s', async (_how, content) => {
+    ['repetitive model output', SENTENCE.repeat(8_000)],
+    ['extremely repetitive model output', SENTENCE.repeat(30_000)],
+    ['nearly incompressible output', randomBytes(600_000).toString('base64')],
+  ])('is fully read and forwarded unchanged even if it is large before or after decoding: %s', async (_how, content) => {
     const usage = { prompt_tokens: 7, completion_tokens: 900_000 };
     const encoded = encode(Buffer.from(JSON.stringify({ choices: [{ message: { content } }], usage })));
     const reader = createReader(chat, PLAIN, coding);
@@ -118,7 +118,7 @@ describe('a truncated encoded stream', () => {
     ['gzip', () => createGzip({ flush: constants.Z_SYNC_FLUSH })],
     ['br', () => createBrotliCompress({ flush: constants.BROTLI_OPERATION_FLUSH })],
     ['zstd', () => createZstdCompress({ flush: constants.ZSTD_e_flush })],
-  ] as const)('in %s reports the data flushed before the truncation', async (coding, createEncoder) => {
+  ] as const)('reports the data flushed before the truncation (%s)', async (coding, createEncoder) => {
     const plain = readFixture('anthropic-text.sse');
     const encoder = createEncoder();
     const sent: Buffer[] = [];
@@ -131,19 +131,15 @@ describe('a truncated encoded stream', () => {
   });
 });
 
-describe('vectors that cannot be decoded', () => {
-  it('do not count as output', () => {
+describe('an undecodable embeddings response', () => {
+  it('does not count as output', () => {
     const reader = createReader(embeddings, PLAIN, 'compress');
     expect(readThrough(reader, [Buffer.alloc(100_000)])).toMatchObject({ usage: undefined, outputBytes: 0 });
   });
 });
 
 describe('a response with an unsupported encoding', () => {
-  it.each([
-    'compress',
-    'gzip, br',
-    'dcz',
-  ])('(%s) is forwarded and estimated from its byte count', (coding) => {
+  it.each(['compress', 'gzip, br', 'dcz'])('is forwarded and estimated from its byte count: %s', (coding) => {
     const bytes = readFixture('openai-plain.json');
     expect(readThrough(createReader(chat, PLAIN, coding), [bytes])).toEqual({
       out: bytes.toString('latin1'),

@@ -10,7 +10,7 @@ function bytesIn(event: string, ...more: readonly string[]): number {
   return meter.outputBytes;
 }
 
-describe('the output of a streamed response', () => {
+describe('the output meter for streamed responses', () => {
   it.each([
     ['the strings of a delta', '{"choices":[{"delta":{"role":"assistant","content":"four"}}]}', 4],
     ['a delta that is a string', '{"type":"response.output_text.delta","delta":"four","x":"more"}', 4],
@@ -44,7 +44,7 @@ it.each([
   '{"delta":{"type":"text_delta","text":"a\\"b"}}',
   '{"choices":[{"delta":{"role":"assistant","tool_calls":[{"function":{"name":"ls"}}]}}]}',
   '{"delta":"words"}',
-])('the size of a truncated %s does not depend on the bytes after it', (whole) => {
+])('the size of a truncated event does not depend on the bytes after it: %s', (whole) => {
   const sizeBefore = (event: string, after: string): number => {
     const meter = new OutputMeter();
     meter.addEvent(Buffer.from(event + after), 0, event.length);

@@ -76,7 +76,7 @@ describe('the events of a stream', () => {
     MAX_EVENT_BYTES,
     MAX_EVENT_BYTES + 1,
     1_048_576,
-  ])('with %i bytes are buffered up to 64 KiB, then streamed, without affecting other events', (length) => {
+  ])('are buffered up to 64 KiB and then streamed, without affecting other events (%i bytes)', (length) => {
     const half = 'x'.repeat(length / 2);
     for (const data of ['x'.repeat(length), `${half}\ndata:${'x'.repeat(length - half.length - 1)}`]) {
       const bytes = Buffer.from(`data:before\n\ndata:${data}\r\n\r\ndata:after\n\n`);
@@ -95,7 +95,7 @@ describe('the events of a stream', () => {
     }
   });
 
-  it('buffer at most 64 KiB of an unterminated event', () => {
+  it('are buffered up to at most 64 KiB if unterminated', () => {
     let passedBytes = 0;
     const events = new SseEvents((piece) => {
       passedBytes += piece.length;
@@ -113,7 +113,7 @@ describe('the events of a stream', () => {
   });
 });
 
-it("interleaved streams with long events never see each other's bytes", () => {
+it('interleaved streams with long events never mix their bytes', () => {
   const streams = ['a', 'b', 'c'].map((letter, at) => {
     const sent = [5_000, 10, 3_000 + 900 * at, 9_000, 2_000].map((length) => letter.repeat(length));
     const bytes = Buffer.from(sent.map((data) => `data:${data}\n\n`).join(''));

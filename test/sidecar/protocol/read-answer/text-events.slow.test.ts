@@ -15,7 +15,10 @@ import { bytewise, cutsOf } from '../cuts.ts';
 const CHUNK = '"id":"chatcmpl-1","object":"chat.completion.chunk","created":1795449600,"model":"gpt-5.4"';
 const FUNCTION = '{"name":"Bash","arguments":"{}"}';
 
-/** `forms` are text events as providers send them, with `$` for the text. `members` turn them into something else. */
+/**
+ * `forms` are text events as providers send them, with `$` as a placeholder for the text. Adding one of `members` turns
+ * an event into a non-text event.
+ */
 const APIS = [
   {
     name: 'messages',
@@ -78,7 +81,7 @@ function toFrame(data: string): string {
   return Buffer.from(`event: any\ndata: ${data}\n\n`).toString('latin1');
 }
 
-/** Replaces one of the matches of a pattern, which `place` chooses. */
+/** Replaces the match of `pattern` that `place` selects. */
 function edit(json: string, pattern: RegExp, place: number, replace: (match: string) => string): string {
   const matches = [...json.matchAll(pattern)];
   const { index = 0, 0: match = '' } = matches[place % matches.length] ?? {};
@@ -106,7 +109,7 @@ function read(endpoint: Endpoint, chunks: readonly Buffer[], usageSpliced: boole
   return [passed.toString('latin1'), reader.outputBytes, reader.usage(), reader.ending, reader.job];
 }
 
-describe.each(APIS)('in a stream of $name', ({ endpoint, texts, forms, members }) => {
+describe.each(APIS)('a $name stream', ({ endpoint, texts, forms, members }) => {
   const member = fc.constantFrom(...members, '"error":{"message":"no"}');
   const words = fc.constantFrom(
     '"',
@@ -140,7 +143,7 @@ describe.each(APIS)('in a stream of $name', ({ endpoint, texts, forms, members }
     .tuple(textEvent, fc.array(change, { maxLength: 3 }))
     .map(([{ data }, changes]) => changes.reduce((json, each) => each(json), data));
 
-  it('every text event of the provider is counted without a parser, whatever its text looks like', () => {
+  it('has every text event counted without full parsing, whatever the text contains', () => {
     fc.assert(
       fc.property(fc.array(textEvent, { maxLength: 4 }), (events) => {
         const piece = events.map(({ data }) => toFrame(data)).join('');
@@ -151,7 +154,7 @@ describe.each(APIS)('in a stream of $name', ({ endpoint, texts, forms, members }
     );
   });
 
-  it('no event with a piece of a tool call counts as text, or passes the tool rules unread', () => {
+  it('never has a tool call fragment counted as text or forwarded without a tool rule check', () => {
     const events = fc.sample(anyEvent, { ...SEED, numRuns: 3_000 });
     const isCounted = (data: string): boolean => texts.count(toFrame(data), 0) > 0;
     const lastHead = {};
@@ -179,7 +182,7 @@ describe.each(APIS)('in a stream of $name', ({ endpoint, texts, forms, members }
   });
 
   // No pattern matches a single byte, so reading byte by byte bypasses the patterns.
-  it('counts, usage and output match a byte-by-byte read', () => {
+  it('yields the same counts, usage and output as a byte-by-byte read', () => {
     const valid = anyEvent.filter((data) => toEvent(data.replaceAll('\ndata:', '')) !== undefined);
     const chunks = fc
       .array(valid, { minLength: 2, maxLength: 6 })

@@ -1,4 +1,4 @@
-// Where requests name models besides their own, in every API.
+// Tests where a request can name models other than its primary model, in every API.
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
@@ -39,7 +39,7 @@ const RANKER = { ragRetrievalConfig: { ranking: { llm_ranker: { modelName: 'b' }
 const UNKNOWN = 'fallback unreadable';
 const UNKNOWN_HELPER = 'unreported-helper unreadable';
 
-describe('the other models of a request', () => {
+describe('the fallback and helper models of a request', () => {
   it.each<[keyof typeof APIS, object, string[]]>([
     ['chat', { models: ['a', 'b', 'b', 'c'] }, ['fallback b', 'fallback c']],
     ['responses', { models: ['b'] }, ['fallback b']],
@@ -90,7 +90,7 @@ describe('the other models of a request', () => {
     ],
     ['generate', { generationConfig: { routingConfig: { manualMode: { modelName: 'b' } } } }, ['fallback b']],
     ['generate', { tools: [{ retrieval: { vertexRagStore: RANKER } }] }, ['unreported-helper b']],
-  ])('are found in %s: %j', (api, fields, expected) => {
+  ])('are found in a %s request: %j', (api, fields, expected) => {
     expect(othersIn(api, fields)).toEqual(expected);
   });
 
@@ -106,7 +106,7 @@ describe('the other models of a request', () => {
     ['chat', { models: ['b\n'] }, UNKNOWN],
     ['chat', { models: ['b'.repeat(2_000)] }, UNKNOWN],
     ['chat', { fallbacks: [{ a: ['b'] }] }, UNKNOWN],
-  ])('include an unknown one in %s if the provider chooses, or a name is unreadable (%#)', (api, fields, expected) => {
+  ])('include an unknown model if the provider chooses one or a name is unreadable (%s, case %#)', (api, fields, expected) => {
     expect(othersIn(api, fields)).toEqual([expected]);
   });
 
@@ -120,7 +120,7 @@ describe('the other models of a request', () => {
         messages: [{ content: [{ type: 'tool_use', input: ADDITION }, { text: JSON.stringify(ADDITION) }] }],
       },
     ],
-  ])('are empty in %s: %j', (api, fields) => {
+  ])('are empty for a %s request with %j', (api, fields) => {
     expect(othersIn(api, fields)).toEqual([]);
   });
 
@@ -157,7 +157,10 @@ describe('the types of the official SDKs', () => {
   const READ = ['BetaAdvisorTool20260301', 'BetaFallbackParam', 'ImageGeneration', 'Svg'];
   const OWN_MODEL =
     /^(?:MessageCreateParamsBase|MessageCountTokensParams|ResponseCreate|ResponseCreateParamsBase|ResponseCompactParams|ChatCompletionCreateParamsBase|ChatCompletionListParams)$/;
-  /** Responses and their parts, which a request may repeat. Moderation is free, and generates nothing. */
+  /**
+   * Types whose model field runs no model: responses and their parts, which a request may repeat, and moderation, which
+   * is free and generates nothing.
+   */
   const NOT_RUN =
     /^(?:Beta)?(?:Message|Response|ChatCompletion(?:Chunk)?|\w+IterationUsage|FallbackInfo(?:Param)?|RefusalStopDetails|SvgUsage|Moderation\w*|Result)$/;
 

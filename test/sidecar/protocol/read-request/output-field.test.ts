@@ -117,7 +117,7 @@ describe('provider work that a cap does not bound', () => {
     [parseResponses, '{"tools":[{"type":"code_interpreter"}]}', true],
     [parseChat, '{"web_search_options":null}', false],
     [parseChat, '{"web_search_options":{}}', true],
-  ])('is detected: %# %s', (parse, body, isUnbounded) => {
+  ])('is detected when present: case %# %s', (parse, body, isUnbounded) => {
     expect(factsOf(parse(Buffer.from(body))).calls[0]?.isUnbounded).toBe(isUnbounded);
   });
 });

@@ -20,8 +20,8 @@ function shares({ proseBytes, codeBytes, nonAsciiBytes }: TextTally): readonly n
   return [proseBytes, codeBytes, nonAsciiBytes].map((bytes) => bytes / sum);
 }
 
-describe('a string', () => {
-  it('has each byte counted once', () => {
+describe('the text tally', () => {
+  it('counts each byte of a string once', () => {
     const text = fc.oneof(
       fc.string({ unit: fc.constantFrom(...'abc 1{"}é蒸🚂'), maxLength: 3_000 }),
       fc.tuple(fc.constantFrom(PROSE, CODE, CJK), fc.nat(300)).map(([unit, times]) => unit.repeat(times)),
@@ -35,7 +35,7 @@ describe('a string', () => {
     );
   });
 
-  it('of up to 256 bytes has its digits and non-ASCII bytes counted exactly', () => {
+  it('counts digits and non-ASCII bytes exactly in strings of up to 256 bytes', () => {
     fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom(...'ab 12{é蒸'), maxLength: 80 }), (string) => {
         const reference = Buffer.from(string);
@@ -61,7 +61,7 @@ describe('a string', () => {
     ['prose in short lines', PROSE.repeat(3).replaceAll(/(\w+) /g, '$1\\n'), [1, 0, 0]],
     ['half prose and half code', PROSE.repeat(40) + CODE.repeat(60), [0.48, 0.52, 0]],
     ['a third Chinese', PROSE.repeat(20) + CJK.repeat(30), [0.66, 0, 0.34]],
-  ])('is classified: %s', (_name, text, expected) => {
+  ])('classifies a string: %s', (_name, text, expected) => {
     const got = shares(tally(text));
     expected.forEach((share, place) => {
       expect(got[place]).toBeGreaterThan(share - 0.1);
@@ -69,14 +69,14 @@ describe('a string', () => {
     });
   });
 
-  it('that is code by definition has no prose', () => {
+  it('counts no prose in a string that is marked as code', () => {
     expect(tally(PROSE, true)).toMatchObject({ proseBytes: 0, codeBytes: PROSE.length });
   });
 
   it.each([
-    ['exactly when it is short', 1, 1],
-    ['nearly when it is long', 200, 0.95],
-  ])('with escapes counts like the UTF-8 that they encode: %s', (_name, times, least) => {
+    ['exactly for a short string', 1, 1],
+    ['approximately for a long string', 200, 0.95],
+  ])('counts escapes as the UTF-8 bytes that they encode: %s', (_name, times, least) => {
     const text = CJK.repeat(times);
     const escapes = [...text].map((each) => `\\u${each.charCodeAt(0).toString(16)}`).join('');
     const { nonAsciiBytes } = tally(escapes);
@@ -84,11 +84,11 @@ describe('a string', () => {
     expect(nonAsciiBytes).toBeLessThanOrEqual(Buffer.byteLength(text));
   });
 
-  it('with ASCII in escapes counts as code', () => {
+  it('counts escaped ASCII as code', () => {
     expect(shares(tally('\\u003cb\\u003e \\u0026 '.repeat(10)))[1]).toBe(1);
   });
 
-  it.each(['', '\\', '\\u', '\\u4e', '"'])('that is malformed (%j) is handled safely', (text) => {
+  it.each(['', '\\', '\\u', '\\u4e', '"'])('handles a malformed string safely: %j', (text) => {
     const { proseBytes, codeBytes, nonAsciiBytes } = tally(text);
     expect(proseBytes + codeBytes + nonAsciiBytes).toBeGreaterThanOrEqual(0);
     expect(proseBytes + codeBytes + nonAsciiBytes).toBeLessThanOrEqual(6);

@@ -33,7 +33,7 @@ it.each([
   '\n',
   '\r\n',
   '\r',
-])('a stream with line ends %j that is interrupted at any byte ends with complete events', async (end) => {
+])('a stream interrupted at any byte ends with complete events (line ending: %j)', async (end) => {
   const events = [
     `event: a${end}data: 1${end}${end}`,
     `data: 2${end}data: 3${end}${end}`,
@@ -87,7 +87,7 @@ it.each([
   [['content-type', 'application/json']],
   [[...EVENTS, 'content-encoding', 'gzip']],
   [[...EVENTS, 'content-length', '99']],
-])('aborts a response with %j instead of appending an event', (fields) => {
+])('aborts the response instead of appending an event if it has %j', (fields) => {
   const { seen, interrupt } = open(fields);
   interrupt();
   expect(seen).toEqual({ text: '<200><broken>', ends: 1 });

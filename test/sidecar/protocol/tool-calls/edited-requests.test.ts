@@ -1,4 +1,4 @@
-// What must survive when tools are hidden, calls are restored, or the model is asked again.
+// Tests what must be preserved when tools are hidden, calls are restored, or a follow-up request is sent.
 
 import { describe, expect, it } from 'vitest';
 import { tools as anthropic } from '../../../../sidecar/protocol/anthropic/messages/tools/dialect.ts';
@@ -12,7 +12,7 @@ import type { ToolDialect } from '../../../../sidecar/protocol/tool-calls/tool-d
 const MARK = { cache_control: { type: 'ephemeral' } };
 const POINT = { cachePoint: { type: 'default' } };
 const NOTICE = `[The tool delete was not run. (flyball ${'0'.repeat(24)})]`;
-/** `JSON.parse` and `JSON.stringify` would change each of these. It replaces the string EXACT in a request. */
+/** JSON whose members `JSON.parse` and `JSON.stringify` would change. It replaces the string EXACT in a request. */
 const EXACT = '{"b":1.0,"2":9007199254740993,"1":1e400}';
 
 function edit(given: object, change: (request: RequestDocument) => void) {
@@ -52,7 +52,7 @@ describe('hiding a tool', () => {
     ).toEqual([{ name: 'read' }]);
   });
 
-  it('leaves no reference to it and no empty content', () => {
+  it('leaves no reference to the tool and no empty content', () => {
     const [read, gone] = ['read', 'delete'].map((tool_name) => ({ type: 'tool_reference', tool_name }));
     const call = { type: 'tool_use', input: { content: [gone] } };
     const toMessages = (found: unknown[], alone: object, added: object) => [
@@ -104,12 +104,12 @@ describe('hiding a tool', () => {
   });
 });
 
-describe('a restored call', () => {
+describe('restoring a withheld tool call', () => {
   const call = { type: 'tool_use', id: 'a' };
   const restoreBlocks = (content: object[]) =>
     restore(anthropic, { messages: [{ role: 'assistant', content }] }, call).messages[0].content;
 
-  it('inherits the cache marker of the text with its notice, and leaves other calls unchanged', () => {
+  it('moves the cache marker from the notice text to the call, and leaves other calls unchanged', () => {
     const other = { type: 'tool_use', input: 'EXACT' };
     const text = { type: 'text', text: 'So.', citations: [1] };
     expect(restoreBlocks([{ ...text, text: `So.${NOTICE}`, ...MARK }, other])).toEqual([
@@ -119,7 +119,7 @@ describe('a restored call', () => {
     ]);
   });
 
-  it('duplicates no field of the surrounding text', () => {
+  it('does not duplicate the fields of the text block that it splits', () => {
     const fields = { type: 'text', citations: [1], ...MARK };
     expect(restoreBlocks([{ ...fields, text: `a${NOTICE}b` }])).toEqual([
       { type: 'text', text: 'a' },
@@ -138,7 +138,7 @@ describe('a restored call', () => {
     ]);
   });
 
-  it('keeps the cache point after it in its own message', () => {
+  it('keeps a following cache point in the same message as the call', () => {
     const messages = [{ role: 'assistant', content: [{ text: NOTICE }, POINT] }];
     expect(restore(bedrock, { toolConfig: {}, messages }, { toolUse: {} }, 0).messages).toEqual([
       { role: 'assistant', content: [{ toolUse: {} }, POINT] },
@@ -147,7 +147,7 @@ describe('a restored call', () => {
   });
 });
 
-it("the follow-up has all of Bedrock's redacted reasoning and citations", () => {
+it("the follow-up request includes all of Bedrock's redacted reasoning and citations", () => {
   const reader = bedrock.createReader();
   const deltas = [
     [0, { reasoningContent: { redactedContent: btoa('a') } }],

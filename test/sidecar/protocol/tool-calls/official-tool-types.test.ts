@@ -1,5 +1,5 @@
-// Every type of tool and call that the official SDKs declare is classified. A new version of an SDK may bring new ones:
-// the author of the update adds them to the tool-types.ts of their API, and runs `make generate`.
+// Checks that every tool and call type that the official SDKs declare is classified. If an SDK update adds new types,
+// add them to that API's tool-types.ts and run `make generate`.
 
 import { expect, it } from 'vitest';
 import { readToolsets, SDK_TOOL_TYPES } from '../../../../scripts/sdk-tool-types.ts';
@@ -7,14 +7,14 @@ import { TOOLSET_ACTIONS } from '../../../../sidecar/protocol/anthropic/messages
 import { runnerOfItem } from '../../../../sidecar/protocol/openai/responses/tool-types.ts';
 import { toCall } from '../../../../sidecar/protocol/openai/responses/tools/call-items.ts';
 
-it.each(SDK_TOOL_TYPES)('$name are all classified', ({ types, runnerOf }) => {
+it.each(SDK_TOOL_TYPES)('classifies every tool type in the SDK: $name', ({ types, runnerOf }) => {
   const declared = types();
   expect(declared.filter((type) => runnerOf(type) === undefined)).toEqual([]);
-  // Otherwise the SDK now declares them in a way that is not recognized.
+  // If this fails, the SDK declares its types in a way that this test does not recognize.
   expect(declared.some((type) => runnerOf(type) === 'agent' || runnerOf(type) === 'either')).toBe(true);
 });
 
-it('each item of a response that the agent may run has an error result, unless the API defines none', () => {
+it('every output item type that the agent may run has an error result, unless the API defines none', () => {
   const items = SDK_TOOL_TYPES.find(({ runnerOf }) => runnerOf === runnerOfItem)?.types() ?? [];
   const calls = [...new Set(items)].filter(
     (type) => runnerOfItem(type) === 'agent' || runnerOfItem(type) === 'either',
@@ -22,7 +22,7 @@ it('each item of a response that the agent may run has an error result, unless t
   expect(calls.filter((type) => toCall({ type }, 0).lacksErrorResult)).toEqual(['video_metadata_call']);
 });
 
-it("the actions of the toolsets are those of Anthropic's SDK", () => {
+it("the toolset actions match those in Anthropic's SDK", () => {
   const known = [...TOOLSET_ACTIONS].map(([type, actions]) => [type, Object.keys(actions)]);
   expect(known).toEqual([...readToolsets()]);
   expect(TOOLSET_ACTIONS.get('browser_toolset_20260801')).toMatchObject({

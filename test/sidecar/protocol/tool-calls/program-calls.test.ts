@@ -34,7 +34,7 @@ it.each([
   expect(callsOfProgram(source)).toEqual([{ name: 'run', args: undefined }]);
 });
 
-it('finds a call among the arguments of another', () => {
+it("finds a call nested in another call's arguments", () => {
   expect(callsOfProgram('tools.a(await tools.b())').map(({ name }) => name)).toEqual(['a', 'b']);
 });
 

@@ -21,7 +21,7 @@ it.each([
     ],
   ],
   [undefined, undefined],
-])("OpenClaw's tool_call with %j calls %j", (args, inner) => {
+])("unwraps OpenClaw's tool_call with %j to %j", (args, inner) => {
   expect(unwrap({ names: ['tool_call'], args }).inner).toEqual(inner);
 });
 
@@ -55,7 +55,7 @@ it.each([
   ['await MCP.files[name]({})', undefined],
   [`const o = { write() {} }; await write(${A})`, [['write', FILE]]],
   ['await this.write({})', undefined],
-])("in OpenClaw's code mode, `%s` calls %j", (code, calls) => {
+])("in OpenClaw's code mode, unwraps `%s` to %j", (code, calls) => {
   expect(callsOf({ code })).toEqual(calls);
   expect(callsOf({ code: ' ', command: code })).toEqual(calls);
 });
@@ -67,7 +67,7 @@ it('a tool in code mode keeps all of its usual names', () => {
   expect(mcp?.names).toEqual(expect.arrayContaining(['delete-file', 'mcp__my-files__delete_file']));
 });
 
-it("outside of code mode OpenClaw's exec is a shell, and another agent's exec has no program", () => {
+it("exec is not parsed as a program outside OpenClaw's code mode, or for other agents", () => {
   const shell = { names: ['exec'], args: { command: 'f() { write; }', code: '' } };
   expect(unwrap(shell, DIRECT)).toMatchObject({ outer: [shell], inner: [] });
   expect(unwrap({ names: ['exec'], args: { code: 'write(1)' } }).inner).toEqual([]);
@@ -79,7 +79,7 @@ it.each([
   ['await openclaw.tools.call("wr" + "ite", {})', undefined],
   ['await openclaw.tools.call(hits[0].id, {})', undefined],
   ['const { call } = openclaw.tools', undefined],
-])('tool_search_code with `%s` calls %j', (code, inner) => {
+])('unwraps tool_search_code with `%s` to %j', (code, inner) => {
   expect(unwrap({ names: ['tool_search_code'], args: { code } }).inner).toEqual(inner);
 });
 
@@ -97,6 +97,13 @@ it.each([
   expect(unwrap(call).outer[0]?.names).toEqual([written]);
 });
 
-it.each(['(', 'a.', '({a:', '(a)=>', 'MCP[', 'const [a,'])('a long program of `%s` is read', (piece) => {
+it.each([
+  '(',
+  'a.',
+  '({a:',
+  '(a)=>',
+  'MCP[',
+  'const [a,',
+])('parses a program of 10,000 repetitions of `%s` without throwing', (piece) => {
   expect(() => callsOf({ code: piece.repeat(10_000) })).not.toThrow();
 });

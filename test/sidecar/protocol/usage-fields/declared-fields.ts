@@ -46,7 +46,7 @@ export class Declarations {
   /** `files` are relative to node_modules. If two declarations share a name, the first wins. */
   constructor(...files: readonly string[]) {
     for (const file of files) {
-      // `Node` describes a part of that tree.
+      // The cast is safe because `Node` describes a subset of the syntax tree.
       const program = parseAst(readFileSync(new URL(file, PACKAGES), 'utf8'), {
         lang: 'dts',
       }) as unknown as Node;
@@ -73,7 +73,7 @@ export class Declarations {
   }
 
   #named(name: string, scope: string, path: string): string[] {
-    // Stainless writes a type of another file as `CompletionsAPI.CompletionUsage`.
+    // Stainless refers to a type from another file as `CompletionsAPI.CompletionUsage`.
     const plain = name.replace(/^\w+API\./, '');
     const found = this.#byName.get(scope + plain);
     if (found !== undefined) return this.#walk(found.node, found.scope, path);

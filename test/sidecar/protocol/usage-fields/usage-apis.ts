@@ -11,13 +11,13 @@ export type UsageApi = {
   readonly name: string;
   /** Declaration files, relative to node_modules. */
   readonly files: readonly string[];
-  /** The types of its usage report. Their fields are merged. */
+  /** The types that declare the API's usage report. Their fields are merged. */
   readonly types: readonly string[];
-  /** What Flyball reads from a response with this report. */
+  /** Returns the usage that Flyball parses from a response with this report. */
   readonly read: (report: object) => Promise<Usage | undefined> | Usage | undefined;
-  /** Reports that together have every field that is read. Without any one such field, the usage must differ. */
+  /** Sample reports that together contain every parsed field. Removing any such field must change the usage. */
   readonly samples: readonly object[];
-  /** Why the other fields are not needed, by a pattern that matches their whole paths. */
+  /** The reason why each remaining field is ignored, keyed by a pattern that matches its full path. */
   readonly unread: Readonly<Record<string, string>>;
 };
 

@@ -43,12 +43,12 @@ async function unaccountedFields(api: UsageApi): Promise<string[]> {
   return found;
 }
 
-describe.each(USAGE_APIS)('the usage of $name', (api) => {
-  it('has every field either parsed or explicitly exempt', async () => {
+describe.each(USAGE_APIS)('the $name usage fields', (api) => {
+  it('are each either parsed or explicitly exempt', async () => {
     expect(await unaccountedFields(api)).toEqual([]);
   });
 
-  it('lists no field that the SDK lacks', () => {
+  it('all exist in the SDK', () => {
     const fields = fieldsOf(api);
     const stale = Object.keys(api.unread).filter(
       (pattern) => !fields.some((field) => matches(pattern, field)),
@@ -57,7 +57,7 @@ describe.each(USAGE_APIS)('the usage of $name', (api) => {
   });
 });
 
-it('a field that a response has, but that changes no usage, does not count as read', async () => {
+it('a field that does not affect the parsed usage is reported as unaccounted for', async () => {
   const [chat] = USAGE_APIS;
   const samples = [{ prompt_tokens: 9, completion_tokens: 4, prompt_tokens_details: { text_tokens: 9 } }];
   expect(chat && (await unaccountedFields({ ...chat, samples, unread: {} }))).toContain(

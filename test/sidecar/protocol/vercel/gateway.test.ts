@@ -41,7 +41,7 @@ async function start(policies: string, ...responses: (object | object[])[]) {
   return { gateway, baseURL, requests, usage, ask: { model: gateway(MODEL), prompt: 'hi', maxRetries: 0 } };
 }
 
-it('charges list prices without a reported cost, and otherwise the larger of cost and market cost', async () => {
+it('charges the larger of the reported cost and market cost, or list prices if no cost is reported', async () => {
   const { ask, usage } = await start(policyOf([DOLLARS]), TEXT, [
     { type: 'text-start', id: '0' },
     { type: 'text-delta', id: '0', delta: 'ok' },
@@ -55,7 +55,7 @@ it('charges list prices without a reported cost, and otherwise the larger of cos
   expect(await usage()).toMatchObject([{ admitted: 2, outputTokens: 2_000, spendMicros: 3_600 + 4_541 }]);
 });
 
-it('reads the flat usage of version 2, and that of embeddings', async () => {
+it('reads the flat usage format of version 2 and of embeddings', async () => {
   const flat = { inputTokens: 10_000, cachedInputTokens: 4_000, outputTokens: 1_000 };
   const { gateway, baseURL, usage } = await start(
     policyOf([DOLLARS]),

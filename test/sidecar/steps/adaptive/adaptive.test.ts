@@ -43,7 +43,7 @@ async function streamUntil(governed: Governed, cause: string): Promise<string> {
 }
 
 describe('a provider that sends Retry-After', () => {
-  it('gets no call meanwhile; the agent, the metrics, the log and explain report the pause', async () => {
+  it('receives no calls during the pause, which is shown to the agent and in metrics, the log and flyball explain', async () => {
     const governed = await start(adaptiveOf(), PAUSING);
     expect((await call(governed)).headers.get('flyball-origin')).toBe('upstream');
     const { status, headers, body } = await call(governed);
@@ -61,7 +61,7 @@ describe('a provider that sends Retry-After', () => {
     );
   });
 
-  it('gets every call in Shadow, where the pause is only reported', async () => {
+  it('still receives every call in Shadow mode, where the pause is only reported', async () => {
     const governed = await start(adaptiveOf('', 'mode: Shadow'), PAUSING);
     await call(governed);
     const { headers } = await call(governed);
@@ -70,7 +70,7 @@ describe('a provider that sends Retry-After', () => {
     expect(governed.lines.map(([message]) => message)).toEqual(['a limit would shrink']);
   });
 
-  it('gets every call once `adaptive` is removed from the policy', async () => {
+  it('receives every call once `adaptive` is removed from the policy', async () => {
     const governed = await start(adaptiveOf(), PAUSING);
     await call(governed);
     governed.change(policyOf([LIMIT]));
@@ -84,7 +84,7 @@ describe('an exhausted API key', () => {
   it.each([
     'authorization',
     'x-api-key',
-  ])('in %s pauses no calls until the other key is denied too', async (header) => {
+  ])('does not pause calls until the provider also rejects the other key (header: %s)', async (header) => {
     const governed = await start(adaptiveOf(), {});
     const refused = { 'x-provider-status': '429', 'x-provider-headers': JSON.stringify(PAUSING.headers) };
     await call(governed, { [header]: 'good' });
@@ -96,8 +96,8 @@ describe('an exhausted API key', () => {
   });
 });
 
-describe('the limit of a model shrinks', () => {
-  it('when its first token is later than the objective, though its first event is not', async () => {
+describe("a model's adaptive limit", () => {
+  it('shrinks when the first token misses the latency objective, even if the first event meets it', async () => {
     const governed = await start(adaptiveOf('latency: {objective: 20ms}'), {
       eventDelayMs: 30,
       outputTokens: 1,
@@ -105,14 +105,14 @@ describe('the limit of a model shrinks', () => {
     expect(await streamUntil(governed, 'slow')).toContain(`flyball_adaptations_total{${NAMES},cause="slow"}`);
   });
 
-  it('when it reports overload within a stream', async () => {
+  it('shrinks when the model reports overload within a stream', async () => {
     const governed = await start(adaptiveOf(), { fault: { kind: 'error', afterEvents: 3 } });
     expect(await streamUntil(governed, 'failing')).toContain(`{${NAMES},cause="failing"}`);
   });
 });
 
-describe('calls of the gRPC API', () => {
-  it('that are settled as failed shrink their limit', async () => {
+describe('gRPC calls', () => {
+  it('shrink their adaptive limit when they are settled as failed', async () => {
     const { client, metrics } = await startWorld(adaptiveOf());
     const request = { call: { ...TOOL, upstream: 'openai' } };
     const fail = ({ reservationId }: { readonly reservationId: string }) =>
@@ -130,8 +130,8 @@ describe('calls of the gRPC API', () => {
   });
 });
 
-describe('a limit that sidecars share', () => {
-  it('holds back calls to a provider that fails', async () => {
+describe('a shared adaptive limit', () => {
+  it('throttles calls to a failing provider', async () => {
     const world = new ControlWorld();
     onTestFinished(() => world.close());
     const { address } = await world.start(adaptiveOf());

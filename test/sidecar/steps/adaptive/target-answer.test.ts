@@ -12,7 +12,7 @@ describe('an upstream response', () => {
     [['retry-after', 'soon GMT'], 0],
     [['retry-after', '-5'], 0],
     [[], 0],
-  ])('with %j asks for a wait of %d ms', (fields, ms) => {
+  ])('is parsed for its retry delay (headers: %j, delay: %d ms)', (fields, ms) => {
     expect(toTargetAnswer(429, fields, WALL_MS).retryAfterMs).toBe(ms);
   });
 

@@ -8,7 +8,7 @@ describe('event streams that start immediately and then stall', () => {
   it.each([
     ['GET', 'only listens, are no trouble', []],
     ['POST', 'waits for a result, are slow', ['slow']],
-  ])('to a %s, which %s', (method, _, causes) => {
+  ])('in response to a %s %s', (method, _, causes) => {
     const world = createWorld(1);
     const { adaptive, decider, news } = new AdaptiveProcess(
       world,

@@ -97,7 +97,7 @@ it('a call continues without a verdict if the limit is raised', async () => {
 });
 
 it.each([
-  ['in Shadow', budget(1, '  mode: Shadow\n'), 'served'],
+  ['in Shadow mode', budget(1, '  mode: Shadow\n'), 'served'],
   [
     'without Ask',
     budget(1).replace(

@@ -37,7 +37,7 @@ describe('over HTTP', () => {
     expect(JSON.stringify([told, entry])).not.toContain('secret');
   });
 
-  it('an approval applies only to the retry of the call that gave up', async () => {
+  it('an approval applies only to the retry of the call that timed out waiting for it', async () => {
     const asking = await startAsking();
     expect(await pay(asking, BIG, NOW)).toBe('APPROVAL_PENDING');
     await asking.person.answerNext(true);
@@ -91,8 +91,8 @@ describe('over HTTP', () => {
 
   it.each([
     ['a stop', payments(undefined, '  stops: [{allCalls: true}]\n'), 'STOPPED'],
-    ['a policy that asks no more', policyOf(['{name: a, unit: Concurrency, max: 9}']), 'paid'],
-  ])('%s ends the wait', async (_what, policies, result) => {
+    ['a policy that no longer requires approval', policyOf(['{name: a, unit: Concurrency, max: 9}']), 'paid'],
+  ])('the wait for approval is ended by %s', async (_what, policies, result) => {
     const asking = await startAsking();
     const paying = pay(asking, BIG);
     await asking.person.next();
@@ -100,7 +100,7 @@ describe('over HTTP', () => {
     expect(await paying).toBe(result);
   });
 
-  it('a sidecar that stops denies the calls that wait', async () => {
+  it('calls waiting for approval are denied at shutdown', async () => {
     const asking = await startAsking();
     const paying = pay(asking, BIG);
     await asking.person.next();
@@ -110,8 +110,8 @@ describe('over HTTP', () => {
 
   it.each([
     ['is restricted', '  restrictedTools: [make_payment]\n', BIG, 'TOOL_RESTRICTED'],
-    ['has arguments that cannot be read', '', 'amount=500', 'APPROVAL_DENIED'],
-    ['is in Shadow', '  mode: Shadow\n', BIG, 'paid'],
+    ['has unreadable arguments', '', 'amount=500', 'APPROVAL_DENIED'],
+    ['matches only a Shadow policy', '  mode: Shadow\n', BIG, 'paid'],
   ])('no approval is requested for a call that %s', async (_what, rest, args, result) => {
     const asking = await startAsking({ policies: payments(undefined, rest) });
     expect([await pay(asking, args), await asking.person.list()]).toEqual([result, []]);
@@ -135,7 +135,7 @@ describe('over HTTP', () => {
     expect([(await caller.ended(task)).status, bank.calls.length]).toEqual(['succeeded', 1]);
   });
 
-  it('an agent that requests too many approvals is notified of that', async () => {
+  it('an agent with too many pending approvals gets APPROVAL_UNAVAILABLE', async () => {
     const asking = await startAsking();
     const results = await Promise.all(
       Array.from({ length: 17 }, (_, at) => pay(asking, { amount: 200 + at }, NOW)),
@@ -159,7 +159,7 @@ describe('over HTTP', () => {
 });
 
 describe('over other protocols', () => {
-  it('a batch of MCP calls of which one is denied uses no approval', async () => {
+  it('an MCP batch consumes no approval if one of its calls is denied', async () => {
     const { url, person, bank } = await startAsking();
     const send = async (...amounts: number[]): Promise<string> => {
       const calls = amounts.map((amount, id) => ({

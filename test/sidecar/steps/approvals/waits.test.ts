@@ -68,13 +68,9 @@ function startGate(spec: object) {
 }
 
 it.each([
-  [
-    'an SDK for Python',
-    holdWith({ 'user-agent': 'OpenAI/Python 3', 'x-stainless-read-timeout': '600' }),
-    450,
-  ],
-  ['an SDK on Node', holdWith({ 'user-agent': 'Anthropic/JS 1', 'x-stainless-timeout': '600' }), 225],
-  ['a client of the table', holdWith({ 'user-agent': 'OpenAI/JS 7' }), 225],
+  ['a Python SDK', holdWith({ 'user-agent': 'OpenAI/Python 3', 'x-stainless-read-timeout': '600' }), 450],
+  ['a Node SDK', holdWith({ 'user-agent': 'Anthropic/JS 1', 'x-stainless-timeout': '600' }), 225],
+  ['a client in the table of known clients', holdWith({ 'user-agent': 'OpenAI/JS 7' }), 225],
   ['a deadline of a day', holdWith({ 'user-agent': 'python-httpx', 'x-stainless-timeout': '86400' }), 600],
   ['a deadline of two minutes', holdWith({ 'user-agent': 'codex', 'x-stainless-timeout': '120' }), 60],
   ['a deadline of 20 s', holdWith({ 'x-stainless-timeout': '20' }), 5],
@@ -143,7 +139,7 @@ it.each([
   [3, 2],
   [4, 2],
   [5, 4],
-])('the retry of %i identical calls with %i approvals waits for each missing one', async (count, approvals) => {
+])('a retry of %i identical calls that has %i approvals waits for the missing ones', async (count, approvals) => {
   const { sendBatch, pass, approve, kinds } = await afterDeniedBatch(arriving('pay'), count, approvals);
   sendBatch();
   for (let given = approvals; given < count; given += 1) {
@@ -218,15 +214,15 @@ it('calls that do not fit a new period share one approval request for that perio
 });
 
 it.each([
-  ['is asked about one after the other', budgetOf('second', 'Day', 'Ask'), 2, 'allowed'],
+  ['requests approval for each in turn', budgetOf('second', 'Day', 'Ask'), 2, 'allowed'],
   [
-    'is not asked about where the other denies it for as long',
+    'requests no approval if the second budget denies it for just as long',
     budgetOf('second', 'Day', 'Deny'),
     0,
     'BUDGET_EXHAUSTED',
   ],
   [
-    'is asked about where the other comes back sooner',
+    'requests approval if the second budget resets sooner',
     budgetOf('second', 'Hour', 'Deny'),
     1,
     'BUDGET_EXHAUSTED',
@@ -310,7 +306,7 @@ it('a budget approval does not approve a tool call in a response under a later r
   expect([decided.mock.calls, await keeper.list()]).toMatchObject([[], [{ what: 'the tool pay' }]]);
 });
 
-it('calls awaiting their first status are updated as soon as an identical call claims the approval', async () => {
+it('waiting calls get their status as soon as an identical call claims the approval', async () => {
   const { send, pass, approve, results } = startGate(PAYMENTS);
   const impatient = { ...MCP_HOLD, maxHoldMs: 0, maxApprovalWaitMs: 0 };
   send(impatient);

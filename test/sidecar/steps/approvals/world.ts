@@ -28,7 +28,7 @@ const CODE = '7K3QM-X92PD';
 /** Sidecar components that let `personAt` submit verdicts. */
 export const PERSON = { confirmation: { kind: 'code', code: CODE } } as const;
 
-/** A client of the API at this origin. */
+/** Creates an approver's client for the approvals API at this origin. */
 export function personAt(origin: string) {
   const list = async (): Promise<Approval[]> =>
     (await fetch(`${origin}/v1/approvals`)).json() as Promise<Approval[]>;
@@ -48,7 +48,7 @@ export function personAt(origin: string) {
   return { list, next, answer, answerNext };
 }
 
-/** A sidecar with the upstream `bank`. `told`: what was sent to its terminal. */
+/** Starts a sidecar with the upstream `bank`. `told` collects the messages sent to its terminal. */
 export async function startAsking(options: Partial<GovernedOptions> = {}) {
   const bank = await startRecorder((response) => response.end('{}'));
   const told: unknown[] = [];

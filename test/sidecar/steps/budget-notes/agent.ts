@@ -16,14 +16,16 @@ import type { Governed } from '../../governed.ts';
 import { until } from '../../until.ts';
 import { PLAIN, post } from '../model-tools/forms.ts';
 
-/** The notes of Flyball in a history. */
+/** Returns the notes that Flyball added to a history. */
 export function notesIn(entries: readonly Entry[]): string[] {
   return entries.flatMap((entry) =>
     entry.kind === 'call' ? [] : (entry.text.match(/\[Flyball\].*/g) ?? []),
   );
 }
 
-/** Calls `work`. While its latest note asks for that, it calls `save`, and then ends. */
+/**
+ * A model that keeps calling `work`. When the latest note tells it to finish, it calls `save` and then ends its turn.
+ */
 export const WORKER: Script = ({ entries }) => {
   const isTold = notesIn(entries).at(-1)?.includes('nearly spent');
   const last = entries.findLast((entry) => entry.kind === 'call');
@@ -35,7 +37,10 @@ export const WORKER: Script = ({ entries }) => {
 export const WORDY_WORKER: Script = (conversation) =>
   WORKER(conversation).toSpliced(1, 0, say('I work. '.repeat(200)));
 
-/** The numbers of the requests that do not start with the history of the one before, and so miss a prompt cache. */
+/**
+ * Returns the numbers of the requests that do not start with the previous request's history, and so would miss the
+ * prompt cache.
+ */
 export function findCacheMisses(
   exchanges: readonly RecordedExchange[],
   isIgnored?: (entry: Entry) => boolean,
@@ -114,7 +119,7 @@ export class Agent {
   readonly #api: Api;
   readonly #fields: object;
 
-  /** Every request has these `fields`. */
+  /** `fields` are added to every request. */
   constructor(sidecar: Pick<Governed, 'url'>, api: Api = 'anthropic', fields: object = {}) {
     this.sidecar = sidecar;
     this.#api = api;

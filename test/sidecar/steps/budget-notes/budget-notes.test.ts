@@ -43,7 +43,7 @@ async function change(governed: Governed, policies: string): Promise<void> {
   );
 }
 
-describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('%s', (api) => {
+describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a budget note in the %s API', (api) => {
   it('tells the model the remaining budget once, and keeps the note at the same position', async () => {
     const governed = await startWith(budgetOf('Requests', 10, 30));
     const agent = new Agent(governed, api, api === 'anthropic' ? THINKING : {});
@@ -64,7 +64,7 @@ describe('budget reserved for the final response', () => {
     ['TotalTokens', 30_000, 'reserve: Strict'],
     ['InputTokens', 20_000, ''],
     ['OutputTokens', 6_000, 'reserve: Strict'],
-  ])('the model finishes within %s %s %s, although its calls skip the threshold', async (unit, limit, more) => {
+  ])('the model finishes within the budget even if its calls jump past the threshold: %s %s %s', async (unit, limit, more) => {
     const governed = await startWith(budgetOf(unit, limit, 99, more), {
       provider: { ...PROVIDER, script: WORDY_WORKER },
     });
@@ -75,7 +75,7 @@ describe('budget reserved for the final response', () => {
     expect(left, 'told too early').toBeLessThan(0.5);
   });
 
-  it('under a strict budget, one response cannot take all that is left', async () => {
+  it('under a strict budget, one response cannot use the entire remaining budget', async () => {
     const governed = await startWith(budgetOf('OutputTokens', 20_000, 90, 'reserve: Strict'), {
       provider: {},
     });
@@ -95,7 +95,7 @@ describe('budget reserved for the final response', () => {
 });
 
 describe('conversations', () => {
-  it('each gets one note, even if they start with the same message', async () => {
+  it('each conversation gets one note, even if several start with the same message', async () => {
     const governed = await startWith(budgetOf('Requests', 20, 10));
     const agents = [new Agent(governed), new Agent(governed)];
     for (let round = 0; round < 3; round++) for (const agent of agents) await agent.step();
@@ -131,7 +131,7 @@ describe('conversations', () => {
     ]);
   });
 
-  it('a retry of the request with the note is the same request', async () => {
+  it('a retried request gets the same note and an identical body', async () => {
     const bodies: string[] = [];
     const behaviour = ({ body }: { body: Buffer }) =>
       bodies.push(String(body)) === 2 ? { status: 500 } : {};
@@ -166,7 +166,7 @@ describe('conversations', () => {
     expect(await agent.run()).toEqual({ state: 'finished', outcomes: [NONE] });
   });
 
-  it('a chat message has the same prompt as a string and as a part with a cache marker', async () => {
+  it('a chat message gets the same note whether its content is a string or a part with a cache marker', async () => {
     const governed = await startWith(budgetOf('Requests', 20, 5));
     const agent = new Agent(governed, 'chat');
     await agent.step();
@@ -230,7 +230,7 @@ describe('conversations', () => {
     expect([state, outcomes.filter(Boolean)]).toEqual(['finished', ['resumed', 'told']]);
   });
 
-  it('a call that waits for a top-up withdraws the note when it is sent', async () => {
+  it('the note is withdrawn when a call that waited for a top-up is sent', async () => {
     const policies = budgetOf('Requests', 4, 50, 'onLimit: {action: Ask}');
     const asking = await startAsking({
       policies,
@@ -244,7 +244,7 @@ describe('conversations', () => {
     expect(countNotes(asking)).toEqual([0, 1, 1, 1, 2, 2]);
   });
 
-  it('a later process without the field repeats the note, and withdraws it', async () => {
+  it('a later process without tellModelAtPercent repeats the saved note and then withdraws it', async () => {
     const folder = createFolder({});
     onTestFinished(() => folder.remove());
     const first = await startGoverned({
@@ -288,9 +288,9 @@ describe('forks', () => {
   };
 
   it.each([
-    ['after a raise', 2_000, THINKING],
+    ['after the budget was raised', 2_000, THINKING],
     ['with a model that the budget does not match', 20, { ...THINKING, model: 'claude-sonnet-4-5' }],
-  ])('a fork %s withdraws the note, and its parent keeps it', async (_, limit, fields) => {
+  ])('the note is withdrawn in a fork but kept in its parent: fork %s', async (_, limit, fields) => {
     const policyWith = (most: number) => budgetOf('Requests', most, 5, 'match: {models: ["claude-haiku*"]}');
     const governed = await startWith(policyWith(20));
     const parent = new Agent(governed, 'anthropic', THINKING);
@@ -304,7 +304,9 @@ describe('forks', () => {
     expect(governed.provider.problems()).toEqual([]);
   });
 
-  it.each([200, 500])('retrying the annotated request with status %d keeps a signed note', async (status) => {
+  it.each([
+    200, 500,
+  ])('a signed note is preserved when its request is retried after status %d', async (status) => {
     const governed = await startWith(budgetOf('Requests', 20, 5));
     const parent = new Agent(governed, 'anthropic', THINKING);
     await parent.step();
@@ -316,7 +318,7 @@ describe('forks', () => {
     for (const agent of [parent, fork]) expect((await agent.step()).state).toBe('working');
   });
 
-  it('a retry of a request that had no note adds none to its signed history', async () => {
+  it('a retry adds no note to a signed history that had none', async () => {
     const governed = await startWith(budgetOf('Requests', 20, 10));
     const parent = new Agent(governed, 'anthropic', THINKING);
     await parent.step();
@@ -340,7 +342,7 @@ describe('forks', () => {
   });
 });
 
-describe('under a budget per user', () => {
+describe('under a per-user budget', () => {
   const [ANN, BOB] = [{ 'flyball-user': 'ann' }, { 'flyball-user': 'bob' }];
 
   it("a note does not reach another user's conversation with the same text", async () => {
@@ -353,7 +355,7 @@ describe('under a budget per user', () => {
     expect(countNotes(governed)).toEqual([0, 1, 0, 1]);
   });
 
-  it('a conversation whose user changes keeps its signed note, and withdraws it', async () => {
+  it("if a conversation's user changes, its signed note stays in the history and is withdrawn", async () => {
     const governed = await startWith(budgetOf('Requests', 20, 10, 'per: [user]'));
     const agent = new Agent(governed, 'anthropic', THINKING);
     await agent.run(ANN);
@@ -363,7 +365,7 @@ describe('under a budget per user', () => {
   });
 });
 
-it('processes that share a state folder repeat the notes that the other has saved since they started', async () => {
+it("processes that share a state folder repeat each other's notes, even those saved after startup", async () => {
   const folder = createFolder({});
   onTestFinished(() => folder.remove());
   const budgets = { path: folder.path, forgotten: () => {} };
@@ -379,8 +381,8 @@ it('processes that share a state folder repeat the notes that the other has save
   expect(countNotes(first)).toEqual([0, 1, 2, 3]);
 });
 
-describe('an undelivered budget note is reported', () => {
-  it('if the last turn is too long to read', async () => {
+describe('a budget note', () => {
+  it('is reported as undelivered if the last turn is too long to parse', async () => {
     const governed = await startWith(budgetOf('Requests', 20, 5), { provider: GREETER });
     const agent = new Agent(governed, 'chat');
     await agent.step();
@@ -388,7 +390,7 @@ describe('an undelivered budget note is reported', () => {
     expect((await agent.step()).decision.budgetNote?.outcome).toBe('too-long');
   });
 
-  it('for a call without a history, such as that for a title, which is sent unchanged', async () => {
+  it('is reported as undelivered for a call without a history, such as title generation, which is sent unchanged', async () => {
     const governed = await startWith(budgetOf('Requests', 2, 50));
     const { decision } = await new Agent(governed).step();
     expect(decision.budgetNote).toMatchObject({ outcome: 'no-history', limit: 'all' });
@@ -396,7 +398,7 @@ describe('an undelivered budget note is reported', () => {
     expect(countNotes(governed)).toEqual([0]);
   });
 
-  it("while a provider's tool waits for results", async () => {
+  it('is reported as undelivered while a provider-side tool waits for results', async () => {
     const governed = await startWith(budgetOf('Requests', 20, 5), { provider: {} });
     const agent = new Agent(governed);
     await agent.step();
@@ -405,7 +407,7 @@ describe('an undelivered budget note is reported', () => {
     expect((await agent.step()).decision.budgetNote?.outcome).toBe('not-accepted');
   });
 
-  it('if other calls have used the reserved budget', async () => {
+  it('is reported as undelivered if other calls have used the reserved budget', async () => {
     const governed = await startWith(budgetOf('Requests', 4, 90));
     const agent = new Agent(governed);
     await agent.step();
@@ -413,7 +415,7 @@ describe('an undelivered budget note is reported', () => {
     expect((await agent.run()).outcomes).toEqual(['no-room']);
   });
 
-  it('in mode Shadow, which changes no request', async () => {
+  it('is reported as undelivered in Shadow mode, which changes no request', async () => {
     const governed = await startWith(budgetOf('Requests', 20, 5, 'mode: Shadow'));
     const agent = new Agent(governed);
     await agent.step();

@@ -17,7 +17,7 @@ it.each([
   ['Requests', 'limit: 12, tellModelAtPercent: 50'],
   ['Requests', 'limit: 8, tellModelAtPercent: 99'],
   ['USD', 'limit: "0.03", tellModelAtPercent: 99'],
-])('a model gets one note and finishes under a shared budget of %s with %s', async (unit, budget) => {
+])('a model gets one note and finishes under a shared %s budget: %s', async (unit, budget) => {
   const { address } = await startShared(unit, budget);
   const governed = await startControlled([address], {
     provider: { script: WORDY_WORKER, checksPrefix: true },

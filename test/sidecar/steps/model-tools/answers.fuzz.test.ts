@@ -107,7 +107,7 @@ function piecesIn(body: string): number {
 }
 
 describe('a response', () => {
-  it('loses only its restricted call, for any chunking and line endings', () => {
+  it('has only its restricted call removed, for any chunking and line endings', () => {
     fc.assert(
       fc.property(forms, cuts, fc.constantFrom('\n', '\r\n', '\r'), (form, sizes, lineEnd) => {
         const body = (bodies.get(form) ?? '').replaceAll(/\r?\n/g, lineEnd);
@@ -118,7 +118,7 @@ describe('a response', () => {
     );
   });
 
-  it('that is corrupt passes unchanged if nothing is withheld, or fails as invalid JSON', () => {
+  it('is either forwarded unchanged or fails as invalid JSON if it is corrupt and nothing is withheld', () => {
     fc.assert(
       fc.property(forms, cuts, edits, fc.boolean(), (form, sizes, damages, isRestricted) => {
         const body = damages.reduce(damage, bodies.get(form) ?? '');

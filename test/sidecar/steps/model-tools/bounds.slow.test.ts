@@ -19,7 +19,7 @@ it("limits notice lookups per request to the store's capacity", async () => {
   expect([await isRestoredBehind(9), await isRestoredBehind(10_000)]).toEqual([true, false]);
 });
 
-it('fails a response with too many calls', async () => {
+it('fails a response with too many tool calls', async () => {
   const governed = await startScripted();
   void governed.answer({ content: Array(MAX_CALLS + 1).fill({ type: 'tool_use', name: 'delete_file' }) });
   expect((await post(governed, PLAIN.anthropic)).status).toBe(502);

@@ -16,7 +16,7 @@ describe.each([
   ['/anthropic/v1', 'large'],
   ['/openai/v1/deployments/large', 'small'],
   ['/upstream/openai/openai/deployments/large', 'small'],
-])('a chat completion below %s', (base, model) => {
+])('a chat completion under the base path %s', (base, model) => {
   it('is metered and has its forbidden call withheld, even without a model in its body', async () => {
     const governed = await startScripted(noDeletes([TOKENS]));
     void governed.answer({ choices: [{ message: { tool_calls: [DELETE] }, finish_reason: 'stop' }], usage });

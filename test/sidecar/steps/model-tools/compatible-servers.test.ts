@@ -108,7 +108,7 @@ describe.each<[string, Form, Habit]>([
     expect(await readUsed(governed)).toMatchObject({ shells: 1 });
   });
 
-  it('a call is withheld for its arguments, and the model reads it once', async () => {
+  it('a call with forbidden arguments is withheld, and appears once in the follow-up request', async () => {
     const governed = await startScripted(SHELLS);
     void governed.answer(habit('{"command":"rm §"}'));
     const asked = governed.answer({}, 500);

@@ -11,7 +11,7 @@ async function forbiddenAnswer(form: Form): Promise<string> {
   return String(governed.provider.exchanges[0]?.response);
 }
 
-it.each(FORMS)('an empty follow-up ends the response like an error status: $name', async (form) => {
+it.each(FORMS)('treats an empty follow-up response like an error status: $name', async (form) => {
   const [first, governed] = await Promise.all([forbiddenAnswer(form), startScripted()]);
   const endedBy = async (body: string, status: number): Promise<string> => {
     void governed.answer(first).then(() => governed.answer(body, status));

@@ -101,7 +101,7 @@ export function post(
   return fetch(url + form.path, { method: 'POST', body, ...init, headers: { ...HEADERS, ...init.headers } });
 }
 
-/** The whole body of the response. */
+/** Sends a request and returns the full response body. */
 export async function ask(...args: Parameters<typeof post>): Promise<string> {
   return (await post(...args)).text();
 }

@@ -1,4 +1,4 @@
-// What is written to the agent, and when.
+// Tests what a guarded response writes to the agent, and when.
 
 import { describe, expect, it } from 'vitest';
 import { tools } from '../../../../sidecar/protocol/anthropic/messages/tools/dialect.ts';
@@ -47,7 +47,7 @@ describe('a guarded response', () => {
     expect(writes.map(String)).toEqual(pieces);
   });
 
-  it("buffers only a call's events and sends a keep-alive every five seconds", async () => {
+  it('buffers only tool call events, and sends a keep-alive every five seconds', async () => {
     const held: (() => void)[] = [];
     const { response, writes } = openGuarded(tools, (_call, decided) => held.push(decided));
     const wait = (seconds: number): void => {
@@ -74,7 +74,7 @@ describe('a guarded response', () => {
     expect(response.isBehind).toBe(false);
   });
 
-  it('forwards an unterminated call and what follows in observe-only mode', () => {
+  it('forwards an unterminated call and all later data in observe-only mode', () => {
     const { response, writes, failures } = openGuarded(tools, () => expect.unreachable(), true);
     const pieces = [TEXT + START, TEXT.repeat(2_000), STOP.slice(0, 9)];
     for (const piece of pieces) response.write(Buffer.from(piece));

@@ -34,18 +34,18 @@ function toStream(stop_reason: string, ...blocks: object[][]): object[] {
 it.each([
   '{"to":"an',
   '{"to":"ann"}',
-])('a call that is truncated at %s is removed, and counts when it is complete', async (json) => {
+])('a truncated tool call is removed, and counted only once it is complete: %s', async (json) => {
   const { exchange } = await startWith([], onlyOne('send_email'));
   const cut = await exchange(STREAMED.anthropic, {}, toStream('max_tokens', toBlock(0, MAIL, json, true)));
   expect(cut.text).toContain('max_tokens');
   expect(cut.text).not.toContain('content_block');
   const whole = toStream('tool_use', toBlock(0, MAIL, '{"to":"ann"}', false));
   expect((await exchange(STREAMED.anthropic, RESUMPTION, whole)).text).toContain('toolu_1');
-  // The model is not asked again: a resumption cannot be continued with results.
+  // No follow-up request is sent, because tool results cannot be appended to a resumed response.
   expect((await exchange(STREAMED.anthropic, RESUMPTION, whole)).text).toContain('Budget used up');
 });
 
-it("a provider's call counts only when it is complete", async () => {
+it('a provider-side tool call is counted only when it is complete', async () => {
   const governed = await startWith([], onlyOne('code_execution').replace('limit: 1', 'limit: 9'));
   const call = { ...MAIL, type: 'server_tool_use', name: 'code_execution' };
   await governed.exchange(STREAMED.anthropic, {}, toStream('pause_turn', toBlock(0, call, '{', true)));
@@ -57,7 +57,7 @@ it("a provider's call counts only when it is complete", async () => {
   expect(await readUsed(governed)).toEqual({ one: 1 });
 });
 
-it('the SDK reads the blocks of a fallback model that takes over within a call', async () => {
+it('the SDK can read the response when a fallback model takes over in the middle of a tool call', async () => {
   const governed = await startWith([], onlyOne('send_email'));
   const events = toStream(
     'tool_use',
@@ -75,7 +75,7 @@ it('the SDK reads the blocks of a fallback model that takes over within a call',
   expect(content).toMatchObject([{ type: 'fallback' }, { id: 'toolu_2', input: { to: 'ann' } }]);
 });
 
-it('a resumption ends with the content as the model wrote it, even after a denial', async () => {
+it("a request that resumes a response ends with the model's original content, even after a denial", async () => {
   const { exchange } = await startWith(['restrictedTools: [send_email]']);
   const { text } = await exchange(PLAIN.anthropic, {}, { ...toMessage(MAIL), stop_reason: 'max_tokens' });
   const messages = [

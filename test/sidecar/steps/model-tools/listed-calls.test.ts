@@ -42,7 +42,7 @@ describe('the last event of a response', () => {
     ['before a streamed one', completed([DELETE, READ]), 'delete'],
     ['after a streamed one', completed([READ, DELETE]), 'delete'],
     ['in place of a streamed one', completed([DELETE]), 'delete'],
-    ['that holds a streamed one', completed([{ ...DELETE, others: [READ] }]), 'delete'],
+    ['that contains a streamed one', completed([{ ...DELETE, others: [READ] }]), 'delete'],
     [
       'with an escaped type',
       completed([READ, DELETE]).replace(/_call(?=","call_id":"c2)/, '\\u005fcall'),
@@ -50,18 +50,18 @@ describe('the last event of a response', () => {
     ],
     ['that is listed twice', completed([READ, READ]), 'read'],
     ['that is streamed twice', done(READ), 'read'],
-  ])('hides no call %s', (_name, last, name) => {
+  ])('is checked for an extra tool call %s', (_name, last, name) => {
     expect(filter(done(READ), last).judged).toEqual(['read', name]);
   });
 
-  it('does not show a withheld call, even if only a lenient parser can read it', () => {
+  it('does not reveal a withheld call, even if only a lenient parser can read it', () => {
     const last = completed([DELETE], { top_p: 1 });
     expect(filter(done(DELETE), last).output).toMatch(/^[^§]*response\.completed[^§]*$/);
     const { output, failures } = filter(done(DELETE), last.replace('"top_p":1', '"top_p":NaN'));
     expect([output.includes('§'), failures]).toEqual([false, ['it is not valid JSON']]);
   });
 
-  it('is read for its count of web searches', () => {
+  it('is parsed for its web search count', () => {
     const answer = new IncomingAnswer(tools, 2 ** 20);
     answer.push(done(READ) + completed([READ], { tool_usage: { web_search: { num_requests: 2 } } }));
     expect(answer.providerCalls.list()).toHaveLength(2);

@@ -35,7 +35,7 @@ function lastCounts(body: string): object {
   return Object.fromEntries(Array.from(counts, ([, name, count]) => [name, count]));
 }
 
-describe.each(FORMS)('$name', (form) => {
+describe.each(FORMS)('a model turn under tool rules ($name)', (form) => {
   it('forwards a request and response with allowed calls unchanged, and counts the calls', async () => {
     const script = inTurn([think('Hm.'), say('Grüße.'), MAIL, call('Read', {}), MAIL]);
     const governed = await start({ policies: mails('{limit: 5, window: 24h}'), provider: { script } });
@@ -105,7 +105,7 @@ describe.each(FORMS)('$name', (form) => {
     expect(await answer).not.toContain('flyball');
   });
 
-  it('withholds a call that would wait too long, and gives the model the wait', async () => {
+  it('withholds a call that would wait too long, and tells the model the retry delay', async () => {
     const script = inTurn([MAIL], [MAIL], [say('Later.')]);
     const governed = await start({ policies: mails('{limit: 1, window: 1h}'), provider: { script } });
     await ask(governed, form);
@@ -137,7 +137,7 @@ describe('a withheld call', () => {
     expect(JSON.parse(await ask(governed, LIST))).toBeInstanceOf(Array);
   });
 
-  it('passes under a Shadow policy, which records it', async () => {
+  it('is only recorded, and still forwarded, under a Shadow policy', async () => {
     const governed = await start({
       policies: noDeletes([], '  mode: Shadow\n'),
       provider: { script: deleteThenSay() },
@@ -156,7 +156,7 @@ describe('a withheld call', () => {
     expect(String(governed.provider.exchanges.at(-1)?.request)).toContain('\n   "content": "Bye."\n');
   });
 
-  it("has its rule shown in the notice and in explain, and no call's arguments are logged", async () => {
+  it('has its rule shown in the notice and in flyball explain, and its arguments are not logged', async () => {
     const logged: unknown[] = [];
     const keep = (...line: unknown[]): void => void logged.push(line);
     const decisionLog = join(temporaryFolder(), 'decisions.jsonl');
@@ -232,7 +232,7 @@ describe('a withheld call', () => {
     expect(lastEntries(governed)).toContainEqual(custom);
   });
 
-  it('covers an entire Codex program with one restricted call, and its other calls are not charged', async () => {
+  it('includes an entire Codex program if one of its calls is restricted, and the other calls are not charged', async () => {
     const program = call(
       'exec',
       'await tools.send_email({}); await tools.mcp__files__delete_file({ path: "§" })',
@@ -245,7 +245,7 @@ describe('a withheld call', () => {
     expect(await readUsed(governed)).toMatchObject({ mails: 0 });
   });
 
-  it("results from a wait only if it exceeds the client's timeout", async () => {
+  it("is withheld instead of held only if the wait exceeds the client's timeout", async () => {
     const governed = await start({
       policies: mails('{limit: 1, window: 50s}'),
       provider: { script: inTurn([MAIL, MAIL]) },
@@ -259,7 +259,7 @@ describe('a withheld call', () => {
     expect(await answer).not.toContain('flyball');
   });
 
-  it('is not forced again', async () => {
+  it('is not forced again by tool_choice in the follow-up request', async () => {
     const governed = await start({ provider: { script: deleteThenSay() } });
     const tool = { type: 'function', function: { name: 'delete_file' } };
     await ask(governed, PLAIN.chat, { tools: [tool], tool_choice: tool });
@@ -278,7 +278,7 @@ describe('a withheld call', () => {
     expect(answer).not.toContain('§');
   });
 
-  it('replaces a held call and the calls after it when the sidecar stops', async () => {
+  it('includes a held call and all later calls when the sidecar shuts down', async () => {
     const governed = await start({
       policies: mails('{limit: 1, window: 19s}'),
       provider: { script: inTurn([MAIL, MAIL, MAIL]) },

@@ -19,7 +19,7 @@ function add(cache: OfferCache, scope: string, request = toDocument()): OfferCac
   return cache;
 }
 
-it('finds the tools of the next turn, and keeps no description or schema', () => {
+it('returns the cached tools on the next turn, without descriptions or schemas', () => {
   const first = toDocument();
   first.get('messages');
   expect(add(new OfferCache(), 'a', first).find('a', toDocument({ messages: ['next'] }))?.offers).toEqual([
@@ -35,11 +35,11 @@ it.each([
   ['a forced tool', 'a', { tool_choice: { type: 'tool', name: 'read_file' } }],
   ['a remote server', 'a', { mcp_servers: [{ name: 'files' }] }],
   ['a tool in a message', 'a', { messages: [{ type: 'tool_definition' }] }],
-])('finds nothing for a request with %s', (_, scope, change) => {
+])('misses for a request with %s', (_, scope, change) => {
   expect(add(new OfferCache(), 'a').find(scope, toDocument(change))).toBeUndefined();
 });
 
-it('does not remember tools that depend on the history', () => {
+it('does not cache tools that depend on the history', () => {
   const change = { messages: [{ type: 'tool_definition' }] };
   expect(add(new OfferCache(), 'a', toDocument(change)).find('a', toDocument(change))).toBeUndefined();
 });

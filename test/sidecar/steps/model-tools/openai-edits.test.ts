@@ -31,7 +31,7 @@ describe('a chat completion', () => {
       ['x', 'y'].map((data) => toDetail({ type: 'reasoning.encrypted', data })),
     ],
     ['content', ['', [toThinking('a')], [toThinking('b')], 'c', 'd'], [toThinking('ab'), toText('cd')]],
-  ])('is sent back to the model with its streamed %s concatenated: %#', async (field, pieces, whole) => {
+  ])('has its streamed %s concatenated in the follow-up request: %#', async (field, pieces, whole) => {
     const governed = await startScripted();
     void governed.answer([
       ...pieces.map((piece) => ({ choices: [{ delta: { [field]: piece } }] })),
@@ -130,11 +130,11 @@ describe('a Responses API request', () => {
     ['wipe', [SEARCH, defer(READ), defer(WIPE)], [SEARCH, defer(READ)]],
     ['wipe', [{ ...SEARCH, execution: 'client' }, WIPE], [{ ...SEARCH, execution: 'client' }]],
     ['tool_search', [SEARCH, defer(WIPE), inSpace(defer(READ))], [WIPE, inSpace(READ)]],
-  ])('without %s keeps deferred tools and tool search only together: %#', (hidden, tools, left) => {
+  ])('keeps deferred tools and tool search consistent when %s is hidden: %#', (hidden, tools, left) => {
     expect(without(hidden, { tools })).toEqual({ tools: left });
   });
 
-  it('loses a hidden tool that a search has found, and keeps the result of the search', () => {
+  it('has a hidden tool removed from a tool search result, and keeps the result itself', () => {
     const toInput = (...found: unknown[][]) => ({
       input: found.map((tools) => ({ type: 'tool_search_output', tools })),
     });

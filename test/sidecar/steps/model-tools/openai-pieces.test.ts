@@ -11,7 +11,10 @@ import { openGuarded } from './recorded-response.ts';
 
 const NOTICE = { id: '0'.repeat(24), text: '[not run]' };
 
-/** What the agent gets if the body arrives line by line. A call is denied if its name or arguments contain `denied`. */
+/**
+ * Returns what the agent receives if the body arrives line by line. A call is denied if its name or arguments contain
+ * `denied`.
+ */
 function filter(dialect: ToolDialect, body: string, denied: string): string {
   const { response, writes, failures } = openGuarded(dialect, ({ names, args }, decided) =>
     decided(JSON.stringify([names, args]).includes(denied) ? { notice: NOTICE } : undefined),
@@ -44,7 +47,10 @@ describe.each([
   });
 });
 
-it.each([true, false])("the notice follows the text of Ollama's stream that ends with done: %s", (done) => {
+it.each([
+  true,
+  false,
+])('the notice is placed after the text in an Ollama stream (last line has done: %s)', (done) => {
   const lines = [
     { message: { tool_calls: [{ function: { name: 'wipe' } }] } },
     { message: { content: 'So.' }, done },
@@ -53,10 +59,10 @@ it.each([true, false])("the notice follows the text of Ollama's stream that ends
   expect(filter(ollama, body, 'wipe')).toMatch(/So\..*not run/s);
 });
 
-describe('in a response', () => {
+describe('in a Responses API stream', () => {
   type Labels = { readonly id?: string | undefined; readonly index?: number | undefined };
 
-  /** The events of one call. Its arguments have the labels `ofPieces`. */
+  /** Builds the events of one call. Its argument fragments carry the id and index in `ofPieces`. */
   function eventsOf(name: string, text: string, { id, index }: Labels, ofPieces: Labels = { id, index }) {
     const item = { type: 'function_call', id, call_id: id, name, arguments: `{"a":"${text}"}` };
     const place = { item_id: ofPieces.id, output_index: ofPieces.index };
@@ -89,16 +95,16 @@ describe('in a response', () => {
     const [a, b] = [eventsOf('run', '§', first, ofFirst), eventsOf('run', '¶', second, ofSecond)];
     const completed = { type: 'response.completed', response: { output: [a.item, b.item] } };
 
-    it('arguments that come before their call are withheld', () => {
+    it('arguments that arrive before their call are withheld', () => {
       const body = toStream([a.delta, a.done, b.delta, b.done, completed]);
       for (const denied of ['§', '¶']) expect(filter(responses, body, denied)).not.toContain(denied);
     });
 
     it.each([
-      ['in turn', [a.added, a.delta, a.done, b.added, b.delta, b.done]],
-      ['ended together', [a.added, a.delta, b.added, b.delta, a.done, b.done]],
+      ['sequential', [a.added, a.delta, a.done, b.added, b.delta, b.done]],
+      ['ending together', [a.added, a.delta, b.added, b.delta, a.done, b.done]],
       ['interleaved', [a.added, b.added, b.delta, a.delta, a.done, b.done]],
-    ])('one of two calls %s is withheld, and the other arrives', (_order, events) => {
+    ])('one of two calls is withheld and the other is forwarded: %s', (_order, events) => {
       const body = toStream([...events, completed]);
       expect(filter(responses, body, 'nothing')).toBe(body);
       for (const [denied, allowed] of [
@@ -115,7 +121,7 @@ describe('in a response', () => {
 
   const [a, b] = [eventsOf('wipe', '§', FIRST), eventsOf('read', '¶', SECOND)];
 
-  it('arguments that come after the end of their call are withheld', () => {
+  it('arguments that arrive after their call has ended are withheld', () => {
     const output = filter(responses, toStream([a.added, a.done, b.added, a.delta, b.delta, b.done]), 'wipe');
     expect([output.includes('§'), output.split('¶').length]).toEqual([false, 3]);
   });
@@ -156,9 +162,9 @@ describe('in a chat completion', () => {
       'no labels, between those of another call',
       [begin('wipe', {}), begin('read', {}), add('§', {}), add('¶', {}), END],
     ],
-    ['no call left to join', [begin('wipe', A), add('', A), END, add('§', A)]],
+    ['no open call to attach to', [begin('wipe', A), add('', A), END, add('§', A)]],
     [
-      'a copy in the message so far',
+      'a copy in the accumulated message',
       [begin('wipe', A), add('§', A), { choices: [{ ...END.choices[0], message: whole }] }],
     ],
   ])('arguments with %s are withheld', (_case, events) => {
@@ -167,7 +173,7 @@ describe('in a chat completion', () => {
     expect(output).not.toContain('§');
   });
 
-  it('calls with one index are told apart by their ids', () => {
+  it('calls with the same index are distinguished by id', () => {
     const body = toStream([begin('wipe', A), begin('read', B), add('¶', B), add('§', A), END]);
     expect(filter(chat, body, 'wipe')).toContain('¶');
   });

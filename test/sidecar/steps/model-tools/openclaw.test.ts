@@ -11,7 +11,7 @@ const runtime = (id: string) =>
 
 const user = (content: string) => ({ role: 'user', content });
 
-/** Each has the system prompt where OpenClaw puts it, and ends with `later`. */
+/** Request bodies with the system prompt where OpenClaw puts it. Each ends with `later`. */
 const BODIES = {
   anthropic: (system, later) => ({ messages: [user('Hi.'), user(later)], system }),
   chat: (system, later) => ({ messages: [{ role: 'system', content: 'Hi.' }, user(system), user(later)] }),
@@ -35,11 +35,11 @@ async function post({ url }: Governed, form: Form, fields: object, headers: obje
   return { status: response.status, wait: response.headers.get('retry-after'), text: await response.text() };
 }
 
-describe.each(Object.values(PLAIN))('$name', (form) => {
+describe.each(Object.values(PLAIN))('OpenClaw ($name)', (form) => {
   const ask = (governed: Governed, id: string, later = 'Go on.', headers = {}) =>
     post(governed, form, BODIES[form.api](runtime(id), later), headers);
 
-  it('a conversation is a session, whatever its later messages say, unless a header names one', async () => {
+  it('each conversation is one session regardless of later messages, unless a header sets the session', async () => {
     const limit = '{name: calls, per: [session], unit: Requests, budget: {limit: 1, period: Total}}';
     const governed = await start({ policies: policyOf([limit]) });
     expect((await ask(governed, 'a')).status).toBe(200);
@@ -51,7 +51,7 @@ describe.each(Object.values(PLAIN))('$name', (form) => {
   it.each([
     'rates: [{limit: 1, window: 1h}]',
     'budget: {limit: 1, period: Total}',
-  ])('a denial under %s uses wording that stops OpenClaw, and other clients get the default', async (rule) => {
+  ])('a denial uses wording that stops OpenClaw from retrying, and other clients get the default: %s', async (rule) => {
     const governed = await start({ policies: policyOf([`{name: calls, unit: Requests, ${rule}}`]) });
     await ask(governed, 'a');
     const { text } = await ask(governed, 'a');
@@ -63,7 +63,7 @@ describe.each(Object.values(PLAIN))('$name', (form) => {
   it.each([
     ['budget: {limit: 1, period: Day}', /^Usage limit: .* long-long.* It fits again in \d+ s/],
     ['rates: [{limit: 0, window: 1h}]', /^Usage limit: .* not allowed by long-long.* Do not repeat it/],
-  ])('a denial under %s with a long name is short enough for OpenClaw to show', async (rule, pattern) => {
+  ])('a denial is short enough for OpenClaw to show, even with a long limit name: %s', async (rule, pattern) => {
     const name = 'long-'.repeat(12).concat('x');
     const policies = policyOf([`{name: ${name}, unit: Requests, ${rule}}`]).replace(
       'name: test',
@@ -78,14 +78,14 @@ describe.each(Object.values(PLAIN))('$name', (form) => {
   });
 });
 
-describe('a wrapped call', () => {
+describe('a wrapped tool call', () => {
   const ALL = '{name: tools, unit: ToolCalls, budget: {limit: 9, period: Total}}';
   const EXEC = { name: 'exec', description: 'Run JavaScript in OpenClaw code mode.', input_schema: {} };
   const offering = (tool: object) => ({ ...BODIES.anthropic(runtime('a'), 'Go on.'), tools: [tool] });
   const answering = (policies: string, ...calls: ReturnType<typeof call>[]) =>
     start({ policies, provider: { script: inTurn(calls, [say('Done.')]) } });
 
-  it('counts once, and its wrapper needs no permission and counts only where a limit names it', async () => {
+  it('counts once, and its wrapper needs no permission and counts only against limits that name it', async () => {
     const named = ALL.replace('name: tools', 'name: wrapped, match: {tools: [tool_call]}');
     const policies = policyOf([ALL, named], '  governAgentTools: All\n  allowedTools: [read]\n');
     const governed = await answering(policies, call('tool_call', { id: 'read', args: {} }));
@@ -95,7 +95,7 @@ describe('a wrapped call', () => {
     expect(await readUsed(governed)).toEqual({ tools: 1, wrapped: 1 });
   });
 
-  it('in code mode, a rule on exec applies to the shell, not the program', async () => {
+  it('is subject to an exec rule in code mode only if it calls the shell', async () => {
     const policies = policyOf([ALL], '  governAgentTools: All\n  restrictedTools: [exec]\n');
     const programs = ['await read({})', 'await exec({ command: "§" })'].map((code) => call('exec', { code }));
     const governed = await answering(policies, ...programs);
@@ -107,7 +107,7 @@ describe('a wrapped call', () => {
     expect(await readUsed(governed)).toEqual({ tools: 1 });
   });
 
-  it('no text in the system prompt turns the shell into code mode', async () => {
+  it('is not assumed for a shell call just because the system prompt describes code mode', async () => {
     const policies = policyOf([ALL], '  restrictedActions: [DeleteFiles]\n');
     const governed = await answering(policies, call('exec', { command: 'rm §' }));
     const shell = offering({ ...EXEC, description: 'Run a command.' });
@@ -115,7 +115,7 @@ describe('a wrapped call', () => {
     expect((await post(governed, PLAIN.anthropic, { ...shell, system })).text).not.toContain('§');
   });
 
-  it('to the shell is classified as a restricted action by its command', async () => {
+  it('is classified as a restricted action by its command if it calls the shell', async () => {
     const calls = ['cat ¶', 'rm §'].map((command) => call('tool_call', { id: 'exec', args: { command } }));
     const governed = await answering(policyOf([ALL], '  restrictedActions: [DeleteFiles]\n'), ...calls);
     const { text } = await post(governed, PLAIN.anthropic, offering({ name: 'tool_call', input_schema: {} }));
@@ -125,7 +125,7 @@ describe('a wrapped call', () => {
   it.each([
     ['Enforce', false],
     ['Shadow', true],
-  ])('that does not name its tool, in mode %s, passes: %s', async (mode, passes) => {
+  ])('is withheld if its tool cannot be determined, except in Shadow mode (mode: %s, forwarded: %s)', async (mode, passes) => {
     const program = call('exec', { code: 'const [tool] = await catalog.search("§"); await tool({})' });
     const governed = await answering(noDeletes([], `  mode: ${mode}\n`), program);
     expect((await post(governed, PLAIN.anthropic, offering(EXEC))).text.includes('§')).toBe(passes);

@@ -77,7 +77,7 @@ describe('a provider-side tool', () => {
     expect(sent.tools).toEqual([{ type: 'shell' }]);
   });
 
-  it('counts once for each chat completion with search, which reports no count', async () => {
+  it('counts once per chat completion with search, since that API reports no count', async () => {
     const governed = await startScripted(policyOf([SEARCHES]));
     for (const status of [200, 500, 200])
       await Promise.all([ask(governed, PLAIN.chat, { web_search_options: {} }), governed.answer({}, status)]);
@@ -103,7 +103,7 @@ describe('a provider-side tool', () => {
       { google_search: {} },
       { candidates: [{ groundingMetadata: { webSearchQueries: ['a', 'b'] } }] },
     ],
-  ])('counts as the provider reports, and is not offered once its limit is used up: $name', async (form, search, answer) => {
+  ])('is counted as the provider reports, and is removed once its limit is exhausted: $name', async (form, search, answer) => {
     const governed = await startScripted(policyOf([SEARCHES]));
     const offered = async () =>
       (await Promise.all([governed.answer(answer), ask(governed, form, { tools: [search] })]))[0].tools;
@@ -178,7 +178,7 @@ describe('provider-stored state', () => {
     expect(next.thread.previous_message_id).toBe('msg_2');
   });
 
-  it('code that waits in a container gets the error result there', async () => {
+  it('the follow-up request returns the error result to the container whose code made the call', async () => {
     const governed = await startScripted();
     const answer = ask(governed, PLAIN.anthropic);
     await governed.answer({
@@ -190,7 +190,7 @@ describe('provider-stored state', () => {
     await answer;
   });
 
-  it('a conversation gets the missing result until the provider has accepted it', async () => {
+  it("the missing tool result is added to a conversation's requests until the provider accepts it", async () => {
     const governed = await startScripted();
     const send = async (answer: object, status = 200) =>
       (
@@ -243,7 +243,7 @@ describe('provider-stored state', () => {
   });
 });
 
-describe('a restricted call is withheld', () => {
+describe('a restricted tool call', () => {
   const delta = (fields: object, index = 0) => ({ choices: [{ index, delta: fields }] });
   const named = (name: string, args: string) => ({
     tool_calls: [{ index: 0, function: { name, arguments: args } }],
@@ -252,7 +252,7 @@ describe('a restricted call is withheld', () => {
   it.each<[string, Form, object[]]>([
     ['in message_start', STREAMED.anthropic, [{ type: 'message_start', message: { content: [USE] } }]],
     [
-      'where its block never ends',
+      'in a block that never ends',
       STREAMED.anthropic,
       [{ type: 'content_block_start', index: 0, content_block: USE }],
     ],
@@ -262,23 +262,19 @@ describe('a restricted call is withheld', () => {
       [delta(named('del', '')), delta(named('ete_file', CALL.arguments))],
     ],
     [
-      'under the index of another',
+      "under another call's index",
       STREAMED.chat,
       [delta(named('read', '{}')), delta(named('delete_file', CALL.arguments))],
     ],
     ['in a second choice', STREAMED.chat, [delta(named('delete_file', CALL.arguments), 1)]],
     ['as a function_call', STREAMED.chat, [delta({ function_call: CALL })]],
+    ['only in the last event', STREAMED.responses, [{ type: 'response.completed', response: MIXED }]],
     [
-      'where only the last event has it',
-      STREAMED.responses,
-      [{ type: 'response.completed', response: MIXED }],
-    ],
-    [
-      'where items have no numbers',
+      'in items without indexes',
       STREAMED.responses,
       [READ, CALL].map((item) => ({ type: 'response.output_item.done', item })),
     ],
-  ])('%s, and unknown events pass', async (_name, form, events) => {
+  ])('is withheld while unknown events are forwarded: %s', async (_name, form, events) => {
     const governed = await startScripted();
     const [answer] = await Promise.all([
       ask(governed, form),
@@ -289,13 +285,13 @@ describe('a restricted call is withheld', () => {
     expect(answer).not.toContain('§');
   });
 
-  it('when its type is written with an escape', async () => {
+  it('is withheld even if its type is written with an escape', async () => {
     const governed = await startScripted();
     void governed.answer(JSON.stringify({ content: [USE] }).replace('tool_use', 'tool\\u005fuse'));
     expect(await ask(governed, PLAIN.anthropic)).not.toContain('§');
   });
 
-  it('without rounding a large number in another call', async () => {
+  it('is withheld without rounding a large number in another call', async () => {
     const governed = await startScripted();
     const other = '{"type":"tool_use","id":"toolu_2","name":"read","input":{"id":1234567890123456789}}';
     const [answer] = await Promise.all([
@@ -305,7 +301,7 @@ describe('a restricted call is withheld', () => {
     expect(answer).toContain(other);
   });
 
-  it('and the turn ends cleanly if the follow-up request fails', async () => {
+  it('is withheld, and the turn ends cleanly, if the follow-up request fails', async () => {
     const governed = await startScripted();
     const answer = ask(governed, PLAIN.anthropic);
     await governed.answer({ content: [USE], stop_reason: 'tool_use' });
@@ -313,7 +309,7 @@ describe('a restricted call is withheld', () => {
     expect(JSON.parse(await answer)).toMatchObject({ content: [{ type: 'text' }], stop_reason: 'end_turn' });
   });
 
-  it('along with the whole response if only a lenient parser accepts its JSON', async () => {
+  it('is withheld along with the entire response if only a lenient parser accepts the JSON', async () => {
     const governed = await startScripted();
     const [response] = await Promise.all([
       post(governed, PLAIN.anthropic),

@@ -26,7 +26,7 @@ describe('a record', () => {
     expect(filesOf(folder).map((file) => statSync(file).mode & 0o777)).toEqual([0o600]);
   });
 
-  it('from another process is detected by an empty store, which polls once a second', () => {
+  it('is detected within a second by an empty store when another process writes it', () => {
     const folder = temporaryFolder();
     let wallMs = clock.wallMs();
     const store = new RecordStore(folder, { wallMs: () => wallMs }, SILENT);
@@ -37,7 +37,7 @@ describe('a record', () => {
     expect(store.isEmpty).toBe(false);
   });
 
-  it('that could not be saved is not replaced by the older one on disk', () => {
+  it('is not replaced by the older version on disk if saving it failed', () => {
     const folder = temporaryFolder();
     const store = open(folder);
     store.set('a', 1);
@@ -48,7 +48,7 @@ describe('a record', () => {
     expect(store.get('a')).toBe(2);
   });
 
-  it('is kept while it is used, and deleted 30 days after', () => {
+  it('is deleted 30 days after its last use', () => {
     const folder = temporaryFolder();
     open(folder).set('a', 1);
     expect([29, 58, 89].map((days) => open(folder, days).get('a'))).toEqual([1, 1, undefined]);

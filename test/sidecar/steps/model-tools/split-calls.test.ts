@@ -1,4 +1,5 @@
-// Calls that a server splits or labels in an unusual way. § is an argument of a denied call, ¶ one of an allowed call.
+// Tests tool calls that a server splits or labels in an unusual way. § marks the argument of a denied call, and ¶ that
+// of an allowed call.
 
 import { describe, expect, it } from 'vitest';
 import { tools as anthropic } from '../../../../sidecar/protocol/anthropic/messages/tools/dialect.ts';
@@ -56,7 +57,7 @@ const BLOCKS = [
   },
 ];
 
-describe.each(BLOCKS)('a stream of $dialect.name', ({ dialect, start, add, stop }) => {
+describe.each(BLOCKS)('a $dialect.name stream', ({ dialect, start, add, stop }) => {
   const [denied, allowed, none] = ['{"a":"§"}', '{"a":"¶"}', undefined];
   const read = (index: Index) => [start(index, 'read'), add(index, allowed), stop(index)];
 
@@ -70,7 +71,7 @@ describe.each(BLOCKS)('a stream of $dialect.name', ({ dialect, start, add, stop 
       'with arguments after the stop': [start(0, 'delete'), stop(0), add(0, denied), ...read(1)],
       'with arguments under another index': [start(0, 'delete'), add(7, denied), stop(0), ...read(1)],
     }),
-  )('%s has the notice and the allowed call, and is unchanged in Shadow', (_name, events) => {
+  )('replaces only the denied call with a notice, and is unchanged in Shadow mode: %s', (_name, events) => {
     const { output } = filter(dialect, events);
     expect(output.match(/delete|§|NOTICE|read|¶/g)).toEqual(['NOTICE', 'read', '¶']);
     const watched = filter(dialect, events, true);
@@ -91,7 +92,7 @@ describe.each(BLOCKS)('a stream of $dialect.name', ({ dialect, start, add, stop 
     ]);
   });
 
-  it('drops arguments that come after their call was allowed', () => {
+  it('drops arguments that arrive after their call was allowed', () => {
     expect(filter(dialect, [start(0, 'read'), stop(0), add(0, denied)]).output).not.toContain('§');
   });
 });
@@ -138,7 +139,7 @@ describe('a call that Vertex AI streams in pieces', () => {
   });
   const [denied, allowed] = [{ stringValue: '§' }, { stringValue: '¶' }];
 
-  it('is decided once, by its joined arguments, and passes unchanged', () => {
+  it('is decided once on its concatenated arguments, and forwarded unchanged', () => {
     const { given, output, judged } = filter(
       gemini,
       toEvents([
@@ -157,7 +158,7 @@ describe('a call that Vertex AI streams in pieces', () => {
 
   it.each(
     Object.entries({
-      'in turn': [start('delete'), add('$.a', denied), {}, start('read'), add('$.a', allowed), {}],
+      sequential: [start('delete'), add('$.a', denied), {}, start('read'), add('$.a', allowed), {}],
       'interleaved, by ids': [
         start('delete', 'x'),
         start('read', 'y'),
@@ -177,7 +178,7 @@ describe('a call that Vertex AI streams in pieces', () => {
         { name: 'read', args: { a: '¶' } },
       ],
     }),
-  )('leaves one notice if it is denied: %s', (_name, calls) => {
+  )('is replaced by one notice if it is denied: %s', (_name, calls) => {
     expect(filter(gemini, toEvents(calls)).output.match(/delete|§|NOTICE|read|¶/g)).toEqual([
       'NOTICE',
       'read',
@@ -192,7 +193,7 @@ describe('a call that Vertex AI streams in pieces', () => {
     '$.__proto__.b',
     '$..b',
     'b',
-  ])('has no readable arguments with a second value at %s', (path) => {
+  ])('has its arguments treated as unreadable if a second value arrives at the path %s', (path) => {
     const calls = [start('read'), add('$.a', allowed), add(path, allowed), {}];
     expect(filter(gemini, toEvents(calls)).judged).toEqual([undefined]);
   });

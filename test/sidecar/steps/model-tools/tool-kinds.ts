@@ -7,7 +7,7 @@ import { ask, type Form, startScripted } from './forms.ts';
 
 const SLOTS = '{name: slots, unit: Concurrency, max: 9}';
 
-/** A limit of one call of this tool. */
+/** Returns a limit that allows one call to this tool. */
 export function onlyOne(tool: string): string {
   return `{name: one, match: {tools: [${tool}]}, unit: ToolCalls, budget: {limit: 1, period: Total}}`;
 }
@@ -22,7 +22,7 @@ export async function startWith(fields: readonly string[], limit = SLOTS) {
   const governed = await startScripted(policyOf([limit], fields.map((field) => `  ${field}\n`).join('')), {
     log,
   });
-  /** One request of the agent, for which the provider must be called once for each of the `responses`. */
+  /** Sends one agent request, and expects the provider to be called once for each of `responses`. */
   const exchange = async (form: Form, request: object, ...responses: object[]) => {
     const [text, ...sent] = await Promise.all([
       ask(governed, form, request),
@@ -33,12 +33,12 @@ export async function startWith(fields: readonly string[], limit = SLOTS) {
   return { ...governed, warnings, exchange };
 }
 
-/** A plain response of Anthropic. */
+/** Builds a non-streamed Anthropic response. */
 export function toMessage(...content: object[]): object {
   return { id: 'msg_1', type: 'message', role: 'assistant', content, stop_reason: 'tool_use' };
 }
 
-/** A plain response of the responses API. */
+/** Builds a non-streamed Responses API response. */
 export function toResponse(...output: object[]): object {
   return { id: 'resp_1', status: 'completed', output };
 }

@@ -1,4 +1,4 @@
-// `restrictedActions` with tools whose names it does not know.
+// Tests `restrictedActions` with tools that Flyball does not recognize by name.
 
 import { describe, expect, it } from 'vitest';
 import { type Form, PLAIN } from './forms.ts';
@@ -43,7 +43,7 @@ it.each<[Form, object, (args: object) => object]>([
   ],
   [PLAIN.gemini, { tools: [{ functionDeclarations: [{ name, parameters: schema }] }] }, toParts],
   [PLAIN.gemini, { tools: [{ function_declarations: [{ name, parameters_json_schema: schema }] }] }, toParts],
-])('a shell is recognized by its schema: $name %#', async (form, request, toCall) => {
+])('a shell tool is recognized by its schema: $name %#', async (form, request, toCall) => {
   const { exchange, warnings } = await startWith(NO_DELETES);
   const run = async (commandLine: string) => (await exchange(form, request, toCall({ commandLine }))).text;
   expect(await run('ls')).toContain('commandLine');
@@ -54,7 +54,7 @@ it.each<[Form, object, (args: object) => object]>([
 it.each<[string, object]>([
   ['a schema of the same length', { tools: [{ name, input_schema: schema }] }],
   ['a tool that a message adds', { messages: [{ role: 'system', content: [addition] }] }],
-])('the tools of an earlier request do not hide %s', async (_, change) => {
+])('tools cached from an earlier request do not mask a change: %s', async (_, change) => {
   const { exchange } = await startWith(NO_DELETES);
   const harmless = {
     tools: [{ name, input_schema: { ...schema, properties: { commentLine: { type: 'string' } } } }],
@@ -76,7 +76,7 @@ it.each<[Form, object, (args: object) => object]>([
   [PLAIN.chat, { type: 'function', function: { ...BOX, parameters: INPUT } }, toChat],
   [PLAIN.responses, { type: 'function', ...BOX, parameters: INPUT }, toItems],
   [PLAIN.gemini, { functionDeclarations: [{ ...BOX, parameters: INPUT }] }, toParts],
-])('a shell is recognized by its description: $name', async (form, tool, toCall) => {
+])('a shell tool is recognized by its description: $name', async (form, tool, toCall) => {
   const { exchange } = await startWith(NO_DELETES);
   const { text } = await exchange(form, { tools: [tool] }, toCall({ input: 'rm a' }));
   expect(text).toContain('does not allow deleting files');
@@ -93,7 +93,7 @@ it.each([
   expect(warnings).toMatchObject([{ message: expect.stringContaining('too large'), name }]);
 });
 
-it('a schema applies to later requests, until the tool is offered with another', async () => {
+it('a schema applies to later requests until the tool is offered with a different schema', async () => {
   const { exchange } = await startWith(NO_DELETES);
   const run = async (request: object) =>
     (await exchange(PLAIN.responses, request, toItems({ commandLine: 'rm a' }))).text;
@@ -134,14 +134,14 @@ describe('a request in which no tool is recognized', () => {
     ['is forced, as for structured output', [forced], toBlocks({}), 0],
     ['the model chooses to call', [single], toBlocks({}), 1],
     ['is forced twice in a row', [forced, forced], toBlocks({}), 1],
-  ])('with a single tool that %s', async (_, requests, response, count) => {
+  ])("is reported for a single tool only if it looks like an agent's tool: tool that %s", async (_, requests, response, count) => {
     const { exchange, warnings } = await startWith(NO_DELETES);
     for (const request of requests) await exchange(PLAIN.anthropic, request, response);
     expect(warnings).toHaveLength(count);
   });
 
   it.each([
-    ['the agent has offered them beside a recognized tool', NO_DELETES, [{ name: 'Bash' }, ...tools]],
+    ['the agent has offered its tools alongside a recognized tool', NO_DELETES, [{ name: 'Bash' }, ...tools]],
     ['no policy restricts actions', ['restrictedTools: [weather]'], tools],
   ])('is not reported if %s', async (_, fields, first) => {
     const { exchange, warnings } = await startWith(fields);

@@ -8,7 +8,7 @@ const NO_TELEPORT = ['restrictedTools: [teleport]'];
 const toItem = (type: string, id: string, more: object = {}) => ({ type, id, call_id: id, ...more });
 const CLIENT = { execution: 'client' };
 
-describe('a call that either side can run', () => {
+describe('a tool call that either the agent or the provider can run', () => {
   it('counts against a limit before the agent runs it, and gets a valid result if it is denied', async () => {
     const { exchange, warnings } = await startWith([], onlyOne('video_read'));
     const calls = ['a', 'b', 'c'].map((id) => toItem('video_read_call', id, CLIENT));
@@ -20,13 +20,13 @@ describe('a call that either side can run', () => {
     expect(warnings).toEqual([]);
   });
 
-  it('passes if the provider has run it', async () => {
+  it('is forwarded if the provider has already run it', async () => {
     const { exchange } = await startWith(['restrictedTools: [video_read]']);
     const response = toResponse(toItem('video_read_call', 'a', { execution: 'server' }));
     expect(JSON.parse((await exchange(PLAIN.responses, {}, response)).text)).toEqual(response);
   });
 
-  it('returns no tools if it is a denied tool search', async () => {
+  it('gets an empty tool list as its result if it is a denied tool search', async () => {
     const { exchange } = await startWith(['restrictedTools: [tool_search]']);
     const { sent } = await exchange(
       PLAIN.responses,
@@ -38,7 +38,7 @@ describe('a call that either side can run', () => {
   });
 });
 
-describe('an unknown type', () => {
+describe('unknown tool and call types', () => {
   const block = { type: 'remote_action', id: 'a', name: 'teleport', input: { to: '§' } };
   const item = toItem('teleport', 'a', { to: '§' });
 
@@ -60,7 +60,7 @@ describe('an unknown type', () => {
       { choices: [{ message: { tool_calls: [{ type: 'teleport', teleport: '§' }] } }] },
       'teleport',
     ],
-  ])('of call is withheld, and reported once: $name', async (form, response, name) => {
+  ])('a call of unknown type is withheld and reported once: $name', async (form, response, name) => {
     const { exchange, warnings } = await startWith(NO_TELEPORT);
     for (const _ of [1, 2]) expect((await exchange(form, {}, response)).text).not.toContain('§');
     expect(warnings).toMatchObject([{ message: expect.stringContaining('unknown type'), name }]);
@@ -70,13 +70,13 @@ describe('an unknown type', () => {
     [PLAIN.responses, toResponse(toItem('fly_call', 'a')), 'fly_call'],
     [PLAIN.responses, toResponse({ type: 'x_search_call', id: 'a' }), 'x_search_call'],
     [PLAIN.gemini, { candidates: [{ content: { parts: [{ deviceCall: {} }] } }] }, 'deviceCall'],
-  ])('of call that no rule denies passes, and is reported: $name', async (form, response, name) => {
+  ])('a call of unknown type is forwarded and reported if no rule denies it: $name', async (form, response, name) => {
     const { exchange, warnings } = await startWith(NO_TELEPORT);
     expect(JSON.parse((await exchange(form, {}, response)).text)).toEqual(response);
     expect(warnings).toMatchObject([{ name }]);
   });
 
-  it('of call leaves its notice in the history, because its result is unknown too', async () => {
+  it('a withheld call of unknown type leaves its notice in the history, since its result format is unknown', async () => {
     const { exchange } = await startWith(NO_TELEPORT);
     const { content } = JSON.parse((await exchange(PLAIN.anthropic, {}, toMessage(block))).text);
     const messages = [{ role: 'assistant', content }];
@@ -89,13 +89,13 @@ describe('an unknown type', () => {
     [PLAIN.chat, { type: 'teleport' }, 'teleport'],
     [PLAIN.chat, { type: 'openrouter:web_search' }, 'openrouter:web_search'],
     [PLAIN.gemini, { teleport: {} }, 'teleport'],
-  ])('of tool is reported, and removed if a rule denies it: $name', async (form, tool, name) => {
+  ])('a tool of unknown type is reported, and removed if a rule denies it: $name', async (form, tool, name) => {
     const { exchange, warnings } = await startWith(['restrictedTools: [teleport, web_search]']);
     expect((await exchange(form, { tools: [tool] }, {})).sent[0].tools).toBeUndefined();
     expect(warnings).toMatchObject([{ name }]);
   });
 
-  it('is not reported without a tool rule', async () => {
+  it('an unknown type is not reported if there is no tool rule', async () => {
     const { exchange, warnings } = await startWith([]);
     await exchange(PLAIN.responses, { tools: [{ type: 'teleport' }] }, toResponse(item));
     expect(warnings).toEqual([]);

@@ -29,7 +29,7 @@ it.each([
   [[`restrictedCalls: [{tools: [computer], when: 'call.args.action == "type"'}]`], ['b']],
   [[`restrictedCalls: [{tools: [computer], when: 'call.args.action == "key"'}]`], ['c', 'b']],
   [['allowedTools: [read, browser]', ALL], ['b']],
-])('%j lets the actions %j pass', async (fields, passed) => {
+])('the policy %j allows only the toolset actions %j', async (fields, passed) => {
   const { exchange } = await startWith(fields);
   const calls = toMessage(READ, toAction('computer', 'type', 'c'), toAction('browser', 'type', 'b'));
   const { text } = await exchange(PLAIN.anthropic, { tools: [BROWSER, COMPUTER] }, calls);
@@ -85,7 +85,7 @@ it.each([
   [PLAIN.anthropic, { type: 'web_fetch_20260318', name: 'web_fetch' }, 403],
   [PLAIN.responses, { type: 'video_read', execution: 'client' }, 200],
   [PLAIN.responses, { type: 'video_read', execution: 'server' }, 403],
-])("a strict reservation is denied only for a provider's tool: %#", async (form, tool, status) => {
+])('a strict limit denies a request with tools only if the provider runs one of them: %#', async (form, tool, status) => {
   const governed = await startWith(
     [],
     '{name: strict, unit: TotalTokens, reserve: Strict, budget: {limit: 9M, period: Total}}',

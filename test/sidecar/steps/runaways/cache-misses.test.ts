@@ -31,12 +31,12 @@ const stepsOf = (count: number, from = 0): Step[] =>
 
 type Conversation = {
   readonly api?: Api;
-  /** The tokens that the provider reads from its cache, given those of the call before. By default none. */
+  /** Returns the tokens that the provider reads from its cache, given the previous call's tokens. Defaults to none. */
   readonly read?: (sentTokens: number) => number;
   readonly request?: (turn: number) => object;
 };
 
-/** Resolves to what the provider has charged, in micro-dollars. */
+/** Runs a conversation, and resolves to the provider's bill in micro-dollars. */
 async function converse(governed: Governed, { api = 'anthropic', read, request }: Conversation) {
   const { meter } = governed.provider;
   const billedBefore = meter.total().costMicros;
@@ -58,7 +58,7 @@ async function converse(governed: Governed, { api = 'anthropic', read, request }
 const lostOf = ({ sidecar }: Governed): number =>
   sidecar.usage().reduce((sum, row) => sum + (row.cacheLostMicros ?? 0), 0);
 
-it.each(APIS)('%s: the loss is the extra cost compared with cache hits', async (api) => {
+it.each(APIS)('reports the loss as the extra cost compared with cache hits (%s)', async (api) => {
   const governed = await start({ policies: watching('Alert'), provider: { prices: PRICES } });
   const healthy = await converse(governed, { api, read: (tokens) => tokens });
   expect([lostOf(governed), governed.runaways]).toEqual([0, []]);
@@ -79,7 +79,7 @@ it.each(APIS)('%s: the loss is the extra cost compared with cache hits', async (
 const tool = (name: string) => ({ name, input_schema: { type: 'object' } });
 
 it.each<[string, Conversation]>([
-  ['only the start is read', { read: () => 1_024 }],
+  ['only the start of the prompt is read from the cache', { read: () => 1_024 }],
   ['the system prompt has a timestamp', { request: (turn) => ({ system: `It is 10:0${turn}.` }) }],
   [
     'the first message has a timestamp',
@@ -120,7 +120,7 @@ it.each<[string, Conversation]>([
 it.each([
   true,
   false,
-])('without a policy nobody is notified, and the loss is recorded: %s', async (measuresCacheLoss) => {
+])('without a policy, records the loss but sends no notice: %s', async (measuresCacheLoss) => {
   const governed = await start({ policies: watching('None', '  stops: []\n'), parts: { measuresCacheLoss } });
   await converse(governed, {});
   expect([lostOf(governed) > 0, governed.runaways]).toEqual([measuresCacheLoss, []]);
@@ -129,7 +129,7 @@ it.each([
 it.each([
   [0, 1],
   [1_000_000, 0],
-])('a history that the provider keeps, with %d tokens cached, causes %d notices', async (cacheReadTokens, notices) => {
+])('with provider-stored history and %d cached tokens, sends %d notices', async (cacheReadTokens, notices) => {
   const governed = await start({ policies: watching('Alert'), provider: { behaviour: { cacheReadTokens } } });
   let previous: string | undefined;
   for (let turn = 0; turn < CALLS; turn++) {

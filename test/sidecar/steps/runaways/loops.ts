@@ -8,7 +8,7 @@ export type Step = { readonly args: object; readonly result: string; readonly is
 
 export const POLL: Step = { args: { pid: 7 }, result: 'no new output' };
 
-/** Clients that give up after 20 ms are held for 5. */
+/** Headers that announce a 20 ms timeout, so that calls are held for only 5 ms. */
 export const HASTY = { 'x-stainless-timeout': '0.02', 'x-server-timeout': '0.02' };
 
 export function watching(action: string, rest = ''): string {
@@ -68,7 +68,7 @@ const HISTORY: Record<Api, string> = {
   gemini: 'contents',
 };
 
-/** The field of a request with a task and these steps. */
+/** Builds the history field of a request from a task and these steps. */
 export function historyOf(api: Api, steps: readonly Step[], task = 'Watch the build.'): object {
   const first =
     api === 'gemini' ? { role: 'user', parts: [{ text: task }] } : { role: 'user', content: task };

@@ -1,4 +1,4 @@
-// Healthy and looping agents, read from their requests and judged by the rules. The docs publish the outcomes.
+// Runs the runaway rules on the requests of healthy and looping agents. The results are published in the docs.
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
@@ -98,7 +98,12 @@ function play(pattern: (turn: number) => PatternTurn, api: Dialect, calls: numbe
   });
 }
 
-describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('in %s', (api) => {
+describe.each([
+  'anthropic',
+  'chat',
+  'responses',
+  'gemini',
+] as const)('runaway detection in the %s API', (api) => {
   it('no healthy pattern gets a note, a hold or a stop in 60 calls', () => {
     const met = Object.entries({ ...HEALTHY, ...HEALTHY_2 }).filter(([, pattern]) =>
       play(pattern, api, 60).some(Boolean),
@@ -109,7 +114,7 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('in %s', (a
   it.each([
     ['first', LOOPING],
     ['second', LOOPING_2],
-  ])('28 loops of the %s set get at least a note within 20 calls, as the docs say', (set, patterns) => {
+  ])('at least 28 loops in the %s set get a note within 20 calls, as documented', (set, patterns) => {
     const loops = Object.entries(patterns).map(([name, pattern]) => ({ name, acts: play(pattern, api, 20) }));
     const counts = ['note', 'hold', 'stop'].map(
       (act) => loops.filter(({ acts }) => acts.includes(act)).length,

@@ -29,7 +29,7 @@ async function ask(
 
 const RATE = 'REQUEST_RATE_EXCEEDED';
 
-it('the fifth early retry of a denied call is LOOPING, and other calls are unaffected', async () => {
+it('the fifth early retry of a denied call is denied as LOOPING, and other calls are unaffected', async () => {
   const governed = await start({ policies: watching('Throttle', LIMIT), workload: { agent: 'coder' } });
   expect(await ask(governed, 'aaaaaaaab')).toEqual([
     'allowed',
@@ -48,13 +48,13 @@ it('the fifth early retry of a denied call is LOOPING, and other calls are unaff
 it.each([
   ['Alert', true],
   ['None', false],
-])('under %s no retry is held or LOOPING', async (action, isCounted) => {
+])('no retry is held or denied as LOOPING under %s', async (action, isCounted) => {
   const governed = await start({ policies: watching(action, LIMIT) });
   expect(await ask(governed, 'aaaaaaaa', {})).toEqual(['allowed', ...Array(7).fill(RATE)]);
   expect((await governed.metrics()).includes('rule="ignored_wait"')).toBe(isCounted);
 });
 
-/** The third early retry, which is held for 30 s. */
+/** Starts the third early retry, which is held for 30 s. */
 async function startHeld() {
   const governed = await start({ policies: watching('Throttle', LIMIT) });
   for (let at = 0; at < 4; at += 1) await (await post(governed, PLAIN.chat, {}, { headers: HASTY })).text();

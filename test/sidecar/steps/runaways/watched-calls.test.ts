@@ -1,4 +1,4 @@
-// Runaways through a real sidecar.
+// Tests runaway detection through a real sidecar.
 
 import { describe, expect, it } from 'vitest';
 import { describeDecision } from '../../../../cli/explain/explain.ts';
@@ -47,7 +47,7 @@ describe('a loop', () => {
     'chat',
     'responses',
     'gemini',
-  ] as const)('in %s is warned, held and then stopped', async (api) => {
+  ] as const)('is warned, held and then stopped (%s)', async (api) => {
     const governed = await startWatched(watching('Quarantine'));
     const answers = await loop(governed, 18, { api });
     expect(answers.map(({ status }) => status)).toEqual([...Array(16).fill(200), 403, 403]);
@@ -76,14 +76,14 @@ describe('a loop', () => {
     );
   });
 
-  it('that was stopped continues under Alert', async () => {
+  it('is allowed to continue after a stop once the action is changed to Alert', async () => {
     const governed = await startWatched(watching('Quarantine'));
     await loop(governed, 17);
     governed.change(watching('Alert'));
     expect((await poll(governed, 17)).status).toBe(200);
   });
 
-  it('is never stopped by Throttle, and Alert counts the same and changes nothing', async () => {
+  it('is never stopped under Throttle, and is counted the same but left unchanged under Alert', async () => {
     const [throttled, alerted] = [
       await startWatched(watching('Throttle')),
       await startWatched(watching('Alert')),
@@ -100,15 +100,15 @@ describe('a loop', () => {
   });
 
   it.each([
-    ['Shadow is Alert', watching('Quarantine', '  mode: Shadow\n'), 'Alert'],
+    ['Shadow mode acts as Alert', watching('Quarantine', '  mode: Shadow\n'), 'Alert'],
     [
-      'the strongest holds',
+      'the strongest action wins',
       `${watching('Alert').replace('no-loops', 'a')}---\n${watching('Throttle')}`,
       'Throttle',
     ],
-    ['None watches nothing', watching('None', '  stops: []\n'), undefined],
+    ['None disables detection', watching('None', '  stops: []\n'), undefined],
     [
-      'nor does a policy for others',
+      'a policy for other agents has no effect',
       watching('Throttle', '  selector: {matchLabels: {app: other}}\n'),
       undefined,
     ],
@@ -118,7 +118,7 @@ describe('a loop', () => {
     expect(/^flyball_runaway_calls_total.*action="(\w+)"/m.exec(await governed.metrics())?.[1]).toBe(action);
   });
 
-  it('that makes progress on each call is stopped within one call of its session cap', async () => {
+  it('is stopped within one call of its session cap even if each call makes progress', async () => {
     const cap =
       '  limits: [{name: session, per: [session], unit: USD, budget: {limit: "0.30", period: Total}}]\n';
     const governed = await startWatched(watching('Quarantine', cap));
@@ -142,7 +142,7 @@ describe('a call that is held as a runaway', () => {
     return { governed, leaving, response };
   }
 
-  it('counts among the held calls', async () => {
+  it('is counted as a held call', async () => {
     const { governed } = await startHeld();
     expect(await governed.metrics()).toContain('flyball_held_calls 1\n');
   });
@@ -166,10 +166,10 @@ describe('a call that is held as a runaway', () => {
     expect(governed.sent[8]?.body).not.toContain('[Flyball]');
   });
 
-  it('does not wait again when its client has given up and sends it again', async () => {
+  it('is not held again when its client times out and retries', async () => {
     const governed = await startWatched(watching('Throttle'));
     await loop(governed, 9);
-    // A shorter hold than the first, whose timer may have been early.
+    // Use a shorter hold than the first call's, because that call's timer may have fired early.
     const again = await poll(governed, 9, { headers: { 'x-stainless-timeout': '0.012' } });
     expect(await explain(governed, again.headers)).toContain('allowed at once');
   });
@@ -196,7 +196,7 @@ describe('a provider that has rejected ten retries', () => {
     return { governed, last: await poll(governed, 1) };
   }
 
-  it('gets no more calls until its Retry-After', async () => {
+  it('receives no more calls until its Retry-After has elapsed', async () => {
     const { governed, last } = await hammer('Throttle');
     expect([governed.sent.length, last.status]).toEqual([10, 429]);
     expect(JSON.parse(last.body).error).toMatchObject({
@@ -213,7 +213,7 @@ describe('a provider that has rejected ten retries', () => {
     expect(Number(last.headers.get('retry-after'))).toBeGreaterThan(60);
   });
 
-  it('still gets calls under Alert, which only counts them', async () => {
+  it('still receives calls under Alert, which only counts them', async () => {
     const { governed } = await hammer('Alert');
     expect([governed.sent.length, await counted(governed)]).toEqual([12, { deny: 2 }]);
   });
@@ -235,7 +235,7 @@ describe('subagents', () => {
 
   it.each(
     Object.entries(CLIENTS),
-  )('of %s are stopped and cannot spawn more after spawning 8 agents, while others continue', async (_name, toHeaders) => {
+  )('are stopped after they spawn 8 agents, while other agents continue: %s', async (_name, toHeaders) => {
     const governed = await startWatched(watching('Quarantine'));
     const statuses = async (agents: readonly (readonly string[])[]): Promise<number[]> => {
       const all = [];
@@ -251,7 +251,7 @@ describe('subagents', () => {
     ]);
   });
 
-  it('of opencode are one family, although each has its own session', async () => {
+  it('are counted together in opencode, even though each has its own session', async () => {
     const governed = await startWatched(watching('Throttle'));
     for (let at = 1; at <= 41; at += 1) {
       const headers = {

@@ -26,7 +26,7 @@ it('sends one notice for each change to a stop, even for two in one second', () 
 
 const QUARANTINE = { runaway: '0000abcd', policy: 'p', reason: '' };
 
-it('a quarantine lasts until lifted, even if it is stored and lifted between two polls of the file', async () => {
+it('a quarantine lasts until lifted, even if it is stored and lifted between two polls of the stop file', async () => {
   const folder = createFolder();
   onTestFinished(() => folder.remove());
   const clock = { nowMs: () => 0, wallMs: () => 1_500 };
@@ -46,7 +46,7 @@ it('a quarantine lasts until lifted, even if it is stored and lifted between two
   expect([...held.values()].flat()).toEqual([]);
 });
 
-it('a process begins at most 64 quarantines in ten minutes', () => {
+it('a process starts at most 64 quarantines in ten minutes', () => {
   let wallMs = 0;
   const clock = { nowMs: () => 0, wallMs: () => wallMs };
   const sources = new StopSources({ setStops: () => undefined }, clock, {
@@ -60,7 +60,7 @@ it('a process begins at most 64 quarantines in ten minutes', () => {
   expect([begun, sources.mayQuarantine]).toEqual([64, true]);
 });
 
-it('a stateless process writes from its web UI only to lift a saved stop', async () => {
+it('the web UI of a stateless process writes to the stop file only to lift a saved stop', async () => {
   const folder = createFolder();
   onTestFinished(() => folder.remove());
   const file = new StopFile(folder.path);

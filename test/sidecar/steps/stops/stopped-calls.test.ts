@@ -49,10 +49,10 @@ const STREAMS: Record<string, (governed: Governed) => Promise<AsyncIterable<unkn
 };
 
 describe.each([
-  ['as it passes', ''],
-  ['under a rule on tools', '  restrictedTools: [delete_file]\n'],
-])('an open stream %s', (_name, rest) => {
-  it.each(Object.entries(STREAMS))('of %s ends with an error that its SDK raises', async (_api, open) => {
+  ['in pass-through mode', ''],
+  ['under a tool rule', '  restrictedTools: [delete_file]\n'],
+])('stopping an open stream %s', (_name, rest) => {
+  it.each(Object.entries(STREAMS))('ends it with an error that the SDK raises: %s', async (_api, open) => {
     // The first event arrives immediately, and the next not until after the test.
     const behaviour = { eventDelayMs: 600_000 };
     const governed = await start({ policies: stopping('', rest), provider: { behaviour } });
@@ -99,7 +99,7 @@ it('a call awaiting its response is denied, aborted upstream and recorded', asyn
   });
 });
 
-it('held calls are denied and never sent, and a call of another user gets the slot', async () => {
+it("held calls are denied and never sent, and another user's call gets the slot", async () => {
   const governed = await startScripted(stopping(''));
   const answers = [];
   for (const [at, user] of ['ann', 'ann', 'ann', 'bob'].entries()) {
@@ -135,7 +135,7 @@ it('a stopped held call does not take the slot that another stopped call release
   ]);
 });
 
-it('a call that waits for another one of its request is not sent once it is stopped', async () => {
+it('a stopped call is not sent if it was waiting for another call in the same request', async () => {
   const server = await startRecorder((response) => void (server.calls.length > 1 && response.end()));
   const limits = ['{name: slot, match: {tools: [slow]}, unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}'];
   const governed = await start({
@@ -197,7 +197,7 @@ it("a stopped tool is withheld from a model's response even without other tool r
   ]);
 });
 
-it('a running MCP call ends with a result that its model reads', async () => {
+it('a stopped MCP call ends with a result that the model can read', async () => {
   const server = await startRecorder((response) =>
     response.writeHead(200, { 'content-type': 'text/event-stream' }).write(': working\n\n'),
   );
@@ -217,11 +217,11 @@ it('a running MCP call ends with a result that its model reads', async () => {
   });
 });
 
-describe('a running task fails, and says that it may have run,', () => {
+describe('a stop fails a running task and reports that the tool may have run', () => {
   const STOPPED = `${taskPolicy()}  stops: [{tool: report}]\n`;
   const INTERRUPTED = { status: 'failed', reason: 'INTERRUPTED', executed: null };
 
-  it('before its response', async () => {
+  it('when the response has not begun', async () => {
     const { tool, submit, ended, change } = await startTasks();
     const { task } = await submit();
     await tool.call();
@@ -229,7 +229,7 @@ describe('a running task fails, and says that it may have run,', () => {
     expect(await ended(task)).toMatchObject(INTERRUPTED);
   });
 
-  it('in the middle of its response', async () => {
+  it('when the response is partly received', async () => {
     const { tool, submit, ended, change, get } = await startTasks();
     const { task } = await submit();
     const { response } = await tool.call();
@@ -240,7 +240,7 @@ describe('a running task fails, and says that it may have run,', () => {
     expect(await ended(task)).toMatchObject(INTERRUPTED);
   });
 
-  it('after its MCP stream was resumed', async () => {
+  it('when the MCP stream has been resumed', async () => {
     const { tool, send, change, idle } = await startTasks();
     const rpc = async (method: string, params: object) => {
       const body = JSON.stringify({ jsonrpc: '2.0', id: 1, method, params });

@@ -49,10 +49,10 @@ describe('a connection', () => {
   });
 
   it.each([
-    ['a response that says close', okWith('Connection: x, Close'), {}],
-    ['a response of HTTP/1.0', OK.replace('1.1', '1.0'), {}],
-    ['an idle time that is too short to rely on', okWith('Keep-Alive: timeout=2'), {}],
-    ['bytes behind the response', `${OK}x`, {}],
+    ['a response with Connection: close', okWith('Connection: x, Close'), {}],
+    ['an HTTP/1.0 response', OK.replace('1.1', '1.0'), {}],
+    ['a keep-alive timeout too short to rely on', okWith('Keep-Alive: timeout=2'), {}],
+    ['extra bytes after the response', `${OK}x`, {}],
     ['a 204 that declares a body', 'HTTP/1.1 204\r\ncontent-length: 2\r\n\r\n', {}],
     ['HEAD', 'HTTP/1.1 200 OK\r\n\r\n', { method: 'HEAD' }],
     ['a GET with a body', OK, { method: 'GET', body: Buffer.from('x') }],
@@ -62,7 +62,7 @@ describe('a connection', () => {
     expect((await exchange()).connection).toBe(2);
   });
 
-  it('is not reused when it is old, so that the name is resolved again', async () => {
+  it('is not reused beyond its maximum age, so that DNS is resolved again', async () => {
     usePool(upstream.url, { maxAgeMs: 0 });
     await exchange();
     expect((await exchange()).connection).toBe(2);
@@ -76,7 +76,7 @@ describe('a connection', () => {
     expect([(await exchange()).connection, (await exchange()).connection]).toEqual([3, 3]);
   });
 
-  it('is not reused until a close right after its response could be detected', async () => {
+  it('is not reused until there has been time to detect a close right after the response', async () => {
     const first = send(pool);
     (await upstream.next()).socket.end(KEPT);
     await first.ended;
@@ -127,7 +127,7 @@ describe('a request whose keep-alive connection closes', () => {
   });
 });
 
-describe('TLS', () => {
+describe('a TLS connection', () => {
   let server: Server;
   let port: number;
   let ca: string[];
@@ -138,7 +138,7 @@ describe('TLS', () => {
     server = createServer(
       { key: readFileSync(keyFile), cert: readFileSync(certFile) },
       (request, response) => {
-        const socket = request.socket as TLSSocket; // Of a server of https.
+        const socket = request.socket as TLSSocket; // An HTTPS server's sockets are TLS sockets.
         const said = [socket.servername, socket.alpnProtocol, socket.isSessionReused() ? 'resumed' : 'new'];
         if (request.url === '/close') response.setHeader('connection', 'close');
         response.end(said.join(' '));

@@ -15,7 +15,7 @@ import {
 import { until } from '../../until.ts';
 import { OK, POOL_OPTIONS, send } from './transfers.ts';
 
-/** The upstream is its own proxy. */
+/** Creates a dispatcher that by default uses the upstream as its own proxy. */
 function throughProxy(url: URL, httpProxy = url.origin): Dispatcher {
   return createProxyDispatcher(url, { httpProxy, httpsProxy: '', noProxy: '' }, POOL_OPTIONS);
 }
@@ -23,7 +23,7 @@ function throughProxy(url: URL, httpProxy = url.origin): Dispatcher {
 describe.each([
   ['the pool', (url: URL) => new ConnectionPool(url, POOL_OPTIONS)],
   ['undici through a proxy', throughProxy],
-])('%s', (_name, create) => {
+])('the dispatcher (%s)', (_name, create) => {
   let upstream: ScriptedUpstream;
   let dispatcher: Dispatcher;
   beforeEach(async () => {
@@ -72,7 +72,7 @@ describe.each([
     expect(await ended).toMatch(/_TIMEOUT$/);
   });
 
-  it('reports nothing during a pause, and the rest after it', async () => {
+  it('delivers no data while paused, and the rest after resuming', async () => {
     const { transfer, events, ended } = send(dispatcher);
     const call = await upstream.next();
     await call.write(STREAM_HEAD + chunk('a'));
@@ -85,7 +85,7 @@ describe.each([
     expect(await ended).toBe('sent 200 a b end');
   });
 
-  it('reports nothing after an abort, and sends nothing that was aborted before it connected', async () => {
+  it('delivers nothing after an abort, and does not send a request aborted before connecting', async () => {
     const [early, late] = [send(dispatcher), send(dispatcher)];
     early.transfer.abort();
     const call = await upstream.next();
@@ -107,13 +107,13 @@ describe.each([
     expect(await second.ended).toBe('sent 200 ok end');
   });
 
-  it.each(['', '0\r\n\r\n'])('fails a transfer whose handler throws before %j', async (rest) => {
+  it.each(['', '0\r\n\r\n'])('fails a transfer whose handler throws (remaining bytes: %j)', async (rest) => {
     const { ended } = send(dispatcher);
     await (await upstream.next()).write(STREAM_HEAD + chunk('throw') + rest);
     expect(await ended).toBe('sent 200 THROWN');
   });
 
-  it('fails open and later transfers once it is destroyed', async () => {
+  it('fails in-flight and later transfers once it is destroyed', async () => {
     const { ended } = send(dispatcher);
     await upstream.next();
     await dispatcher.destroy();
@@ -126,7 +126,7 @@ describe('an invalid proxy URL', () => {
   it.each([
     'user:secret@two words',
     'ftp://user:secret@localhost',
-  ])('is reported at the start, and not quoted: %s', (proxy) => {
+  ])('is reported at startup without being quoted: %s', (proxy) => {
     expect(() => throughProxy(new URL('http://localhost'), proxy)).toThrow(/^HTTPS_PROXY[^@\d]*$/);
   });
 });

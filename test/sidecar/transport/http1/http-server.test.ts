@@ -20,7 +20,7 @@ afterEach(() => {
 
 const connect = createRawClients();
 
-/** Responds with the target, and reads no body. */
+/** Responds with the request target, without reading the body. */
 function echo({ request, response }: Messages): void {
   response.begin(200, ['content-length', String(request.target.length)]);
   response.end(Buffer.from(request.target));
@@ -36,7 +36,7 @@ async function start(bounds: Partial<ServerBounds> = {}, onRequest = echo): Prom
 }
 
 describe('a connection', () => {
-  it('is closed when it is idle for too long, but not while its response takes longer', async () => {
+  it('is closed after the idle timeout, but not while a slow response is in progress', async () => {
     const waiting: Messages[] = [];
     const open = await start({ idleMs: 1, requestMs: 1 }, (messages) => {
       if (messages.request.target === '/slow') waiting.push(messages);
@@ -52,13 +52,13 @@ describe('a connection', () => {
     expect((await slow.answer()).body.toString()).toBe('/slow');
   });
 
-  it('that never sends a request is closed without a response', async () => {
+  it('is closed without a response if it never sends a request', async () => {
     const client = (await start({ headMs: 1 }))();
     await client.closed;
     expect(client.text()).toBe('');
   });
 
-  it('serves more pipelined requests than it reads ahead, in their order', async () => {
+  it('serves pipelined requests in order, even beyond its read-ahead limit', async () => {
     const client = (await start())();
     const targets = Array.from({ length: 8_000 }, (_, at) => `/n${at}`);
     await client.send(targets.map((target) => requestHead(`GET ${target}`)).join(''));
@@ -77,9 +77,9 @@ describe('a connection', () => {
   });
 
   it.each([
-    ['was never asked for', ['Expect: 100-continue']],
-    ['does not come', []],
-  ])('ends after one response whose request has a body that %s', async (_name, lines) => {
+    ['was never requested with 100 Continue', ['Expect: 100-continue']],
+    ['never arrives', []],
+  ])('closes after the response if the request body %s', async (_name, lines) => {
     const client = (await start())();
     await client.send(requestHead('POST /only', ['Content-Length: 5', ...lines]));
     await client.closed;
@@ -88,7 +88,7 @@ describe('a connection', () => {
 });
 
 describe('a response', () => {
-  it('to HEAD has a date and its length, and no body', async () => {
+  it('has Date and Content-Length headers but no body for a HEAD request', async () => {
     const client = (await start())();
     await client.send(requestHead('HEAD /a', ['Connection: close']));
     const answer = await client.answer({ toHead: true });
@@ -97,7 +97,7 @@ describe('a response', () => {
     expect(client.text()).toMatch(/\r\n\r\n$/);
   });
 
-  it('in progress is aborted by a malformed chunk and closed once', async () => {
+  it('is aborted and closed once if a malformed request chunk arrives while it is in progress', async () => {
     let closes = 0;
     const open = await start({}, ({ response }) => {
       response.on('close', () => closes++);

@@ -13,9 +13,9 @@ import {
 } from '../../../../sidecar/transport/http1/head.ts';
 import { HeadReader } from '../../../../sidecar/transport/http1/head-reader.ts';
 
-/** The first message in some bytes. */
+/** The first message parsed from the input. */
 export type Reading = {
-  /** Method and target, or the status. */
+  /** The method and target of a request, or the status of a response. */
   readonly line: string;
   readonly fields: Fields;
   readonly body: string;
@@ -41,7 +41,7 @@ const damage = fc.record({
   ),
 });
 
-/** One of these texts with up to three small changes. */
+/** Generates one of these strings with up to three small mutations. */
 export function damaged(texts: readonly string[]): fc.Arbitrary<string> {
   return fc
     .tuple(fc.constantFrom(...texts), fc.array(damage, { minLength: 1, maxLength: 3 }))

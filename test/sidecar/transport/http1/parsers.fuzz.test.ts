@@ -55,7 +55,7 @@ describe.each([
   const whole = fc.tuple(line, fieldLines, ending).map((parts) => parts.join(''));
   const broken = whole.chain((text) => damaged([text])).filter((text) => !TAB_BEHIND_CHUNKED.test(text));
 
-  it('that is well-formed is read as Node reads it', async () => {
+  it('is parsed as Node parses it if it is well-formed', async () => {
     const property = fc.asyncProperty(whole, async (text) => {
       expect(ours(text)).toBeDefined();
       expect(ours(text)).toEqual(await nodes(text));
@@ -63,7 +63,7 @@ describe.each([
     await fc.assert(property);
   });
 
-  it('that is corrupt is rejected, or parsed as Node parses it', async () => {
+  it('is either rejected or parsed as Node parses it if it is corrupt', async () => {
     const property = fc.asyncProperty(broken, async (text) => {
       const reading = ours(text);
       if (reading !== undefined) expect(reading).toEqual(await nodes(text));

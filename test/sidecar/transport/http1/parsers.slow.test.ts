@@ -33,12 +33,12 @@ describe.each([
 ])('$name', ({ starts, ours, nodes }) => {
   const texts = starts.flatMap((start) => ENDINGS.map((ending) => start + ending));
 
-  it.each(texts)('that is well-formed is read as Node reads it: %j', async (text) => {
+  it.each(texts)('is parsed as Node parses it if it is well-formed: %j', async (text) => {
     expect(ours(text)).toBeDefined();
     expect(ours(text)).toEqual(await nodes(text));
   });
 
-  it('that is corrupt is rejected, or parsed as Node parses it', async () => {
+  it('is either rejected or parsed as Node parses it if it is corrupt', async () => {
     let accepted = 0;
     const property = fc.asyncProperty(damaged(texts), async (text) => {
       const reading = ours(text);
@@ -86,9 +86,9 @@ describe('chunks', () => {
   });
 
   it.each([
-    ['no size', '\r\n'],
-    ['zeros without end', '0'.repeat(20_000)],
-    ['trailers without end', `0\r\n${'a: b\r\n'.repeat(4_000)}`],
+    ['a missing chunk size', '\r\n'],
+    ['endless zeros', '0'.repeat(20_000)],
+    ['endless trailers', `0\r\n${'a: b\r\n'.repeat(4_000)}`],
     ['a length in the trailers', '0\r\nContent-Length: 1\r\n\r\n'],
   ])('are kept if they precede malformed data: %s', (_name, text) => {
     const piece = new ChunkDecoder().read(Buffer.from(`1\r\na\r\n1\r\nb\r\n${text}`));

@@ -40,7 +40,7 @@ describe('a transfer', () => {
   it.each([
     [3, 'end'],
     [4, 'ECONNRESET'],
-  ])('that is reset during a pause reports the data received: 3 bytes of %i', async (length, last) => {
+  ])('delivers the data received before a reset during a pause (3 of %i bytes)', async (length, last) => {
     const { transfer, events, ended } = send(pool);
     const call = await upstream.next();
     await call.write(`HTTP/1.1 200 OK\r\ncontent-length: ${length}\r\n\r\na`);
@@ -58,12 +58,12 @@ describe('a transfer', () => {
     ['HTTP/1.1 413 Too Large\r\ncontent-length: 2\r\n\r\nno', /^sent 413 no end$/],
     ['HTTP/1.1 413 Too Large\r\n\r\nno', /^sent 413 no E[A-Z]+$/],
     ['', /^sent E[A-Z]+$/],
-  ])('whose upstream closes while the body is written reports the data received: %j', async (response, events) => {
+  ])('delivers the data received if the upstream closes during the upload: %j', async (response, events) => {
     const source = { askForBody: () => undefined, adjustFlow: () => undefined };
     const body = new IncomingBody({ framing: 100, expectation: undefined }, source);
     const { ended } = send(pool, { body });
     const { socket } = await upstream.next();
-    // In one turn of the event loop: the write fails before anything is read.
+    // Do this in one event loop turn, so that the write fails before anything is read.
     socket.write(response);
     socket.resetAndDestroy();
     body.push(Buffer.from('more'), false);
@@ -73,13 +73,13 @@ describe('a transfer', () => {
   it.each([
     ['chunked\r\ntransfer-encoding: chunked', '2\r\nok\r\n0\r\n\r\n'],
     ['identity', 'ok'],
-  ])('reads a body whose coding a gateway calls %j', async (coding, body) => {
+  ])('accepts a nonstandard Transfer-Encoding from a gateway: %j', async (coding, body) => {
     const { ended } = send(pool);
     (await upstream.next()).socket.end(`HTTP/1.1 200 OK\r\ntransfer-encoding: ${coding}\r\n\r\n${body}`);
     expect(await ended).toBe('sent 200 ok end');
   });
 
-  it('reads a length that is padded with zeros', async () => {
+  it('accepts a zero-padded Content-Length', async () => {
     const { ended } = send(pool);
     await (await upstream.next()).write(
       `HTTP/1.1 200 OK\r\ncontent-length: ${'2'.padStart(20, '0')}\r\n\r\nok`,

@@ -7,7 +7,7 @@ import { listen } from '../../../../lib/runtime/listen.ts';
 import { takeOver } from '../../../../sidecar/transport/http1/socket-reads.ts';
 import { until } from '../../until.ts';
 
-/** A connection that was taken over, its peer, and the reads so far. */
+/** Opens a connection with our read handler, and returns the socket, its peer and the data read so far. */
 async function open(
   nextRoom?: () => Buffer | undefined,
 ): Promise<{ socket: Socket; peer: Socket; reads: Buffer[] }> {

@@ -1,4 +1,4 @@
-// One request through a dispatcher, and all that its handler received.
+// Sends one request through a dispatcher, and records everything that its handler receives.
 
 import type {
   Dispatcher,

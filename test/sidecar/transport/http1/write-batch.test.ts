@@ -31,7 +31,7 @@ describe('writes in one event loop turn', () => {
     return opened;
   }
 
-  it('are batched after the first, with fewer than 16 pending and none beyond the turn', async () => {
+  it('are batched after the first, and flushed at 16 writes or at the end of the turn', async () => {
     const opened = await open(20);
     await nextTurn();
     for (const { socket } of opened) writeInBatch(socket, 'a');
@@ -43,7 +43,7 @@ describe('writes in one event loop turn', () => {
     expect(received).toEqual(opened.map((_, at) => (at === 17 ? '' : 'a')));
   });
 
-  it('to the same socket are sent together after the first', async () => {
+  it('are coalesced per socket after the first', async () => {
     const writes: string[] = [];
     const socket = new Socket();
     socket._write = (data, _encoding, done) => {
@@ -80,7 +80,7 @@ describe('writes in one event loop turn', () => {
 
   it.each([
     10_000, 16_000_000,
-  ])('with parts of %i bytes keep their order and are reported once sent', async (bytes) => {
+  ])('keep their order and are reported once sent (parts of %i bytes)', async (bytes) => {
     const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
     const parts = ['c', ''.padEnd(bytes, '0123456'), '', 'd'];
     for (const piece of 'ab') writeInBatch(socket, piece);
@@ -97,7 +97,7 @@ describe('writes in one event loop turn', () => {
     expect((await received) === `ab${parts.join('')}`).toBe(true);
   });
 
-  it('that are empty complete only after earlier writes', async () => {
+  it('complete only after earlier writes, even if they are empty', async () => {
     const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
     socket.write(Buffer.alloc(32 * 2 ** 20));
     const leftBytes = new Promise((resolve) =>
@@ -108,7 +108,7 @@ describe('writes in one event loop turn', () => {
     expect(await leftBytes).toBe(0);
   });
 
-  it('to a closed peer raise a socket error', async () => {
+  it('raise a socket error if the peer has closed', async () => {
     const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
     peer.resetAndDestroy();
     writeInBatch(socket, 'a');

@@ -1,4 +1,4 @@
-// The HTTP port for a client that speaks HTTP/2 from the first byte.
+// Tests the HTTP port with a client that uses HTTP/2 with prior knowledge.
 
 import { once } from 'node:events';
 import { type ClientHttp2Stream, connect, constants, type OutgoingHttpHeaders } from 'node:http2';
@@ -21,7 +21,7 @@ async function start(settings: Partial<SidecarSettings> = {}) {
   const governed = await startGoverned({ policies, settings });
   const session = connect(governed.url).on('error', () => undefined);
   onTestFinished(() => governed.close());
-  // A stream that is still sending when its test ends fails with the connection.
+  // A stream that is still sending when the test ends fails when the connection closes.
   const open = (headers: OutgoingHttpHeaders = {}) =>
     session.request({ ...CHAT, ...headers }).on('error', () => undefined);
   return { governed, session, open };
@@ -32,7 +32,7 @@ async function answerOf(stream: ClientHttp2Stream): Promise<[status: number, bod
   return [headers[':status'], await text(stream)];
 }
 
-it('calls share one connection, with bodies longer than any window', async () => {
+it('calls share one connection, even with bodies larger than the flow control window', async () => {
   const { governed, open } = await start();
   const long = JSON.stringify({ ...chatBody({ stream: true }), padding: 'x'.repeat(2_000_000) });
   const answers = await Promise.all(
@@ -55,7 +55,7 @@ it('applies the HTTP/1.1 checks for the host and repeated headers', async () => 
   expect((await answerOf(open({ 'flyball-user': ['a', 'b'] }).end('{}')))[0]).toBe(401);
 });
 
-it('a request that is cut off is never sent', async () => {
+it('a truncated request is never forwarded', async () => {
   const { governed, open } = await start();
   const stream = open();
   stream.write(JSON.stringify(chatBody({})));
@@ -75,7 +75,7 @@ it('a request that does not arrive in time gets an error, and its stream is clos
 
 it.each([
   3e6, 30e6,
-])('a client that is denied while it sends %i bytes gets the denial, and can close', async (bytes) => {
+])('a client denied while uploading %i bytes receives the denial and can close cleanly', async (bytes) => {
   const { governed, session, open } = await start({ maxBody: 2 ** 20 });
   const stream = open({ 'content-length': bytes }).end(Buffer.alloc(bytes, ' '));
   expect(await answerOf(stream)).toEqual([413, expect.stringContaining('--max-body')]);
@@ -83,7 +83,7 @@ it.each([
   await untilOpen(governed, 0);
 });
 
-it('a request without a length that is denied early leaves nothing open', async () => {
+it('a request without a length leaks nothing if it is denied early', async () => {
   const { governed, open } = await start({ maxBody: 2 ** 20 });
   const stream = open();
   stream.write(Buffer.alloc(3e6, ' '));

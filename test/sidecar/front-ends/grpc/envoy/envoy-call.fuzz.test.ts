@@ -1,4 +1,4 @@
-// The reader of Envoy's descriptors.
+// Fuzzes the parser for Envoy's descriptors.
 
 import { create } from '@bufbuild/protobuf';
 import fc from 'fast-check';
@@ -42,7 +42,7 @@ const descriptor = fc.record(
   { requiredKeys: ['entries'] },
 );
 
-it('any descriptors yield a denial or integer amounts, and duplicates do not change the amounts', () => {
+it('arbitrary descriptors yield either a denial or integer amounts, and duplicates do not change the amounts', () => {
   fc.assert(
     fc.property(fc.array(descriptor, { maxLength: 4 }), fc.nat(), (descriptors, hitsAddend) => {
       const read = (given: typeof descriptors) =>

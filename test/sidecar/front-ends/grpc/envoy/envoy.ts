@@ -13,7 +13,7 @@ import { freePorts } from '../../../../operator/store/etcd.ts';
 
 const EXAMPLE = readFileSync(new URL('../../../../../examples/envoy/envoy.yaml', import.meta.url), 'utf8');
 
-/** What the service reports for each call. */
+/** The token counts that the service reports for each call. */
 const TOKENS = { 'x-input-tokens': 400, 'x-output-tokens': 200 };
 
 export type Envoy = {

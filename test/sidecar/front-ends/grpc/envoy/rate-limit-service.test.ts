@@ -24,7 +24,7 @@ function send({ client }: World, given: readonly Descriptor[], hitsAddend = 0) {
   return client.send(shouldRateLimit, { descriptors, hitsAddend });
 }
 
-/** The reason of the denial, or OK. */
+/** Sends a request and returns the denial reason, or `OK`. */
 async function ask(world: World, given: readonly Descriptor[], hitsAddend = 0): Promise<string | undefined> {
   const { overallCode, statuses, responseHeadersToAdd } = await send(world, given, hitsAddend).response;
   expect(statuses.map(({ code }) => code)).toEqual(given.map(() => overallCode));
@@ -56,7 +56,7 @@ describe('ShouldRateLimit', () => {
     expect([world.remaining('all'), world.remaining('search')]).toEqual([90, 2]);
   });
 
-  it('charges nothing for hits of 0, and denies them once a report has used the limit up', async () => {
+  it('treats 0 hits as a free check, which is denied once reported usage has exhausted the limit', async () => {
     const world = await startWorld(
       policyOf([budget('tokens', 'TotalTokens', 100), budget('all', 'Requests', 9)]),
     );
@@ -68,7 +68,7 @@ describe('ShouldRateLimit', () => {
     expect(world.remaining('all')).toBe(9);
   });
 
-  it('charges nothing for tokens that are sent before a call that it denies', async () => {
+  it('does not charge the tokens declared for a denied call', async () => {
     const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100, ', per: [user]')]));
     const tokens = (user: string, hits: number) =>
       ask(world, [[{ ...MODEL, user, unit: 'total_tokens' }, hits]]);
@@ -87,22 +87,22 @@ describe('ShouldRateLimit', () => {
   it.each<[string, Descriptor[], string]>([
     ['a check', [[{ ...MODEL, unit: 'total_tokens' }, 0]], 'total_tokens'],
     ['a request', [[MODEL], [{ unit: 'total_tokens' }, 0]], 'total_tokens'],
-    ['a first total', [[{ ...MODEL, unit: 'total_tokens' }, 1]], 'total_tokens'],
+    ['an initial token report', [[{ ...MODEL, unit: 'total_tokens' }, 1]], 'total_tokens'],
     ['a request without tokens', [[{ upstream: 'openai' }]], 'output_tokens'],
-  ])('charges a report that does not fit, after %s', async (_, before, unit) => {
+  ])('charges reported usage even if it exceeds the limit, after %s', async (_, before, unit) => {
     const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100)]));
     expect(await ask(world, before)).toBe('OK');
     await ask(world, [[{ ...MODEL, unit }, 150]]);
     expect(await ask(world, [[{ ...MODEL, unit }, 0]])).toBe('BUDGET_EXHAUSTED');
   });
 
-  it('charges the reports of all calls that ran together, beyond the limit', async () => {
+  it('charges the reported usage of all concurrent calls, even beyond the limit', async () => {
     const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100)]));
     for (const hits of [0, 0, 0, 80, 80, 80]) await ask(world, [[{ ...MODEL, unit: 'total_tokens' }, hits]]);
     expect(await usageOf(world)).toMatchObject([{ outputTokens: 240 }]);
   });
 
-  it("prices each kind of token that the example's descriptors for agentgateway report", async () => {
+  it('prices each token type reported by the descriptors in the agentgateway example', async () => {
     const example = readFileSync(
       new URL('../../../../../examples/envoy/agentgateway.yaml', import.meta.url),
       'utf8',
@@ -143,7 +143,7 @@ describe('ShouldRateLimit', () => {
     await until(announced, (reason) => reason === 'COST_NOT_BOUNDED');
   });
 
-  it('explains how a proxy declares that it will report tokens', async () => {
+  it('explains in its denial how a proxy can declare that it reports tokens', async () => {
     const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100)]));
     const { rawBody } = await send(world, [[MODEL]]).response;
     expect(Buffer.from(rawBody).toString()).toContain('total_tokens and 0 hits');

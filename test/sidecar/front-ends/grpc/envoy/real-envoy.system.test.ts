@@ -54,7 +54,7 @@ describe('a real Envoy', () => {
     expect(envoy.arrived()).toBe(3);
   });
 
-  it('reports tokens after each call, into debt, and the OpenAI SDK then stops without a retry', async () => {
+  it('reports tokens after each call until the budget is overdrawn, and the OpenAI SDK does not retry the denial', async () => {
     const { target, remaining, sidecar } = await startWorld(policyOf([TOKEN_BUDGET]));
     const envoy = await startEnvoy(target);
     const defaultHeaders = { 'x-model': 'gpt-5-mini' };
@@ -91,7 +91,7 @@ describe('a real Envoy', () => {
     expect(sidecar.openCalls).toBe(0);
   });
 
-  it('gets no refund for negative hits, and no free call for an agent name that is not valid', async () => {
+  it('cannot get a refund with negative hits, or a free call with an invalid agent name', async () => {
     const { target, remaining } = await startWorld(
       policyOf([`{name: calls, unit: Requests, budget: {limit: 10, period: Total}}`]),
     );
@@ -111,7 +111,7 @@ describe('a real Envoy', () => {
     expect(remaining('calls')).toBe(9);
   });
 
-  it('shares limits with the Envoy of another sidecar: exactly 20 of 60 requests, and reported tokens', async () => {
+  it("shares request and token limits with another sidecar's Envoy, allowing exactly 20 of 60 requests", async () => {
     const world = new ControlWorld();
     onTestFinished(() => world.close());
     const calls = `{name: calls, unit: Requests, match: {upstreams: [tools]}, rates: [{limit: 20, window: 744h}], ${DENY}}`;
@@ -124,7 +124,7 @@ describe('a real Envoy', () => {
     const reasonOf = async (envoy: Envoy, path?: string) =>
       (await ask(envoy, {}, path)).headers['flyball-reason'];
     await Promise.all([one, two].flatMap((envoy) => Array.from({ length: 30 }, () => ask(envoy))));
-    // On a frozen machine an owner may be late. Such calls are not charged.
+    // If the machine stalls, an owner may reply too late. Such calls are not charged.
     for (const envoy of [one, two])
       await until(
         () => reasonOf(envoy),

@@ -24,7 +24,7 @@ async function serve(port: number, accepted: (socket: Socket) => void): Promise<
 }
 
 const ACTS = {
-  /** Greets every client, and never closes first. */
+  /** Listens, sends a greeting to every client, and never closes a connection first. */
   listen: (port: number) => serve(port, (socket) => socket.resume().write('hello')),
 
   /** Like `listen`, without the greeting, because a client that closes with unread data leaves no socket entry. */
@@ -61,7 +61,7 @@ const ACTS = {
     await once(socket, 'close');
   },
 
-  /** Becomes the sidecar, with this upstream for OpenAI. */
+  /** Acts as the sidecar, with this URL as its OpenAI upstream. */
   async watch(url: string, folder: string): Promise<void> {
     await ACTS.listen(HEALTH_PORT);
     scan = await sidecar?.startWatch(url, folder, HEALTH_PORT);
@@ -74,7 +74,7 @@ export type Acts = typeof ACTS;
 
 process.setuid?.(uid);
 process.on('message', async (message) => {
-  const [act, ...args] = message as [keyof Acts, ...unknown[]]; // As `pod.ts` sends it.
+  const [act, ...args] = message as [keyof Acts, ...unknown[]]; // The format that `pod.ts` sends.
   process.send?.({ result: await Reflect.apply(ACTS[act], undefined, args) });
 });
 process.once('disconnect', () => process.exit());

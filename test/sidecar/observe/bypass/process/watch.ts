@@ -13,10 +13,10 @@ import { openUpstreams } from '../../../../../sidecar/upstream/upstream-table.ts
 import { SILENT } from '../../../../silent-log.ts';
 import { defaultSettings } from '../../../defaults.ts';
 
-/** Resolves to all that was seen so far. */
+/** Runs a scan and resolves to everything detected so far. */
 export type Scan = () => Promise<readonly string[]>;
 
-/** `url`: the upstream for OpenAI. */
+/** Starts the watcher with `url` as the OpenAI upstream. */
 export async function startWatch(url: string, folder: string, ownPort: number): Promise<Scan> {
   const clock = createClock();
   const { upstreams } = openUpstreams(

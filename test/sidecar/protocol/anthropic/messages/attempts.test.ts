@@ -7,7 +7,7 @@ import { coarseAndFine } from '../../cuts.ts';
 import { factsWith, PLAIN, readThrough, STREAM } from '../../transcript.ts';
 
 type Turn = {
-  /** The category of each handover. */
+  /** The refusal category of each handover to a fallback model. */
   readonly handovers?: readonly (string | null)[];
   readonly stop?: object | null;
   readonly usage: object;
@@ -54,9 +54,9 @@ describe.each(['plain', 'stream'] as const)('in a %s response', (form) => {
 
   it.each<[string, readonly (string | null)[], readonly object[], readonly string[]]>([
     ['declined partway', ['cyber'], [entry('first', 40), last(7)], ['last 7', 'first 40']],
-    ['declined at once, for free', ['cyber'], [entry('first', 0), last(7)], ['last 7']],
-    ['declined at once, without a category', [null], [entry('first', 0), last(7)], ['last 7']],
-    ['declined at once, and billed', ['bio'], [entry('first', 0), last(7)], ['last 7', 'first 0']],
+    ['declined immediately, and not billed', ['cyber'], [entry('first', 0), last(7)], ['last 7']],
+    ['declined immediately, without a category', [null], [entry('first', 0), last(7)], ['last 7']],
+    ['declined immediately, and billed', ['bio'], [entry('first', 0), last(7)], ['last 7', 'first 0']],
     ['declined for a new reason', ['new'], [entry('first', 0), last(7)], ['last 7', 'first 0']],
     ['declined for an unknown reason', [], [entry('first', 0), last(7)], ['last 7', 'first 0']],
     ['skipped', [], [last(7)], ['last 7']],
@@ -106,7 +106,7 @@ describe.each(['plain', 'stream'] as const)('in a %s response', (form) => {
     [refusal('new'), 0, false],
     [{ type: 'other' }, 0, false],
     [null, 0, false],
-  ])('a stop with %j after %d tokens is free: %s', (stop, output_tokens, isFree) => {
+  ])('decides whether a refusal is free (stop details: %j, output tokens: %d, free: %s)', (stop, output_tokens, isFree) => {
     const usage = read({ stop, usage: { input_tokens: 100, output_tokens } });
     expect([usage?.inputTokens, usage?.parts]).toEqual([100, isFree ? [] : undefined]);
   });

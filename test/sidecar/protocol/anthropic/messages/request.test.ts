@@ -61,13 +61,13 @@ describe('a messages request', () => {
     ['{"thread":null}', undefined, undefined],
     ['{"mcp_servers":[{"url":"https://example.com"}]}', undefined, 1],
     ['{"tools":[{"type":"web_search_20260209","name":"web_search"},{"name":"mine"}]}', undefined, 1],
-  ])('%s continues %s, and references external input: %s', (body, previousAnswer, references) => {
+  ])('is parsed for its thread and external input (body: %s, previous response: %s, references: %s)', (body, previousAnswer, references) => {
     const parsed = messagesEndpoint.parseRequest(Buffer.from(body));
     const call = parsed.kind === 'parsed' ? parsed.facts.calls[0] : undefined;
     expect([call?.previousAnswer, call?.features?.references]).toEqual([previousAnswer, references]);
   });
 
-  it('scans to the same result as a full parse, and is forwarded unchanged', () => {
+  it('is scanned with the same result as a full parse, and forwarded unchanged', () => {
     fc.assert(
       fc.property(reorder(messagesRequest), (request) => {
         const bytes = Buffer.from(JSON.stringify(request));
@@ -84,24 +84,24 @@ describe('a messages request', () => {
   });
 
   it.each([
-    ['cut off', '{"model":"m","messages":[', 'JSON object'],
-    ['nested too deep', `{"system":${'['.repeat(100_000)}`, 'levels'],
-    ['with two models', '{"model":"a","model":"b"}', 'model is given twice'],
+    ['truncated', '{"model":"m","messages":[', 'JSON object'],
+    ['nested too deeply', `{"system":${'['.repeat(100_000)}`, 'levels'],
+    ['sent with two models', '{"model":"a","model":"b"}', 'model is given twice'],
     [
-      'with two caps, one of them escaped',
+      'sent with two caps, one of them escaped',
       '{"max_tokens":1,"max_\\u0074okens":9}',
       'max_tokens is given twice',
     ],
-    ['with two users', '{"metadata":{"user_id":"a","user_id":"b"}}', 'user_id is given twice'],
-    ['with a look-alike of a field', '{"model":"a","Model":"b"}', 'lower case'],
+    ['sent with two users', '{"metadata":{"user_id":"a","user_id":"b"}}', 'user_id is given twice'],
+    ['sent with a look-alike of a known field', '{"model":"a","Model":"b"}', 'lower case'],
   ])('is invalid when it is %s', (_name, body, problem) => {
     expect(problemOf(body)).toContain(problem);
   });
 
   it.each([
     ['no limit', '{"max_tokens":-1}', { maxOutputTokens: undefined }],
-    ['a cap as text', '{"max_tokens":"64"}', { maxOutputTokens: 64 }],
-    ['metadata as text', '{"metadata":"u"}', { user: undefined }],
+    ['a cap as a string', '{"max_tokens":"64"}', { maxOutputTokens: 64 }],
+    ['metadata as a string', '{"metadata":"u"}', { user: undefined }],
     ['metadata in a list', '{"metadata":[{"user_id":"u"}]}', { user: undefined }],
     ['a user as a number', '{"metadata":{"user_id":7}}', { user: '7' }],
     ['a user of another type', '{"metadata":{"user_id":{"id":7}}}', { user: undefined }],
@@ -110,11 +110,11 @@ describe('a messages request', () => {
       '{"messages":{"content":"hi"}}',
       { features: { proseBytes: 2, messages: 1 } },
     ],
-  ])('accepts what lenient servers accept: %s', (_name, body, expected) => {
+  ])('is accepted if lenient servers accept it: %s', (_name, body, expected) => {
     expect(parse(body)).toMatchObject(expected);
   });
 
-  it('counts the input of tools as code, with its brackets', () => {
+  it('has tool input counted as code, including its brackets', () => {
     const input = { city: 'Lyon', unit: 'C' };
     const { features } = parse(
       JSON.stringify({ messages: [{ content: [{ type: 'tool_use', id: 't', input }] }] }),
@@ -140,7 +140,7 @@ describe('metadata.user_id', () => {
       { user: `user_5f1a_account_${UUID}`, session: UUID },
     ],
     ['a name with session in it', 'my_session_store', { user: 'my_session_store', session: undefined }],
-    ['a session that is no uuid', 'user_a_session_12', { user: 'user_a_session_12', session: undefined }],
+    ['a session that is not a UUID', 'user_a_session_12', { user: 'user_a_session_12', session: undefined }],
     [
       'JSON with an account',
       `{"device_id":"d","account_uuid":"a","session_id":"s"}`,
@@ -151,8 +151,8 @@ describe('metadata.user_id', () => {
       `{"device_id":"d","account_uuid":"","session_id":"s"}`,
       { user: 'd', session: 's' },
     ],
-    ['JSON with a session alone', '{"session_id":"s"}', { user: undefined, session: 's' }],
-    ['JSON that is broken', '{"session_id":"s"', { user: '{"session_id":"s"', session: undefined }],
+    ['JSON with only a session', '{"session_id":"s"}', { user: undefined, session: 's' }],
+    ['malformed JSON', '{"session_id":"s"', { user: '{"session_id":"s"', session: undefined }],
     [
       'JSON with two sessions',
       '{"session_id":"s","session_id":"t"}',
@@ -160,11 +160,11 @@ describe('metadata.user_id', () => {
     ],
     ['JSON with a number', '{"session_id":1}', { user: undefined, session: '1' }],
     ['a control character', 'a\nb', { user: 'ab', session: undefined }],
-  ])('is split: %s', (_name, userId, expected) => {
+  ])('is split into user and session: %s', (_name, userId, expected) => {
     expect(identify(userId)).toEqual(expected);
   });
 
-  it('gives the same user in every session', () => {
+  it('yields the same user in every session', () => {
     const sessions = ['1', '2'].map((digit) => UUID.slice(0, -1) + digit);
     const old = sessions.map((session) => identify(`user_x_account_y_session_${session}`));
     const json = sessions.map((session) => identify(JSON.stringify({ device_id: 'd', session_id: session })));

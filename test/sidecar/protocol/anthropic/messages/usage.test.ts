@@ -57,7 +57,7 @@ describe.each([
     for (const chunks of everyCut(bytes)) expect(readThrough(reader(), chunks)).toEqual(expected);
   });
 
-  it('may end its lines in CRLF or CR', () => {
+  it('is also parsed with CRLF or CR line endings', () => {
     for (const end of ['\r\n', '\r']) {
       const other = Buffer.from(bytes.toString().replaceAll('\n', end));
       expect(readThrough(reader(), bytewise(other))).toMatchObject({ usage, out: other.toString('latin1') });
@@ -65,10 +65,10 @@ describe.each([
   });
 });
 
-describe('usage in a stream', () => {
+describe('the stream usage reader', () => {
   it.each([
     [
-      'takes the last count and never sums',
+      'uses the last count instead of summing',
       [
         start({ input_tokens: 9, output_tokens: 1 }),
         delta({ output_tokens: 10 }),
@@ -77,7 +77,7 @@ describe('usage in a stream', () => {
       [9, 0, 0, 25],
     ],
     [
-      'keeps what a delta leaves out',
+      'keeps counts that a delta omits',
       [
         start({
           input_tokens: 9,
@@ -90,7 +90,7 @@ describe('usage in a stream', () => {
       [9, 3, 2, 4],
     ],
     [
-      'keeps what a delta has as null',
+      'keeps counts that a delta sets to null',
       [
         start({ input_tokens: 9, cache_read_input_tokens: 3, output_tokens: 1 }),
         delta({ input_tokens: null, cache_read_input_tokens: null, output_tokens: 4 }),
@@ -98,7 +98,7 @@ describe('usage in a stream', () => {
       [9, 3, 0, 4],
     ],
     [
-      'takes the input from a delta that has it',
+      'uses the input count from a delta that has one',
       [
         start({ input_tokens: 0, output_tokens: 0 }),
         delta({ input_tokens: 50, cache_read_input_tokens: 7, output_tokens: 4 }),
@@ -106,12 +106,12 @@ describe('usage in a stream', () => {
       [50, 7, 0, 4],
     ],
     [
-      'takes an explicit zero for a zero',
+      'treats an explicit zero as zero',
       [start({ input_tokens: 9, output_tokens: 3 }), delta({ output_tokens: 0 })],
       [9, 0, 0, 0],
     ],
     [
-      'keeps the input where a delta fills it with zeros',
+      'keeps the input count if a delta fills it with zeros',
       [
         start({ input_tokens: 9, cache_read_input_tokens: 3, output_tokens: 1 }),
         delta({ input_tokens: 0, cache_read_input_tokens: 0, output_tokens: 4 }),
@@ -119,7 +119,7 @@ describe('usage in a stream', () => {
       [9, 3, 0, 4],
     ],
     [
-      'adds what compaction and advisors used, once',
+      'adds the usage of compaction and advisors once',
       [
         start({ input_tokens: 9, output_tokens: 1 }),
         delta({ output_tokens: 3, iterations: [iteration('compaction', 100)] }),
@@ -136,7 +136,7 @@ describe('usage in a stream', () => {
       [159, 4, 6, 7],
     ],
     [
-      'adds nothing for the turns of one model',
+      'adds nothing for iterations of the same model',
       [
         start({ input_tokens: 9, output_tokens: 1 }),
         delta({ output_tokens: 4, iterations: [iteration('message', 4), iteration('message', 5)] }),
@@ -144,27 +144,23 @@ describe('usage in a stream', () => {
       [9, 0, 0, 4],
     ],
     [
-      'ignores iterations that are none',
+      'ignores invalid iterations',
       [
         start({ input_tokens: 9, output_tokens: 1, iterations: null }),
         delta({ output_tokens: 4, iterations: [null, 7, { type: 'compaction', input_tokens: 'x' }] }),
       ],
       [9, 0, 0, 4],
     ],
+    ['reports the input of a truncated stream', [start({ input_tokens: 9, output_tokens: 1 })], [9, 0, 0, 1]],
     [
-      'knows the input of a stream that was cut',
-      [start({ input_tokens: 9, output_tokens: 1 })],
-      [9, 0, 0, 1],
-    ],
-    [
-      'ignores what is no count',
+      'ignores invalid counts',
       [
         start({ input_tokens: 9, output_tokens: 1 }),
         delta({ output_tokens: -4, input_tokens: 1e99, cache_read_input_tokens: '7.5' }),
       ],
       [9, 0, 0, 1],
     ],
-    ['ignores usage of null', [start({ input_tokens: 9, output_tokens: 1 }), delta(null)], [9, 0, 0, 1]],
+    ['ignores null usage', [start({ input_tokens: 9, output_tokens: 1 }), delta(null)], [9, 0, 0, 1]],
     [
       'ignores usage in other places',
       [
@@ -181,7 +177,7 @@ describe('usage in a stream', () => {
       [start({ input_tokens: 9, output_tokens: 1 }), 'data: {"usage":{"output_tokens":99}\n\n'],
       [9, 0, 0, 1],
     ],
-    ['reports nothing when nothing is reported', [event({ type: 'ping' }), start({})], undefined],
+    ['reports no usage if the stream has none', [event({ type: 'ping' }), start({})], undefined],
   ])('%s', (_name, events, expected) => {
     const bytes = Buffer.from(events.join(''));
     for (const chunks of coarseAndFine(bytes)) {
@@ -192,7 +188,7 @@ describe('usage in a stream', () => {
     }
   });
 
-  it('is found after a 10 MiB line', () => {
+  it('finds usage after a 10 MiB line', () => {
     const long = `data: {"type":"content_block_delta","delta":{"text":"${'a'.repeat(10_485_760)}"}}\n\n`;
     const bytes = Buffer.from(
       start({ input_tokens: 9, output_tokens: 1 }) + long + delta({ output_tokens: 7 }),

@@ -65,7 +65,7 @@ function converseBlock(part: Part): { block: object; start?: object; deltas: obj
   return { block: { toolUse: { ...toolUse, input: part.input } }, start: { toolUse }, deltas };
 }
 
-/** `isNova`: the same events, as the chunks of invoke. */
+/** Builds a Converse response. With `isNova`, the same events are wrapped as InvokeModel chunks. */
 export function converseAnswer(parts: readonly Part[], tokens: Tokens, isNova = false): Answer {
   const { input, output, cacheRead, cacheWrite } = tokens;
   const usage = {

@@ -23,7 +23,7 @@ export type MeteredCall = {
   readonly path: string;
   readonly body: string;
   readonly tokens: Tokens;
-  /** The part of the response body that is meant to be sent. */
+  /** The response bytes that the mock intends to send. */
   readonly sent: Buffer;
 };
 
@@ -38,10 +38,10 @@ export type MockBedrock = {
   firstBytes?: Buffer;
   /** Streams stop after this many bytes, and stay open. */
   stallAtBytes: number | undefined;
-  /** Such streams continue to their end after this time. Default: never. */
+  /** Stalled streams resume after this delay. By default they never resume. */
   stallMs?: number;
   readonly openStreams: number;
-  /** The number of requests that it has rejected. */
+  /** The number of requests that the mock has rejected. */
   rejected: number;
   close(): Promise<void>;
 };

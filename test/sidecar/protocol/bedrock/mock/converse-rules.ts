@@ -1,10 +1,10 @@
-// What Bedrock requires of the messages of a converse request.
+// Bedrock's validation rules for the messages of a Converse request.
 
 type Block = { toolUse?: { toolUseId: string }; toolResult?: { toolUseId: string }; text?: string };
 type Message = { role: string; content: Block[] };
 export type ConverseRequest = { messages?: Message[]; toolConfig?: { tools: object[] } };
 
-/** The message of the ValidationException; undefined for a valid request. */
+/** Returns the ValidationException message, or undefined for a valid request. */
 export function converseProblem({ messages = [], toolConfig }: ConverseRequest): string | undefined {
   const blocks = messages.flatMap(({ content }) => content);
   const idsIn = (at: number, member: 'toolUse' | 'toolResult'): string =>

@@ -6,7 +6,7 @@ import { factsOf, factsWith, PLAIN, readThrough } from '../../transcript.ts';
 const content = (text: string) => ({ parts: [{ text }] });
 
 describe('a Gemini embeddings request', () => {
-  it('has its text as input, and no output', () => {
+  it('counts its text as input, and has no output', () => {
     const body = { model: 'models/x', content: content('hello'), taskType: 'RETRIEVAL_QUERY' };
     const facts = factsOf(embedContent('e').parseRequest(Buffer.from(JSON.stringify(body))));
     expect(facts).toMatchObject({ model: 'e', maxOutputTokens: 0, stream: false });

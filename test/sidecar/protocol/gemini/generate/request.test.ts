@@ -9,7 +9,7 @@ function parse(request: object): ModelFacts {
 
 const HELLO = { role: 'user', parts: [{ text: 'hello' }] };
 
-describe('a request to generate content', () => {
+describe('a generateContent request', () => {
   it('counts the text of its contents and system instruction', () => {
     const { features } = parse({
       contents: [HELLO, HELLO],
@@ -46,7 +46,7 @@ describe('a request to generate content', () => {
     [{ maxOutputTokens: 0 }, undefined],
     [{ candidateCount: 2 }, undefined],
     [{ maxOutputTokens: '100', candidateCount: null }, 100],
-  ])('with the configuration %j has the cap %s, thoughts included', (config, cap) => {
+  ])('derives its output cap, including thinking, from its configuration (%j gives %s)', (config, cap) => {
     expect(parse({ contents: [HELLO], generationConfig: config }).maxOutputTokens).toBe(cap);
     expect(parse({ contents: [HELLO], generation_config: config }).maxOutputTokens).toBe(cap);
   });
@@ -62,14 +62,14 @@ describe('a request to generate content', () => {
     [{ serviceTier: 'PRIORITY' }, 'priority'],
     [{ service_tier: 'SERVICE_TIER_FLEX' }, 'flex'],
     [{ serviceTier: 'unspecified' }, undefined],
-  ])('asks for a service tier: %j', (field, tier) => {
+  ])('is parsed for its service tier: %j', (field, tier) => {
     expect(parse({ contents: [HELLO], ...field }).tier).toBe(tier);
   });
 
   it.each([
     ['not JSON', '{"contents":', 'JSON object'],
-    ['with contents given twice', '{"contents":[],"contents":[]}', 'contents is given twice'],
-    ['with a look-alike of a field', '{"generationconfig":{}}', 'as the API has them'],
+    ['sent with duplicate contents', '{"contents":[],"contents":[]}', 'contents is given twice'],
+    ['sent with a look-alike of a known field', '{"generationconfig":{}}', 'as the API has them'],
   ])('is invalid when it is %s', (_name, body, problem) => {
     const parsed = generate('m', false).parseRequest(Buffer.from(body));
     expect(parsed.kind === 'invalid' && parsed.problem).toContain(problem);

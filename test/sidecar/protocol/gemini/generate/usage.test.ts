@@ -84,7 +84,7 @@ describe('generateContent usage', () => {
   });
 });
 
-describe.each<Way>(['events', 'list'])('a stream as %s', (way) => {
+describe.each<Way>(['events', 'list'])('a stream in the %s format', (way) => {
   const chunks = [
     chunk('one ', { promptTokenCount: 10, totalTokenCount: 10 }),
     chunk('two ', { promptTokenCount: 10, candidatesTokenCount: 4, totalTokenCount: 14 }),

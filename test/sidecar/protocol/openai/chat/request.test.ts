@@ -76,7 +76,7 @@ function referenceOf(request: ChatRequest) {
 }
 
 describe('a chat completions request', () => {
-  it('scans to the same result as a full parse', () => {
+  it('is scanned with the same result as a full parse', () => {
     fc.assert(
       fc.property(reorder(chatRequest), (request) => {
         const { model, stream, maxOutputTokens, user, session, features } = parse(JSON.stringify(request));
@@ -101,48 +101,52 @@ describe('a chat completions request', () => {
   });
 
   it.each([
-    ['the larger of both names', '{"max_tokens":10,"max_completion_tokens":1000}', 1_000],
-    ['times the choices', '{"max_tokens":10,"n":3}', 30],
-    ['times the larger of n and best_of', '{"max_tokens":10,"n":3,"best_of":5}', 50],
-    ['once where n is 0 or null', '{"max_tokens":10,"n":0,"best_of":null}', 10],
-    ['unknown where only n is given', '{"n":3}', undefined],
-    ['unknown where it is null', '{"max_tokens":null}', undefined],
-    ['unknown where it is 0', '{"max_tokens":0}', undefined],
-    ['0 where the prompt is only scored', '{"prompt":"a","max_tokens":0,"echo":true}', 0],
+    ['the larger of the two cap fields', '{"max_tokens":10,"max_completion_tokens":1000}', 1_000],
+    ['multiplied by the number of choices', '{"max_tokens":10,"n":3}', 30],
+    ['multiplied by the larger of n and best_of', '{"max_tokens":10,"n":3,"best_of":5}', 50],
+    ['not multiplied if n is 0 or null', '{"max_tokens":10,"n":0,"best_of":null}', 10],
+    ['unknown if only n is given', '{"n":3}', undefined],
+    ['unknown if it is null', '{"max_tokens":null}', undefined],
+    ['unknown if it is 0', '{"max_tokens":0}', undefined],
+    ['0 if the prompt is only scored', '{"prompt":"a","max_tokens":0,"echo":true}', 0],
     ['raised by the fields of llama-server', '{"max_tokens":3,"n_predict":6,"n_cmpl":2}', 12],
     ['not set by a field that most servers ignore', '{"n_predict":6}', undefined],
-    ['a whole number in another shape', '{"max_tokens":1.5e3}', 1_500],
+    ['an integer in another notation', '{"max_tokens":1.5e3}', 1_500],
     ['never more than a safe integer', '{"max_tokens":9007199254740993,"n":100000}', Number.MAX_SAFE_INTEGER],
     ['never infinite', '{"max_tokens":1e308,"n":1e308}', Number.MAX_SAFE_INTEGER],
-  ])('caps its output: %s', (_name, body, expected) => {
+  ])('is parsed for its output cap: %s', (_name, body, expected) => {
     expect(parse(body).maxOutputTokens).toBe(expected);
   });
 
   it.each([
     ['no limit', '{"max_tokens":-1}', { maxOutputTokens: undefined }],
     [
-      'no limit for one name, and a cap for the other',
+      'no limit in one field and a cap in the other',
       '{"max_tokens":-1,"max_completion_tokens":9}',
       { maxOutputTokens: 9 },
     ],
-    ['a cap as text', '{"max_tokens":"100"}', { maxOutputTokens: 100 }],
-    ['a cap in fractions', '{"max_completion_tokens":1.5}', { maxOutputTokens: 2 }],
-    ['a cap that is none', '{"max_tokens":"auto"}', { maxOutputTokens: undefined }],
+    ['a cap as a string', '{"max_tokens":"100"}', { maxOutputTokens: 100 }],
+    ['a fractional cap', '{"max_completion_tokens":1.5}', { maxOutputTokens: 2 }],
+    ['an invalid cap', '{"max_tokens":"auto"}', { maxOutputTokens: undefined }],
     ['an empty cap', '{"max_tokens":""}', { maxOutputTokens: undefined }],
     ['a cap in a list', '{"max_tokens":[5]}', { maxOutputTokens: undefined }],
     ['a cap with too many digits', `{"max_tokens":${'9'.repeat(400)}}`, { maxOutputTokens: undefined }],
-    ['a cap beyond doubles', '{"max_tokens":1e999}', { maxOutputTokens: Number.MAX_SAFE_INTEGER }],
+    [
+      'a cap beyond the range of a double',
+      '{"max_tokens":1e999}',
+      { maxOutputTokens: Number.MAX_SAFE_INTEGER },
+    ],
     ['negative choices', '{"max_tokens":7,"n":-2}', { maxOutputTokens: 7 }],
-    ['choices as text', '{"max_tokens":7,"n":"2"}', { maxOutputTokens: 14 }],
-    ['a stream as a number', '{"stream":1}', { stream: true }],
-    ['a stream as text', '{"stream":"True"}', { stream: true }],
-    ['a stream that is none', '{"stream":"no"}', { stream: false }],
+    ['choices as a string', '{"max_tokens":7,"n":"2"}', { maxOutputTokens: 14 }],
+    ['stream as a number', '{"stream":1}', { stream: true }],
+    ['stream as a string', '{"stream":"True"}', { stream: true }],
+    ['an invalid stream value', '{"stream":"no"}', { stream: false }],
     ['a user as a number', '{"user":42}', { user: '42' }],
     ['a user of another type', '{"user":{"id":"u"}}', { user: undefined }],
     ['a user that is too long', `{"user":"${'u'.repeat(1_025)}"}`, { user: undefined }],
     ['a session of another type', '{"prompt_cache_key":["s"]}', { session: undefined }],
-    ['messages as text', '{"messages":"hi"}', { features: { proseBytes: 2, messages: 1 } }],
-  ])('accepts what lenient servers accept: %s', (_name, body, expected) => {
+    ['messages as a string', '{"messages":"hi"}', { features: { proseBytes: 2, messages: 1 } }],
+  ])('is accepted if lenient servers accept it: %s', (_name, body, expected) => {
     expect(parse(body)).toMatchObject(expected);
   });
 
@@ -150,19 +154,19 @@ describe('a chat completions request', () => {
     ['not an object', '[]', 'JSON object'],
     ['a string', '"{}"', 'JSON object'],
     ['empty', '', 'JSON object'],
-    ['cut off', '{"model":"m"', 'JSON object'],
+    ['truncated', '{"model":"m"', 'JSON object'],
     ['followed by garbage', '{"model":"m"}}', 'JSON object'],
-    ['with NaN', '{"temperature":NaN}', 'JSON object'],
-    ['with a comment', '{"model":"m"/*"*/}', 'JSON object'],
-    ['nested too deep', `{"x":${'['.repeat(70)}${']'.repeat(70)}}`, 'levels'],
-    ['nested too deep in the messages', `{"messages":${'['.repeat(100_000)}`, 'levels'],
-    ['with a model of another type', '{"model":1}', 'model must'],
-    ['with a model in a list', '{"model":["a"]}', 'model must'],
-    ['with a model that is too long', `{"model":"${'m'.repeat(257)}"}`, 'model must'],
-    ['with a line break in the model', '{"model":"a\\nb"}', 'model must'],
-    ['with half a surrogate pair in the model', '{"model":"a\\ud83d"}', 'model must'],
-    ['with a direction override in the model', '{"model":"a\\u202eb"}', 'model must'],
-    ['with a bad escape in the model', '{"model":"a\\q"}', 'model must'],
+    ['sent with NaN', '{"temperature":NaN}', 'JSON object'],
+    ['sent with a comment', '{"model":"m"/*"*/}', 'JSON object'],
+    ['nested too deeply', `{"x":${'['.repeat(70)}${']'.repeat(70)}}`, 'levels'],
+    ['nested too deeply in the messages', `{"messages":${'['.repeat(100_000)}`, 'levels'],
+    ['sent with a model of another type', '{"model":1}', 'model must'],
+    ['sent with a model in a list', '{"model":["a"]}', 'model must'],
+    ['sent with a model that is too long', `{"model":"${'m'.repeat(257)}"}`, 'model must'],
+    ['sent with a line break in the model', '{"model":"a\\nb"}', 'model must'],
+    ['sent with half a surrogate pair in the model', '{"model":"a\\ud83d"}', 'model must'],
+    ['sent with a direction override in the model', '{"model":"a\\u202eb"}', 'model must'],
+    ['sent with a bad escape in the model', '{"model":"a\\q"}', 'model must'],
   ])('is invalid when it is %s', (_name, body, problem) => {
     expect(problemOf(body)).toContain(problem);
   });
@@ -204,7 +208,7 @@ describe('a chat completions request', () => {
     'MAX_TOKENS',
     'ſtream',
     '\\u004dodel',
-  ])('is invalid with a look-alike of a field: %s', (key) => {
+  ])('is invalid if a key is a look-alike of a known field: %s', (key) => {
     expect(problemOf(`{"model":"cheap","${key}":"dear"}`)).toContain('lower case');
   });
 
@@ -233,11 +237,11 @@ describe('a chat completions request', () => {
   });
 
   it.each([
-    ['one text', '"one two"', { proseBytes: 7, messages: 1 }, 8],
-    ['several texts', '["one","two"]', { proseBytes: 6, messages: 2 }, 16],
+    ['one string', '"one two"', { proseBytes: 7, messages: 1 }, 8],
+    ['several strings', '["one","two"]', { proseBytes: 6, messages: 2 }, 16],
     ['tokens', '[1,2,3]', { tokens: 3, messages: 1 }, 8],
-    ['several texts of tokens', '[[1,2],[3]]', { tokens: 3, messages: 2 }, 16],
-  ])('may have prompts in place of messages, and completes each of them: %s', (_name, prompt, features, cap) => {
+    ['several token lists', '[[1,2],[3]]', { tokens: 3, messages: 2 }, 16],
+  ])('may have prompts instead of messages, with the output cap counted for each prompt: %s', (_name, prompt, features, cap) => {
     expect(parse(`{"max_tokens":4,"n":2,"prompt":${prompt}}`)).toMatchObject({
       features,
       maxOutputTokens: cap,
@@ -266,7 +270,7 @@ describe('a chat completions request', () => {
     expect(toPlainInput(facts.features)).toEqual({ textBytes: 13 + 16, media: 4, messages: 1, tools: 0 });
   });
 
-  it('does not let text hide in a source whose type is escaped', () => {
+  it('counts the text in a source even if its type is written with escapes', () => {
     const body = `{"messages":[{"content":[{"source":{"data":"${'a '.repeat(500)}","type":"te\\u0078t"}}]}]}`;
     expect(toPlainInput(parse(body).features)).toMatchObject({ textBytes: 1_000, media: 0 });
   });

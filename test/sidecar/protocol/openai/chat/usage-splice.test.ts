@@ -4,7 +4,7 @@ import { applySplices } from '../../../../../sidecar/protocol/json/body-splice.t
 import { chat } from '../../../../../sidecar/protocol/openai/chat/endpoint.ts';
 import { jsonText } from '../../json-text.ts';
 
-/** What is sent for a body, and whether it was spliced. */
+/** Returns the body that is sent upstream, and whether the usage option was spliced into it. */
 function send(body: string): { readonly sent: string; readonly spliced: boolean; readonly isSame: boolean } {
   const bytes = Buffer.from(body);
   const parsed = chat.parseRequest(bytes);
@@ -18,7 +18,7 @@ describe('include_usage', () => {
   it.each([
     ['no options', '{"stream":true}', '{"stream":true,"stream_options":{"include_usage":true}}'],
     [
-      'space at the end',
+      'trailing whitespace',
       '{"stream":true , "model":"m" }\n ',
       '{"stream":true , "model":"m" ,"stream_options":{"include_usage":true}}\n ',
     ],
@@ -28,7 +28,7 @@ describe('include_usage', () => {
       '{"stream_options":{"include_usage":true},"stream":true}',
     ],
     [
-      'spaced empty options',
+      'empty options with whitespace',
       '{"stream":true,"stream_options":{ }}',
       '{"stream":true,"stream_options":{"include_usage":true }}',
     ],
@@ -43,12 +43,12 @@ describe('include_usage', () => {
       '{"stream":true,"stream_options":{"include_usage" : true , "a":1}}',
     ],
     [
-      'options of null',
+      'null options',
       '{"stream":true,"stream_options":null}',
       '{"stream":true,"stream_options":{"include_usage":true}}',
     ],
     [
-      'a mark in front',
+      'a byte order mark',
       '\ufeff{"stream":true}',
       '\ufeff{"stream":true,"stream_options":{"include_usage":true}}',
     ],
@@ -57,15 +57,15 @@ describe('include_usage', () => {
   });
 
   it.each([
-    ['it does not stream', '{"model":"m"}'],
+    ['the request does not stream', '{"model":"m"}'],
     ['stream is false', '{"stream":false}'],
     ['stream is null', '{"stream":null}'],
-    ['it asks itself', '{"stream":true,"stream_options":{"include_usage":true}}'],
+    ['the caller already requests usage', '{"stream":true,"stream_options":{"include_usage":true}}'],
     ['include_usage is null', '{"stream":true,"stream_options":{"include_usage":null}}'],
-    ['include_usage is text', '{"stream":true,"stream_options":{"include_usage":"no"}}'],
+    ['include_usage is a string', '{"stream":true,"stream_options":{"include_usage":"no"}}'],
     ['include_usage is a number', '{"stream":true,"stream_options":{"include_usage":0}}'],
     ['the options are a list', '{"stream":true,"stream_options":[]}'],
-    ['the options are text', '{"stream":true,"stream_options":"all"}'],
+    ['the options are a string', '{"stream":true,"stream_options":"all"}'],
   ])('is not added, and the original buffer is sent, when %s', (_name, body) => {
     expect(send(body)).toEqual({ sent: body, spliced: false, isSame: true });
   });

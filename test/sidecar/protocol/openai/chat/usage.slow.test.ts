@@ -16,7 +16,7 @@ const usageOf = (input: number, cacheRead: number, cacheWrite: number, output: n
   outputTokens: output,
 });
 
-/** The events of a stream with their empty lines. */
+/** Splits a stream into events, each with its terminating blank line. */
 function eventsOf(text: string): string[] {
   return text.split(/(?<=\n\n|\r\n\r\n|\r\r)/);
 }
@@ -45,7 +45,7 @@ function referenceOf(text: string): { readonly out: string; readonly usage: unkn
 const SERVED = { model: 'gpt-5.4-mini-2026-03-17' };
 
 const FIXTURES = [
-  // The bytes of all content, refusals and arguments, as they are written.
+  // The expected output is the raw bytes of all content, refusals and arguments.
   [
     'openai-text.sse',
     { ...usageOf(20, 128, 0, 23), ...SERVED },
@@ -81,7 +81,7 @@ describe.each(FIXTURES)('the stream %s', (name, usage, written, hasExtra) => {
     }
   });
 
-  it('may end its lines in CRLF or CR', () => {
+  it('is also parsed with CRLF or CR line endings', () => {
     for (const end of ['\r\n', '\r']) {
       const other = Buffer.from(text.replaceAll('\n', end), 'latin1');
       const { out } = referenceOf(text);
@@ -149,20 +149,20 @@ describe('the usage event that the sidecar requested', () => {
 
   it.each([
     [
-      'it brings a moderation result',
+      'it carries a moderation result',
       '{"choices":[],"usage":{"prompt_tokens":1},"moderation":{"flagged":true}}',
     ],
-    ['it brings sources', '{"choices":[],"usage":{"prompt_tokens":1},"citations":["a"]}'],
+    ['it carries sources', '{"choices":[],"usage":{"prompt_tokens":1},"citations":["a"]}'],
     [
-      "it brings Azure's filter results",
+      "it carries Azure's filter results",
       '{"choices":[],"usage":{"prompt_tokens":1},"prompt_filter_results":[{}]}',
     ],
-    ['it brings an error', '{"choices":[],"usage":{"prompt_tokens":1},"error":{"message":"x"}}'],
+    ['it carries an error', '{"choices":[],"usage":{"prompt_tokens":1},"error":{"message":"x"}}'],
     ['its choices are not empty', '{"choices":[{}],"usage":{"prompt_tokens":1}}'],
     ['it has no choices at all', '{"usage":{"prompt_tokens":1}}'],
     ['it has no usage', '{"choices":[],"usage":null}'],
     ['it is not JSON', '{"choices":[],"usage":{"prompt_tokens":1}}}'],
-    ['it is cut off', '{"choices":[],"usage":{"prompt_tokens":1}'],
+    ['it is truncated', '{"choices":[],"usage":{"prompt_tokens":1}'],
   ])('is kept when %s', (_name, json) => {
     const bytes = Buffer.from(`data: ${json}\n\ndata: [DONE]\n\n`);
     for (const chunks of coarseAndFine(bytes)) {
@@ -181,10 +181,10 @@ describe('the usage event that the sidecar requested', () => {
   });
 
   it.each([
-    ['nothing behind it', EXTRA],
-    ['one line end behind it', `${EXTRA}\n`],
-    ['a CR behind it', `${EXTRA}\r`],
-    ['CR and CR behind it', `${EXTRA}\r\r`],
+    ['nothing after it', EXTRA],
+    ['one line ending after it', `${EXTRA}\n`],
+    ['a CR after it', `${EXTRA}\r`],
+    ['two CRs after it', `${EXTRA}\r\r`],
     ['a field in front of it', `event: message\n${EXTRA}\n`],
   ])('is removed from a stream that ends with %s', (_name, end) => {
     const bytes = Buffer.from(CONTENT + end);
@@ -198,9 +198,9 @@ describe('the usage event that the sidecar requested', () => {
   });
 
   it.each([
-    ['behind', `${EXTRA}\ndata: more\n\n`],
-    ['in front of', `data: more\n${EXTRA}\n\n`],
-  ])('is kept when other data appears %s it in the same event', (_name, text) => {
+    ['after', `${EXTRA}\ndata: more\n\n`],
+    ['before', `data: more\n${EXTRA}\n\n`],
+  ])('is kept if its event has other data %s it', (_name, text) => {
     const bytes = Buffer.from(text);
     for (const chunks of coarseAndFine(bytes))
       expect(readThrough(reader(true), chunks).out).toBe(bytes.toString());
@@ -238,7 +238,7 @@ describe('an event with an image of 2 MiB', () => {
   it.each([
     ['a field', '', ',"usage":{"prompt_tokens":4,"completion_tokens":1}'],
     ['a choice', ',"usage":{"prompt_tokens":4,"completion_tokens":1}', ''],
-  ])('reports usage in %s after the image', (_where, inChoice, inChunk) => {
+  ])('is parsed for usage in %s after the image', (_where, inChoice, inChunk) => {
     const image = `{"images":[{"image_url":{"url":"data:image/png;base64,${'a'.repeat(2_097_152)}"}}]}`;
     const text = `data: {"choices":[{"delta":${image}${inChoice}}]${inChunk}}\n\n`;
     for (const chunks of [[Buffer.from(text)], inPieces(Buffer.from(text), 16_384)]) {
@@ -274,7 +274,7 @@ describe('buffering', () => {
   it.each([
     ['a line', 'data: {"id":"', 'x'],
     ['fields', '', 'event: x\n'],
-  ])('is limited to 64 KiB of %s', (_name, start, unit) => {
+  ])('is limited to 64 KiB while reading %s', (_name, start, unit) => {
     const passing = reader(true);
     let pushed = passing.push(Buffer.from(start)).length - start.length;
     let most = 0;
@@ -290,7 +290,7 @@ describe('buffering', () => {
 });
 
 describe('a hostile stream', () => {
-  it('with a 10 MiB line is forwarded, and later events are still read', () => {
+  it('is forwarded even with a 10 MiB line, and later events are still parsed', () => {
     const text = `data: {"choices":[],"usage":{"prompt_tokens":9},"x":"${'a'.repeat(10_485_760)}"}\n\n${EXTRA}\n\n`;
     const bytes = Buffer.from(text);
     const { out, usage } = readThrough(reader(true), inPieces(bytes, 65_536));
@@ -298,7 +298,7 @@ describe('a hostile stream', () => {
     expect(usage).toEqual(usageOf(2, 0, 0, 1));
   });
 
-  it('of arbitrary bytes reaches the caller unchanged', () => {
+  it('reaches the caller unchanged even if it contains arbitrary bytes', () => {
     const pieces = fc.constantFrom(
       'data:',
       ' ',
@@ -330,20 +330,24 @@ describe('a hostile stream', () => {
   });
 
   it.each([
-    ['twice, the last report wins', [EXTRA.replace('2', '5'), EXTRA], usageOf(2, 0, 0, 1)],
-    ['and then null, the report stays', [EXTRA, 'data: {"choices":[],"usage":null}'], usageOf(2, 0, 0, 1)],
+    ['twice, by using the last report', [EXTRA.replace('2', '5'), EXTRA], usageOf(2, 0, 0, 1)],
     [
-      'with a negative count, it reports the rest',
+      'and then null, by keeping the report',
+      [EXTRA, 'data: {"choices":[],"usage":null}'],
+      usageOf(2, 0, 0, 1),
+    ],
+    [
+      'with a negative count, by using the other counts',
       ['data: {"choices":[],"usage":{"prompt_tokens":-1,"completion_tokens":4}}'],
       usageOf(0, 0, 0, 4),
     ],
     [
-      'with huge counts, it reports nothing',
+      'with huge counts, by ignoring it',
       ['data: {"choices":[],"usage":{"prompt_tokens":1e30,"completion_tokens":1e99}}'],
       undefined,
     ],
     [
-      'inside the last choice, it reports that',
+      'inside the last choice, by using it',
       [
         'data: {"choices":[{"delta":{"content":"a"}}]}',
         'data: {"choices":[{"delta":{},"usage":{"prompt_tokens":4,"completion_tokens":1}}]}',
@@ -351,23 +355,23 @@ describe('a hostile stream', () => {
       usageOf(4, 0, 0, 1),
     ],
     [
-      'in a field of its own, it reports that',
+      'in a vendor-specific field, by using it',
       [
         'data: {"choices":[{"delta":{},"finish_reason":"stop"}],"x_groq":{"usage":{"prompt_tokens":4,"completion_tokens":1}}}',
       ],
       usageOf(4, 0, 0, 1),
     ],
     [
-      'somewhere else, it reports nothing',
+      'elsewhere, by ignoring it',
       ['data: {"choices":[{"delta":{"usage":{"prompt_tokens":4}}}],"x":{"usage":{"prompt_tokens":4}}}'],
       undefined,
     ],
     [
-      'in text, it reports nothing',
+      'in text, by ignoring it',
       ['data: {"choices":[{"delta":{"content":"\\"usage\\":{\\"prompt_tokens\\":4}"}}]}'],
       undefined,
     ],
-  ])('that reports usage %s', (_name, lines, expected) => {
+  ])('is handled when it reports usage %s', (_name, lines, expected) => {
     expect(readThrough(reader(false), [Buffer.from(`${lines.join('\n\n')}\n\n`)]).usage).toEqual(expected);
   });
 });

@@ -12,7 +12,7 @@ function parse(request: object): ModelFacts {
 const tokens = fc.array(fc.nat(200_000), { maxLength: 8 });
 const input = fc.oneof(text, fc.array(text, { maxLength: 4 }), tokens, fc.array(tokens, { maxLength: 4 }));
 
-/** The reference model: texts and tokens of the values. */
+/** The reference model, which counts the strings and token ids in the input. */
 function referenceOf(given: string | readonly (string | number | readonly number[])[]) {
   const texts: readonly unknown[] = typeof given === 'string' ? [given] : given;
   const isOneText = texts.some((each) => typeof each === 'number');
@@ -54,12 +54,16 @@ describe('an embeddings request', () => {
 
   it.each([
     ['not JSON', '{"input":', 'JSON object'],
-    ['with broken tokens', '{"input":[1,2,', 'JSON object'],
-    ['with a number that is none', '{"input":[1,-]}', 'JSON object'],
-    ['with a comma too many', '{"input":[1,]}', 'JSON object'],
-    ['with input given twice', '{"input":"a","input":"b"}', 'input is given twice'],
-    ['with more tokens than are looked at', `{"input":[${'1,'.repeat(2_000_000)}1]}`, '2000000 numbers'],
-    ['nested too deep', `{"input":${'['.repeat(100)}`, 'levels'],
+    ['sent with malformed tokens', '{"input":[1,2,', 'JSON object'],
+    ['sent with an invalid number', '{"input":[1,-]}', 'JSON object'],
+    ['sent with an extra comma', '{"input":[1,]}', 'JSON object'],
+    ['sent with duplicate input', '{"input":"a","input":"b"}', 'input is given twice'],
+    [
+      'sent with more tokens than the scan limit',
+      `{"input":[${'1,'.repeat(2_000_000)}1]}`,
+      '2000000 numbers',
+    ],
+    ['nested too deeply', `{"input":${'['.repeat(100)}`, 'levels'],
   ])('is invalid when it is %s', (_name, body, problem) => {
     const parsed = embeddingsEndpoint.parseRequest(Buffer.from(body));
     expect(parsed.kind === 'invalid' && parsed.problem).toContain(problem);

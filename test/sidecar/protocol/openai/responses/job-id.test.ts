@@ -10,7 +10,7 @@ it.each([
     'text/event-stream',
     `event: response.created\ndata: ${JSON.stringify({ type: 'response.created', response })}\n\n`,
   ],
-])("reads a gateway's long id of a background response from %s", (contentType, body) => {
+])("reads a gateway's long background response id from %s", (contentType, body) => {
   const asked = { stream: contentType !== 'application/json', usageSpliced: false };
   const reader = responses.createUsageReader(asked, { status: 200, contentType, contentEncoding: '' });
   reader.push(Buffer.from(body));

@@ -82,7 +82,7 @@ function referenceOf(request: ResponsesRequest) {
 }
 
 describe('a Responses API request', () => {
-  it('scans to the same result as a full parse', () => {
+  it('is scanned with the same result as a full parse', () => {
     fc.assert(
       fc.property(reorder(responsesRequest), (request) => {
         const { model, stream, background, maxOutputTokens, user, session, features } = parse(
@@ -118,7 +118,7 @@ describe('a Responses API request', () => {
       3,
     ],
     [
-      'tools of the provider',
+      'provider-side tools',
       '{"tools":[{"type":"mcp"},{"x":1,"type":"file_search"},{"type":"custom"},1,{}]}',
       2,
     ],
@@ -127,26 +127,30 @@ describe('a Responses API request', () => {
       '{"previous_response_id":null,"conversation":null,"prompt":null,"input":"item_reference"}',
       undefined,
     ],
-    ['nothing in a tool result', '{"input":[{"output":"{\\"type\\":\\"item_reference\\"}"}]}', undefined],
+    [
+      'not for a reference quoted in a tool result',
+      '{"input":[{"output":"{\\"type\\":\\"item_reference\\"}"}]}',
+      undefined,
+    ],
   ])('is marked as referencing external input: %s', (_what, body, references) => {
     expect(parse(body).features.references).toBe(references);
   });
 
   it.each([
     ['input of another type', '{"input":7}', { features: { messages: 1 } }],
-    ['background as text', '{"background":"true"}', { background: true }],
-    ['a cap as text', '{"max_output_tokens":"9"}', { maxOutputTokens: 9 }],
+    ['background as a string', '{"background":"true"}', { background: true }],
+    ['a cap as a string', '{"max_output_tokens":"9"}', { maxOutputTokens: 9 }],
     ['a conversation of another type', '{"conversation":["a"]}', { session: undefined }],
     ['a conversation whose id is a number', '{"conversation":{"id":1}}', { session: '1' }],
     ['an earlier response of another type', '{"previous_response_id":{}}', { session: undefined }],
-  ])('accepts what lenient servers accept: %s', (_name, body, expected) => {
+  ])('is accepted if lenient servers accept it: %s', (_name, body, expected) => {
     expect(parse(body)).toMatchObject(expected);
   });
 
   it.each([
-    ['with a look-alike of a field', '{"Background":true}', 'lower case'],
-    ['cut off', '{"model":"m"', 'JSON object'],
-    ['nested too deep', `{"input":${'['.repeat(100_000)}`, 'levels'],
+    ['sent with a look-alike of a known field', '{"Background":true}', 'lower case'],
+    ['truncated', '{"model":"m"', 'JSON object'],
+    ['nested too deeply', `{"input":${'['.repeat(100_000)}`, 'levels'],
   ])('is invalid when it is %s', (_name, body, problem) => {
     expect(problemOf(body)).toContain(problem);
   });

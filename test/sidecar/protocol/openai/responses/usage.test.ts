@@ -49,7 +49,7 @@ describe('a Responses API stream', () => {
   it.each([
     [[]],
     [['completed']],
-  ])('completes at a response.done after %j, and counts its usage once', (before) => {
+  ])('completes at response.done and counts its usage once (earlier events: %j)', (before) => {
     const text = [
       eventOf('response.created', { id: 'resp_1', status: 'in_progress', usage: null }),
       ...before.map((status) => eventOf(`response.${status}`, { id: 'resp_1', status, usage: USAGE })),
@@ -77,7 +77,7 @@ describe('a Responses API stream', () => {
     });
   });
 
-  it.each(['queued', 'in_progress'])('that ended while it was %s is not complete', (status) => {
+  it.each(['queued', 'in_progress'])('is incomplete if it ends with the status %s', (status) => {
     const text = eventOf(`response.${status}`, { id: 'resp_1', status, usage: null });
     expect(readAll(streamReader(), Buffer.from(text))).toMatchObject({
       usage: undefined,
@@ -102,7 +102,7 @@ describe('a Responses API stream', () => {
     expect([usage, reader.job]).toEqual([FIRST, { id: 'resp_1', isOver: true }]);
   });
 
-  it('with a 10 MiB line is forwarded, and later events are still read', () => {
+  it('is forwarded even with a 10 MiB line, and later events are still parsed', () => {
     const text = `${eventOf('response.created', { id: 'a', x: 'a'.repeat(10_485_760) })}${eventOf('response.completed', { id: 'b', status: 'completed', usage: USAGE })}`;
     const reader = streamReader();
     expect(readThrough(reader, inPieces(Buffer.from(text), 65_536)).usage).toEqual({ ...COUNTS, id: 'b' });
@@ -132,7 +132,7 @@ describe('a Responses API stream', () => {
     ],
     ['outside of the response', 'data: {"response":{"id":"a"},"usage":{"input_tokens":4}}'],
     ['in a part of the response', 'data: {"response":{"output":[{"usage":{"input_tokens":4}}]}}'],
-    ['in a broken event', 'data: {"response":{"usage":{"input_tokens":4}}'],
+    ['in a malformed event', 'data: {"response":{"usage":{"input_tokens":4}}'],
     ['as a list', 'data: {"response":{"usage":[4]}}'],
   ])('ignores usage %s', (_where, line) => {
     expect(readAll(streamReader(), Buffer.from(`${line}\n\n`)).usage).toBeUndefined();
@@ -161,7 +161,7 @@ describe('a non-streamed response', () => {
     }
   });
 
-  it('in the background is not complete', () => {
+  it('is incomplete while it runs in the background', () => {
     const bytes = Buffer.from(JSON.stringify({ ...plain, status: 'queued', usage: null }));
     for (const chunks of everyCut(bytes)) {
       const reader = plainReader();
@@ -170,7 +170,7 @@ describe('a non-streamed response', () => {
     }
   });
 
-  it('that is truncated is not complete, regardless of its status', () => {
+  it('is incomplete if it is truncated, regardless of its status', () => {
     const text = JSON.stringify(plain);
     for (let end = 1; end < text.length; end += 1) {
       const reader = plainReader();

@@ -1,4 +1,4 @@
-// Anthropic's messages. The SDK assembles the stream.
+// Anthropic's Messages API. The SDK assembles the stream.
 
 import Anthropic from '@anthropic-ai/sdk';
 import { contentText, type Fields, listOf, stringOf } from '../../../../../examples/provider/fields.ts';
@@ -105,7 +105,7 @@ export const anthropic: ApiRow = {
   },
 };
 
-/** The agent has searched its own tools, as Claude Code does. */
+/** Builds the messages of an agent that has searched its own tools, as Claude Code does. */
 function toSearch(tools: readonly string[]): Fields[] {
   const found = tools.map((tool_name) => ({ type: 'tool_reference', tool_name }));
   return [
@@ -115,7 +115,7 @@ function toSearch(tools: readonly string[]): Fields[] {
   ];
 }
 
-/** `empty` has the fields that `deltas` fill. */
+/** Builds a content block. `empty` is its initial form, whose fields `deltas` fill in. */
 function toBlock(part: AnswerPart, style: Style): { whole: Fields; empty?: Fields; deltas: Fields[] } {
   const more = unknown(style, part.serial);
   const deltasOf = (type: string, field: string, text: string): Fields[] =>

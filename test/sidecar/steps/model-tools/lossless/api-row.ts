@@ -6,14 +6,14 @@ import type { GeneratedConversation, GivenAnswer, Style } from './conversation.t
 /** One block, item or part of a history. */
 export type HistoryPiece = {
   readonly kind: 'text' | 'thinking' | 'call' | 'result' | 'prompt';
-  /** For a call, its arguments. */
+  /** The piece's text, or the arguments of a call. */
   readonly text: string;
   /** Links a call to its result. If absent, they are matched by tool name and order. */
   readonly id?: unknown;
   readonly tool?: unknown;
   /** For a call, its original fields. For other pieces, every field except the text. */
   readonly fields: Fields;
-  /** The other fields of its message. */
+  /** The other fields of the enclosing message. */
   readonly around?: Fields;
 };
 
@@ -22,7 +22,7 @@ export type AssembledAnswer = { readonly messages: readonly Fields[]; readonly r
 
 export type ReadRequest = AssembledAnswer & {
   readonly tools: readonly Fields[];
-  /** Where the request names tools outside their list. */
+  /** The parts of the request that reference tools outside the tool list. */
   readonly references: unknown;
 };
 
@@ -30,9 +30,9 @@ export type ApiRow = {
   readonly name: string;
   /** The ways in which servers of this API depart from its usual ids, indexes and order of events. */
   readonly quirks: readonly string[];
-  /** The quirks that the SDK cannot parse. For these, it gets the original response in the standard format. */
+  /** The quirks that the SDK cannot parse. For these, the SDK is given the original response in the standard format. */
   readonly quirksBeyondSdk?: readonly string[];
-  /** The content type of a stream, if it is not one of server-sent events. */
+  /** The content type of a stream, if it does not use server-sent events. */
   readonly streamType?: string;
   pathOf(style: Style): string;
   headersOf?(style: Style): Readonly<Record<string, string>>;
@@ -41,7 +41,7 @@ export type ApiRow = {
   write(answer: GivenAnswer, style: Style): Buffer;
   read(request: Fields): ReadRequest;
   piecesOf(message: Fields): HistoryPiece[];
-  /** The rules for a history that only this API has. */
+  /** Checks the history against the rules specific to this API. */
   checkOwnRules?(messages: readonly Fields[]): void;
 
   // Builds a request as the agent would.
@@ -49,9 +49,9 @@ export type ApiRow = {
   /** Reads a response with the official SDK. */
   assemble(response: Response, style: Style): Promise<AssembledAnswer>;
   asOneText(text: string, calls: readonly Fields[]): Fields[];
-  /** The results of these calls, and then a prompt. */
+  /** Builds the results of these calls, followed by a prompt. */
   toReply(calls: readonly HistoryPiece[], style: Style): Fields[];
-  /** Puts a cache mark at the end of a message. */
+  /** Adds a cache marker at the end of a message. */
   mark?(message: Fields): Fields;
 };
 
@@ -76,7 +76,10 @@ export function toBody(value: unknown): Buffer {
   return Buffer.from(JSON.stringify(value, null, 1));
 }
 
-/** The events of several blocks. With late ends, each block's last event comes after all others, as from llama-server. */
+/**
+ * Orders the events of several blocks. With `hasLateEnds`, each block's last event comes after all other events, as
+ * llama-server sends them.
+ */
 export function inOrder<Event>(blocks: readonly (readonly Event[])[], hasLateEnds: boolean): Event[] {
   if (!hasLateEnds) return blocks.flat();
   return [

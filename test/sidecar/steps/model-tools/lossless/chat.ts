@@ -190,7 +190,7 @@ function chunksOf(content: unknown): readonly Fields[] {
   return stringOf(content) === '' ? listOf(content) : [{ type: 'text', text: content }];
 }
 
-/** Also reads the messages of Ollama's own chat. */
+/** Splits a message into pieces. Also handles messages from Ollama's native chat API. */
 export function piecesOf(message: Fields): HistoryPiece[] {
   const {
     role,

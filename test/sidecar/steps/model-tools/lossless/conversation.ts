@@ -31,7 +31,7 @@ export type Style = {
   readonly isStream: boolean;
   /** One of `ApiRow.quirks`, or none. */
   readonly quirk: string | undefined;
-  /** The characters in each fragment of a streamed text. */
+  /** The number of characters in each fragment of streamed text. */
   readonly fragment: number;
   readonly lineEnd: string;
   /** Whether requests and responses include unknown fields. */

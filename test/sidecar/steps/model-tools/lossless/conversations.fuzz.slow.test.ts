@@ -241,7 +241,7 @@ function toOne(answers: readonly GivenAnswer[]): GivenAnswer {
 }
 
 describe('a conversation under tool rules', () => {
-  it.each(ROWS)('loses its denied calls and nothing else, in $name', async (row) => {
+  it.each(ROWS)('has its denied calls removed and nothing else: $name', async (row) => {
     await fc.assert(
       fc.asyncProperty(conversations(row.quirks), async (conversation) => {
         const dialogue = new Dialogue(row, conversation);

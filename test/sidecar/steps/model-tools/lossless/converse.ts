@@ -1,4 +1,4 @@
-// Bedrock's converse. The SDK only parses the stream, and drops unknown fields. Deltas are joined by their block's index.
+// Bedrock's Converse API. The SDK only parses the stream, and drops unknown fields. Deltas are joined by block index.
 
 import { Readable } from 'node:stream';
 import { BedrockRuntimeClient } from '@aws-sdk/client-bedrock-runtime';

@@ -1,5 +1,5 @@
-// Gemini's generateContent, at Vertex AI. The SDK's chat keeps the content of each event. It does not join the pieces of a
-// call: that is done here, by `jsonPath`.
+// Gemini's generateContent API on Vertex AI. The SDK's chat keeps the content of each event, but does not join the
+// fragments of a call, so this file joins them by `jsonPath`.
 
 import { GoogleGenAI } from '@google/genai';
 import {

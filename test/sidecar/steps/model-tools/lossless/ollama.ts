@@ -1,4 +1,5 @@
-// Ollama's own chat. The SDK only parses the lines: their content, thinking and calls are joined in order.
+// Ollama's native chat API. The SDK only parses the lines, so this file joins their content, thinking and calls in
+// order.
 
 import { Ollama } from 'ollama';
 import { type Fields, fieldsOf, listOf, stringOf } from '../../../../../examples/provider/fields.ts';

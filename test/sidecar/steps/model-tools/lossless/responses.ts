@@ -1,5 +1,5 @@
-// OpenAI's responses, with `store: false`. The SDK assembles the stream. It refuses the labels of other servers: there it
-// only parses, and the items are those of `response.output_item.done`.
+// OpenAI's Responses API with `store: false`. The SDK assembles the stream, but rejects the ids and indexes that other
+// servers use. For those servers it only parses events, and the items come from `response.output_item.done`.
 
 import OpenAI from 'openai';
 import { expect } from 'vitest';
@@ -120,7 +120,7 @@ async function ask(client: OpenAI, { isStream, quirk = 'late ends' }: Style): Pr
   return response;
 }
 
-/** `empty` has the fields that `events` fill. */
+/** Builds an output item. `empty` is its initial form, whose fields `events` fill in. */
 function toItem(part: AnswerPart, style: Style): { item: Fields; empty: Fields; events: Fields[] } {
   const { serial } = part;
   const more = unknown(style, serial);

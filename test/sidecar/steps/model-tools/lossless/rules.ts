@@ -10,7 +10,10 @@ const NOTICE = /\n\n\[The tool (\w+) was not run: [^\]]+\]\n\n/g;
 const MARKS = /"cache_control"|"cachePoint"/g;
 const TOOL_NAMES = new RegExp(TOOLS.join('|'), 'g');
 
-/** The pieces of these messages without cache marks, which move with each request and are not part of a prefix. */
+/**
+ * Returns the pieces of these messages without cache markers, which move with each request and are not part of a
+ * prefix.
+ */
 export function piecesIn(row: ApiRow, messages: readonly Fields[]): HistoryPiece[] {
   return joinTexts(withoutMarks(messages).flatMap((message) => row.piecesOf(message)));
 }
@@ -42,7 +45,7 @@ export function checkFrame(row: ApiRow, sent: Fields, got: Fields, { hides }: Ge
   const isKept = (value: unknown): boolean => !hides || !JSON.stringify(value).includes('delete_');
   const namesIn = (value: unknown): string[] => JSON.stringify(value ?? []).match(TOOL_NAMES) ?? [];
   const marksIn = (value: unknown): string[] => JSON.stringify(value).match(MARKS) ?? [];
-  // A mark before the first tool would end an empty prefix.
+  // A cache marker before the first tool would mark an empty prefix, so it is dropped.
   const outlineOf = (tools: readonly Fields[]): string[] =>
     tools
       .flatMap((tool) => [...namesIn(tool), ...marksIn(tool)])

@@ -1,4 +1,4 @@
-// The AI SDK's own protocol, at Vercel's AI Gateway. The SDK assembles the messages.
+// The AI SDK's native protocol, as used by Vercel's AI Gateway. The SDK assembles the messages.
 
 import { createGateway, generateText, jsonSchema, streamText, type ToolSet, tool } from 'ai';
 import { type Fields, fieldsOf, listOf, stringOf } from '../../../../../examples/provider/fields.ts';
@@ -45,7 +45,7 @@ export const vercel: ApiRow = {
       ),
       { type: 'finish', ...end },
     ];
-    // The SDK cannot tell that a last carriage return ends its line, and would drop the last event.
+    // The SDK does not treat a trailing carriage return as a line ending, and would drop the last event.
     const lineEnd = style.lineEnd === '\r' ? '\r\n' : style.lineEnd;
     return Buffer.from(events.map((event) => `data: ${JSON.stringify(event)}${lineEnd}${lineEnd}`).join(''));
   },
