@@ -11,7 +11,7 @@ const ALLOWED = { burst: 10, perSecond: 10 };
 export type Seen = {
   /** Calls that were certainly over the limit, in the worst interval. Must be 0. */
   readonly over: number;
-  /** The percentage of the limit's refill in that time that was used. */
+  /** Usage during the interval, as a percentage of the limit's refill. */
   readonly usedPercent: number;
 };
 
@@ -71,7 +71,7 @@ export class AgentsUnderLimit {
 
   async #arrived(): Promise<readonly Arrived[]> {
     const { arrivals } = await this.#flyball.meter();
-    // The agents of spenders.ts have other limits.
+    // Exclude the agents from spenders.ts, which have other limits.
     return arrivals
       .filter(({ account }) => !account.startsWith('spender-'))
       .map(({ atMs, travelMs = 0 }) => ({ sentMs: atMs - travelMs, arrivedMs: atMs }));

@@ -1,5 +1,5 @@
 // Reconciles a budget against the provider's meter: used = metered + listed write-offs. No call may be in flight.
-// Amounts are in the smallest steps of the unit, such as millionths of a dollar.
+// Amounts are in base units, such as micro-dollars.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { ControlPlaneView } from '../cli/top/control-plane-view.ts';
@@ -12,7 +12,10 @@ export type Books = {
   readonly used: number;
   /** Usage according to the provider. */
   readonly metered: number;
-  /** The write-offs of `budget history` for sidecars that ended without a report, and may have spent part of them. */
+  /**
+   * Write-offs in `budget history` for sidecars that exited without reporting. Those sidecars may have spent part of
+   * the amount.
+   */
   readonly writtenOffForSidecars: number;
   /** All other write-offs. */
   readonly writtenOffOtherwise: number;
@@ -52,7 +55,7 @@ export class Auditor {
     this.#readMeter = readMeter;
   }
 
-  /** Resolves to the change since the last audit, once it balances, or else after a minute. */
+  /** Resolves to the change since the last audit as soon as it balances, or after a minute at the latest. */
   async audit(): Promise<Books> {
     const endMs = performance.now() + PATIENCE_MS;
     for (; ; await pause(2_000)) {
@@ -69,7 +72,7 @@ export class Auditor {
     }
   }
 
-  /** The budget as `top` shows it. Rejects if it has no owner. */
+  /** Returns the budget as `top` shows it. Rejects if the budget has no owner. */
   async view(): Promise<ControlPlaneView['limits'][number]> {
     const { limits }: ControlPlaneView = JSON.parse(await this.#flyball.kubectl('flyball', 'top', '--json'));
     const view = limits.find(({ limit }) => limit === this.#limit);

@@ -36,9 +36,7 @@ async function agents(): Promise<string> {
   return flyball.kubectl('get', 'pods', '-n', 'agents', '-o', path);
 }
 
-/**
- * Expects that agents survive an event in the control plane: none restarts, and soon they use their limit as before.
- */
+/** Asserts that agents survive a control plane event: none restarts, and their throughput soon recovers. */
 async function expectHarmless(happening: () => Promise<unknown>): Promise<void> {
   const before = await agents();
   await happening();
@@ -47,7 +45,7 @@ async function expectHarmless(happening: () => Promise<unknown>): Promise<void> 
   expect(await agents()).toBe(before);
 }
 
-/** Everything in the cluster that has to do with a release, as KIND/NAME. */
+/** Lists every cluster object that belongs to a release, as KIND/NAME. */
 async function remains(release: string, namespace: string): Promise<readonly string[]> {
   const kinds = (await flyball.kubectl('api-resources', '--verbs=list', '-o', 'name')).trim().split('\n');
   const columns = 'custom-columns=:.kind,:.metadata.namespace,:.metadata.name';
@@ -76,15 +74,15 @@ describe('the chart', () => {
     await flyball.waitFor('Enforced=True');
   }, 180_000);
 
-  it('is upgraded while agents run', async () => {
+  it('can be upgraded while agents are running', async () => {
     await expectHarmless(() => helm('governance', 'upgrade', 'limits', CHART, ...WAIT));
   }, 180_000);
 
-  it('verifies with helm test that a sidecar gets policies', async () => {
+  it('passes `helm test`, which checks that a sidecar receives policies', async () => {
     expect(await helm('governance', 'test', 'limits')).toContain('Phase:          Succeeded');
   }, 90_000);
 
-  it('rejects pods without a sidecar if it is configured to', async () => {
+  it('rejects pods without a sidecar when configured to do so', async () => {
     await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/enforce=true');
     const path = 'jsonpath={.status.typeChecking.expressionWarnings}';
     const policy = 'validatingadmissionpolicy/limits-enforce';

@@ -1,4 +1,5 @@
-// `kubectl flyball` on a real cluster. The doctor comes last: each problem that it knows is caused, reported and fixed.
+// Tests `kubectl flyball` on a real cluster. The doctor tests run last: each known problem is triggered, reported and
+// fixed.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -39,7 +40,7 @@ afterAll(async () => {
 const plugin = (...words: readonly string[]): Promise<string> => flyball.kubectl('flyball', ...words);
 
 describe('kubectl flyball', { timeout: 600_000 }, () => {
-  it('shows the shared limits, as all operators report them', async () => {
+  it('shows the shared limits from all operators', async () => {
     const view = async () => JSON.parse(await plugin('top', '--json')) as ControlPlaneView;
     const answer = { answers: true, sidecars: 3 };
     // A policy counts as enforced once one operator reports it. Sidecars connect to the other operator a moment later.
@@ -74,7 +75,7 @@ describe('kubectl flyball', { timeout: 600_000 }, () => {
     expect(await flyball.cluster.run('sh', save)).toMatch(/^saved \d+ keys/);
   });
 
-  it('injects with the settings of the installation', async () => {
+  it("injects sidecars using the installation's settings", async () => {
     const workload = JSON.stringify({
       apiVersion: 'v1',
       kind: 'Pod',
@@ -134,7 +135,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
     expect(code).toBe(0);
   });
 
-  it('offers a fix that keeps pods from starting without a sidecar', async () => {
+  it('offers a fix that prevents pods from starting without a sidecar', async () => {
     await doctor.fix('webhook-fails-open');
     // Later tests create pods while the webhook is broken.
     await flyball.install('etcd.persistence.enabled=false');
@@ -146,7 +147,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
     expect((await doctor.examine()).found.map(({ check }) => check)).not.toContain(FROZEN);
   });
 
-  it('reports all simultaneous errors', async () => {
+  it('reports multiple errors in one run', async () => {
     await makeMistakes();
     await Promise.all(Object.entries(TOGETHER).map(([check, where]) => doctor.named(check, where)));
     expect((await doctor.examine()).code).toBe(1);
@@ -161,7 +162,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
     await doctor.fix('installed-twice');
   });
 
-  it('offers fixes that give pods their sidecars', async () => {
+  it('offers fixes that inject the missing sidecars', async () => {
     await Promise.all([
       doctor.fix('label-misspelt'),
       doctor.fix('namespace-not-labelled', { at: 'namespace bare' }),
@@ -176,7 +177,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
     }
   });
 
-  it('offers fixes that correct policies and their definitions', async () => {
+  it('offers fixes for invalid policies and CRDs', async () => {
     const FILE = join(folder, 'policy.yaml');
     writeFileSync(FILE, WITH_UNKNOWN_FIELD.replace('failureMod:', 'failureMode:'));
     const forAll = '  - {name: all, unit: TotalTokens, rates: [{limit: 1M, window: 1h}]}';
@@ -194,7 +195,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
     await doctor.fix('crd-missing');
   });
 
-  it(`reports ${FROZEN} a minute after a sidecar froze, and its fix frees the allowance`, async () => {
+  it(`reports ${FROZEN} a minute after a sidecar freezes, and offers a fix that releases its allowance`, async () => {
     await doctor.fix('sidecar-missing', { at: 'sidecar agents/frozen' });
     await flyball.kubectl('delete', 'pod/frozen', 'pod/unpulled', 'deployment/past', '-n', 'agents');
   });
@@ -219,8 +220,8 @@ describe('the doctor', { timeout: 600_000 }, () => {
     await flyball.kubectl('delete', 'deployment/hungry', '-n', 'agents');
   });
 
-  it('offers fixes that let the API server reach the operators again', async () => {
-    // Operators repair it within a minute.
+  it("offers fixes that restore the API server's access to the operators", async () => {
+    // Operators repair the CA bundle within a minute, so it is broken again before each doctor run.
     await doctor.runFix('webhook-distrusted', { provoke: distrust });
     await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=5m');
     await doctor.gone('webhook-distrusted');
@@ -228,7 +229,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
     await doctor.fix('webhook-missing');
   });
 
-  it('offers fixes that give etcd a volume, and the control plane a second replica', async () => {
+  it('offers fixes that add an etcd volume and a second control plane replica', async () => {
     await doctor.fix('etcd-forgets');
     await flyball.kubectl('rollout', 'status', 'statefulset/flyball-etcd', '-n', 'flyball', '--timeout=5m');
     await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=5m');

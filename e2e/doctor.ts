@@ -15,9 +15,9 @@ export type Examined = { readonly code: number | null; readonly found: readonly 
 
 /** The user's input to a fix. */
 export type Person = {
-  /** A part of the finding's `where`, where the check has several findings. */
+  /** A substring of the finding's `where`, to select one of several findings from the same check. */
   readonly at?: string;
-  /** Causes the problem again before each run of the doctor, if something else may fix it first. */
+  /** Recreates the problem before each doctor run, in case something else fixes it first. */
   readonly provoke?: () => Promise<unknown>;
   readonly placeholders?: Placeholders;
   /** A sed script that simulates the user's changes in `kubectl edit`. */
@@ -26,7 +26,10 @@ export type Person = {
   readonly reads?: { readonly cause: RegExp; readonly mend: () => Promise<unknown> };
 };
 
-/** test/cli/doctor/fixes.system.test.ts demands that some test calls `fix` or `runFix` with the name of each check. */
+/**
+ * Runs the doctor and its fixes. test/cli/doctor/fixes.system.test.ts requires that some test calls `fix` or `runFix`
+ * for every check.
+ */
 export class Doctor {
   readonly #cluster: Cluster;
   #looking: Promise<Examined> | undefined;
@@ -50,7 +53,7 @@ export class Doctor {
     return this.#until(`${check} is not named at "${at}"`, see, provoke);
   }
 
-  /** Resolves once the check finds nothing there. */
+  /** Resolves once the check no longer reports a finding at that location. */
   async gone(check: string, at = ''): Promise<void> {
     await this.#until(`${check} is still named at "${at}"`, (found) =>
       found.some((each) => each.check === check && each.where.includes(at)) ? undefined : true,

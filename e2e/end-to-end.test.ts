@@ -45,7 +45,7 @@ async function findNewestPod(): Promise<string> {
   return names.trim().split('\n').at(-1) ?? '';
 }
 
-describe('a user of a cluster', () => {
+describe('a cluster user', () => {
   it('installs Flyball with helm', async () => {
     // The images are on the node under the chart's default names.
     const withPage = '--wait --set page.url=http://flyball.flyball.svc:15598';
@@ -70,7 +70,7 @@ describe('a user of a cluster', () => {
       });
   }, 120_000);
 
-  it('labels the namespace, restarts them, and sees that the policy is enforced in all of them', async () => {
+  it('labels the namespace, restarts the agents, and sees the policy enforced in every pod', async () => {
     // The limit from policy.yaml, which the provider's meter is checked against below.
     const limit = { 'window: 1m}]': 'window: 1m, burst: 10}], onLimit: {action: Deny}' };
     expect(await flyball.follow('docs/kubernetes/install.md#the-first-policy', limit)).toMatch(
@@ -82,7 +82,7 @@ describe('a user of a cluster', () => {
       .toMatchObject({ message: expect.stringContaining('3/3 sidecars') });
   }, 120_000);
 
-  it('gets one limit across all pods that is almost fully used and never exceeded', async () => {
+  it('sees all pods share one limit, which is almost fully used and never exceeded', async () => {
     const seen = await new AgentsUnderLimit(flyball).undisturbed();
     expect(seen).toMatchObject({ over: 0 });
     expect(seen.usedPercent).toBeGreaterThan(90);
@@ -104,7 +104,7 @@ describe('a user of a cluster', () => {
     );
   }, 120_000);
 
-  it('lets the admin of the namespace see usage, and lift their own stop but not that of the cluster admin', async () => {
+  it("who is a namespace admin can view usage and lift their own stop, but not the cluster admin's", async () => {
     await flyball.kubectl(
       'create',
       'rolebinding',
@@ -131,7 +131,7 @@ describe('a user of a cluster', () => {
       .toContain('maria resumed namespace agents, tool pay');
   }, 150_000);
 
-  it('is asked for approval when a budget is exhausted, and approving releases the call', async () => {
+  it('gets an approval request when a budget is exhausted, and releases the held call by approving it', async () => {
     await flyball.apply('ask.yaml');
     await flyball.waitFor('Enforced=True');
     const pod = await findNewestPod();
@@ -159,7 +159,7 @@ describe('a user of a cluster', () => {
       .toEqual({ page: 200, stranger: 401, namespaces: ['agents'], hasSpent: true });
   }, 150_000);
 
-  it('keeps a pod ready when its sidecar restarts while the control plane is down', async () => {
+  it('sees a pod stay ready when its sidecar restarts during a control plane outage', async () => {
     await flyball.kubectl('scale', 'deployment/flyball', '-n', 'flyball', '--replicas=0');
     await flyball.kubectl('wait', 'pod', '-n', 'flyball', '-l', OPERATOR, '--for=delete', '--timeout=60s');
     const pod = await findNewestPod();

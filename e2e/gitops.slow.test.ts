@@ -11,7 +11,7 @@ import { Installation } from './installation.ts';
 const PATIENT = { timeout: 90_000, interval: 1_000 };
 const OPERATORS = ['-n', 'flyball', '--selector', 'app.kubernetes.io/component=operator'];
 
-/** Nothing listens there, on the node itself. */
+/** The registry address is on the node's loopback, where nothing listens. */
 const UNPULLABLE = '127.0.0.1:1/flyball:next';
 
 const folder = mkdtempSync(join(tmpdir(), 'flyball-gitops-'));
@@ -74,7 +74,7 @@ describe('an installation from rendered manifests', () => {
     expect(await flyball.kubectl('diff', '--server-side', '-f', join(folder, 'flyball.yaml'))).toBe('');
   });
 
-  it('gives every pod its sidecar while the same commands replace the operators', async () => {
+  it('injects a sidecar into every new pod while the GitOps commands replace the operators', async () => {
     const [VALUES, MANIFESTS] = [join(folder, 'values.yaml'), join(folder, 'flyball.yaml')];
     const spec = { containers: [{ name: 'agent', image: 'example.com/agent:1' }] };
     const pod = {
@@ -114,7 +114,7 @@ describe('an installation from rendered manifests', () => {
     expect(await flyball.kubectl('diff', '--server-side', '-f', MANIFESTS)).toBe('');
   }, 600_000);
 
-  it('has its certificate checked by the doctor on that port', async () => {
+  it('lets the doctor verify the webhook certificate on port 443', async () => {
     const callAs = (value: string): Promise<string> => {
       const patch = JSON.stringify([{ op: 'replace', path: '/webhooks/2/clientConfig/service/name', value }]);
       return flyball.kubectl('patch', 'mutatingwebhookconfiguration/flyball', '--type=json', '-p', patch);
@@ -126,7 +126,7 @@ describe('an installation from rendered manifests', () => {
     await callAs('flyball');
   }, 240_000);
 
-  it('recreates Secrets and CA bundles when its role is replaced, and reports it', async () => {
+  it('recreates Secrets and CA bundles when its ClusterRole is replaced, and logs the cause', async () => {
     const before = await ownedBy(await roleUid());
     expect(before).toHaveLength(4);
     const etcdSecret = (path: string): Promise<string> =>
@@ -142,7 +142,7 @@ describe('an installation from rendered manifests', () => {
     expect(await etcdSecret('uid'), 'the Secret of etcd was deleted on the way').toBe(etcdUid);
   }, 240_000);
 
-  it('starts new replicas after that, which the running etcd and sidecars trust', async () => {
+  it('starts new replicas that the running etcd and sidecars still trust after the ClusterRole is replaced', async () => {
     const before = await restarts();
     const deployment = ['deployment/flyball', '-n', 'flyball'];
     await flyball.kubectl('set', 'env', ...deployment, `FLYBALL_SIDECAR_IMAGE=${UNPULLABLE}`);

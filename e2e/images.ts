@@ -14,7 +14,7 @@ import { ETCD_VERSION, VERSION } from '../scripts/release/version.ts';
 const ROOT = new URL('../', import.meta.url).pathname;
 const NODE = '/usr/local/bin/node';
 
-/** The tag that the chart asks for, and that of the charts in `fixtures/`. Both name the same program. */
+/** The image tags used by the current chart and by the charts in `fixtures/`. Both refer to the same build. */
 const FLYBALL_TAGS = [VERSION, '0.1.0'];
 const ETCD_TAGS = [ETCD_VERSION, '3.6.8'];
 
@@ -29,7 +29,7 @@ const PROGRAMS: Programs = {
 /** Set by `prebuildImages`: the folder of the archives that all clusters of a run share. */
 const PREBUILT = 'FLYBALL_E2E_IMAGES';
 
-/** Builds the usual images once, for this process and those that it starts. Resolves to the function that deletes them. */
+/** Builds the default images once, for this process and its children. Resolves to a function that deletes them. */
 export async function prebuildImages(): Promise<() => void> {
   const folder = createImageFolder();
   await writeUsualImages(folder);
@@ -37,7 +37,7 @@ export async function prebuildImages(): Promise<() => void> {
   return () => rmSync(folder, { recursive: true });
 }
 
-/** Builds all images, and those of `more`. `use` gets the archive of each, and must not keep it. */
+/** Builds the default images and those in `more`. `use` receives each archive and must not retain it. */
 export async function buildImages(
   use: (archive: string) => Promise<void>,
   more: Programs = {},

@@ -43,7 +43,10 @@ export class Installation {
     return this.cluster.run('kubectl', args);
   }
 
-  /** Runs the commands of a section of the manual, in the checkout. Resolves to what they print; rejects at the first that fails. */
+  /**
+   * Runs the commands from a section of the manual in the checkout. Resolves to their output, or rejects at the first
+   * failure.
+   */
   follow(section: Section, placeholders?: Placeholders): Promise<string> {
     return this.cluster.run('sh', ['-ec', `cd "$0"\n${scriptOf(section, placeholders)}`, ROOT]);
   }

@@ -1,5 +1,5 @@
-// Private CAs, provider keys that only the sidecar has, prices and the decision log, in a namespace that enforces
-// injection. Each test builds on the previous ones. The protocols in pods share the cluster, and nothing else.
+// Tests private CAs, provider keys stored only in the sidecar, prices and the decision log, in a namespace that
+// enforces injection. Each test builds on the previous ones. The "protocols in pods" tests share only the cluster.
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -131,7 +131,7 @@ describe('protocols in pods', { timeout: STEP_MS }, () => {
     return JSON.parse(await flyball.kubectl('get', '--raw', served))[mock];
   };
 
-  /** Repeats until it is served: a budget's owner may not be reachable at first. */
+  /** Retries until the call succeeds, because the budget's owner may not be reachable at first. */
   const callOnce = (agent: string, kind: string): Promise<void> =>
     expect.poll(() => run(agent, 'call', kind, '1'), PATIENCE).toBe('served');
   const callUntilDenied = (agent: string, kind: string, limit: string): Promise<void> =>
@@ -145,7 +145,8 @@ describe('protocols in pods', { timeout: STEP_MS }, () => {
     await flyball.kubectl('rollout', 'status', 'deployment', '-n', 'models', '--timeout=4m');
     await inTeam('rollout', 'status', 'deployment', '--timeout=4m');
     await inTeam('wait', '--for=condition=Enforced', 'frlp', '--all', '--timeout=2m');
-    // A Service routes a moment after its pod is ready, and a call that fails there may count.
+    // A Service starts routing shortly after its pod is ready. Wait for that, because a failed call may still be
+    // charged.
     const reach = 'fetch("http://mocks.models.svc:8000/").then(() => process.exit())';
     await vi.waitFor(
       () => inTeam('exec', 'deployment/planner', '-c', 'agent', '--', 'node', '-e', reach),
@@ -155,7 +156,7 @@ describe('protocols in pods', { timeout: STEP_MS }, () => {
 
   afterAll(() => flyball.kubectl('delete', 'namespace', 'team', '--wait=false', '--ignore-not-found'));
 
-  it("an agent that is called over A2A spends what is left of its caller's budget, and no more", async () => {
+  it("an agent called over A2A can spend only the remainder of its caller's budget", async () => {
     await callOnce('planner', 'openai');
     await expect
       .poll(() => run('planner', 'ask'), PATIENCE)
@@ -165,7 +166,7 @@ describe('protocols in pods', { timeout: STEP_MS }, () => {
     await callOnce('researcher', 'openai');
   });
 
-  it('Bedrock accepts calls that are signed with keys from a Secret, up to a budget of two pods', async () => {
+  it('Bedrock calls are signed with keys from a Secret and limited by a budget that two pods share', async () => {
     // A sidecar without the keys would search for other credentials, and eventually query the metadata service.
     for (const agent of ['planner', 'worker']) {
       const inSidecar = ['exec', `deployment/${agent}`, '-c', 'flyball', '--', 'node', '-p'];
@@ -178,7 +179,7 @@ describe('protocols in pods', { timeout: STEP_MS }, () => {
     expect(await servedBy('bedrock')).toEqual(['AKIDAGENT', 'AKIDAGENT', 'AKIDAGENT']);
   });
 
-  it('Responses over WebSocket are limited', async () => {
+  it('Responses API calls over WebSocket are limited', async () => {
     await callUntilDenied('worker', 'websocket', 'of-websocket');
     expect(await servedBy('websocket')).toEqual(['response.create', 'response.create']);
   });
@@ -188,7 +189,7 @@ describe('protocols in pods', { timeout: STEP_MS }, () => {
     expect((await flyball.meter()).paths['/tools/search']?.calls).toBe(2);
   });
 
-  it('Ollama is limited through its variable', async () => {
+  it('Ollama calls are routed to the sidecar by environment variable and limited', async () => {
     await callUntilDenied('worker', 'ollama', 'of-ollama');
     expect(await servedBy('ollama')).toEqual(['/ollama/api/chat', '/ollama/api/chat']);
   });
@@ -218,7 +219,7 @@ it('captured calls to a hard-coded URL are counted and denied, even after a side
       `fetch('http://127.0.0.1:8000/${model}').then((answer) => answer.text()).then(console.log)`,
     );
   expect(await inCaptured('logs', 'fixed', '-c', 'first')).toBe('own option, hooked\n');
-  // The provider accepts no placeholder, so each 200 has passed the sidecar.
+  // The provider rejects placeholder keys, so every 200 proves that the call went through the sidecar.
   await expect.poll(() => ask('gpt-4o-mini'), PATIENCE).toMatch(/^200 /);
   await expect.poll(() => ask('gpt-5-mini'), PATIENCE).toMatch(/^200 /);
   expect(await ask('gpt-5-mini')).toMatch(/Budget used up .*one-call/);
@@ -239,7 +240,7 @@ describe('a private CA', () => {
   );
 
   it(
-    'causes a 502 with a working fix when the sidecar cannot read it',
+    'causes a 502 that suggests a working fix when the sidecar cannot read the CA file',
     async () => {
       expect(await call(await reviewer(), 'openai')).toMatch(
         /502 The certificate .* flyball\.dev\/upstream-ca/,
@@ -251,9 +252,9 @@ describe('a private CA', () => {
   );
 });
 
-describe('the key in the sidecar', () => {
+describe('an API key stored in the sidecar', () => {
   it(
-    'a pod whose Secret is missing is ready, and its calls say what to create',
+    'a pod is ready even if its Secret is missing, and its calls fail with instructions to create the Secret',
     async () => {
       expect(await call('early', 'anthropic')).toContain(
         'create the Secret llm-keys with the entry OPENAI_API_KEY',
@@ -263,7 +264,7 @@ describe('the key in the sidecar', () => {
   );
 
   it(
-    'an agent with the address in its code is denied by the provider, and served through the sidecar',
+    'a direct call to a hard-coded provider URL gets 401, while a call through the sidecar succeeds',
     async () => {
       expect(await callPast(await reviewer())).toBe('served');
       await flyball.follow('docs/kubernetes/security.md#give-the-key-to-the-sidecar', {
@@ -328,9 +329,9 @@ describe('the key in the sidecar', () => {
   );
 });
 
-describe('other settings of a sidecar', () => {
+describe('other sidecar settings', () => {
   it(
-    'chart prices reach a running sidecar, and a policy can be generated from its decision log',
+    'prices set in the chart reach a running sidecar, and a policy can be generated from its decision log',
     async () => {
       await flyball.follow('docs/kubernetes/install.md#the-decision-log');
       const pod = await reviewer();

@@ -66,7 +66,7 @@ describe('scheduled backups', { timeout: 600_000 }, () => {
     expect(await runBackup('empty', 'Failed')).toMatch(/no data of Flyball|before it was emptied/);
   });
 
-  it('can be fetched and restored, and then continue', async () => {
+  it('can be fetched and restored, and resume after the restore', async () => {
     await flyball.follow('docs/kubernetes/production.md#fetch-a-scheduled-backup', {
       '> flyball.backup': `> ${file}`,
     });

@@ -1,11 +1,11 @@
-// The commands of the manual, so that tests run what people read.
+// Extracts commands from the manual, so that tests run exactly what is documented.
 
 import { readFileSync } from 'node:fs';
 
 /** The placeholders in a command, such as `REGISTRY`, with the values that a test substitutes. */
 export type Placeholders = Readonly<Record<string, string>>;
 
-/** A page and a heading, as a link has them: `docs/kubernetes/install.md#the-first-policy`. */
+/** A page and heading in link form: `docs/kubernetes/install.md#the-first-policy`. */
 export type Section = `${string}.md#${string}`;
 
 /** A page's code blocks in one language, in order, keyed by heading anchor. */
@@ -20,7 +20,10 @@ export function readCommands(page: string, wanted = 'sh'): ReadonlyMap<string, r
   return sections;
 }
 
-/** All commands of a section as one script. Throws when it has none, or lacks one of the placeholders. */
+/**
+ * Returns all commands of a section as one script. Throws if the section has no commands or lacks one of the
+ * placeholders.
+ */
 export function scriptOf(section: Section, placeholders: Placeholders = {}): string {
   const [page = '', anchor = ''] = section.split('#');
   let script = readCommands(page).get(anchor)?.join('');

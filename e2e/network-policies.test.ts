@@ -18,7 +18,7 @@ beforeAll(async () => {
 
 afterAll(() => flyball?.cluster.stop());
 
-/** What docs/kubernetes/install.md tells people to apply for their agents. */
+/** Returns the NetworkPolicy that docs/kubernetes/install.md recommends for agents. */
 function policyOfPage(): string {
   const page = readFileSync(new URL('../docs/kubernetes/install.md', import.meta.url), 'utf8');
   const [, policy] = /```yaml\n([^`]*kind: NetworkPolicy[^`]*)```/.exec(page) ?? [];
@@ -39,13 +39,13 @@ async function openToOtherPod(component: string, ports: readonly number[]): Prom
   return JSON.parse(await flyball.kubectl('exec', 'stranger', '--', 'node', '-e', connect));
 }
 
-describe('where traffic is denied by default', () => {
-  it('verifies with helm test that a sidecar gets policies', async () => {
+describe('with a default-deny NetworkPolicy', () => {
+  it('`helm test` confirms that a sidecar receives policies', async () => {
     const printed = await flyball.cluster.run('helm', ['test', 'flyball', '--namespace', 'flyball']);
     expect(printed).toContain('Phase:          Succeeded');
   }, 90_000);
 
-  it('a pod that cannot reach the control plane has an event with the rule to add, and the doctor fixes it', async () => {
+  it("a pod that cannot reach the control plane gets an event naming the missing rule, and the doctor's fix adds it", async () => {
     await flyball.apply('hidden.yaml');
     const events = [
       'get',
@@ -65,7 +65,7 @@ describe('where traffic is denied by default', () => {
   }, 300_000);
 });
 
-describe('agents under the NetworkPolicy of the manual', () => {
+describe('agents under the documented NetworkPolicy', () => {
   beforeAll(async () => {
     await flyball.cluster.run('kubectl', ['apply', '-f', '-'], policyOfPage());
     await flyball.apply('agents.yaml');
@@ -74,11 +74,11 @@ describe('agents under the NetworkPolicy of the manual', () => {
     await flyball.waitFor('Enforced=True');
   }, 150_000);
 
-  it('give the doctor nothing to report', async () => {
+  it('cause no doctor findings', async () => {
     expect(await flyball.kubectl('flyball', 'doctor')).toBe('');
   }, 60_000);
 
-  it('share one exact limit, and use it', async () => {
+  it('use their shared limit without exceeding it', async () => {
     const agents = new AgentsUnderLimit(flyball);
     await agents.recover(60_000);
     const seen = await agents.undisturbed();
@@ -91,7 +91,7 @@ describe('agents under the NetworkPolicy of the manual', () => {
     expect(listed).toMatch(/^code-review +3 +deployment\/code-review +code-review +\d+ s ago$/m);
   }, 60_000);
 
-  it('leave only metrics and the operator open to an unrelated pod, not the data of etcd', async () => {
+  it("expose only the metrics and operator ports to an unrelated pod, not etcd's data ports", async () => {
     const component = 'app.kubernetes.io/component';
     expect(await openToOtherPod(`${component}=etcd`, [2379, 2380, 2381])).toEqual([2381]);
     expect(await openToOtherPod(`${component}=operator`, [15590, 15592])).toEqual([15590, 15592]);

@@ -1,4 +1,5 @@
-// docs/kubernetes/production.md on a real cluster: workloads are restarted, and the control plane is gone under traffic.
+// Follows docs/kubernetes/production.md on a real cluster: restarts workloads, and takes the control plane down under
+// traffic.
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -26,7 +27,7 @@ afterAll(() => {
 
 const inAgents = (...args: readonly string[]): Promise<string> => flyball.kubectl(...args, '-n', 'agents');
 
-/** The pod of restarted.yaml that has no owner, as a file. */
+/** Writes the ownerless pod from restarted.yaml to a file. */
 function writePod(): string {
   const workloads = readFileSync(new URL('manifests/restarted.yaml', import.meta.url), 'utf8');
   const file = join(folder, 'pod.yaml');
@@ -55,7 +56,7 @@ it('after the documented restarts, every kind of workload has a sidecar', {
   expect(await inAgents('get', 'job', 'nightly', '-o', 'jsonpath={.status.failed}')).toBe('');
 });
 
-describe(`while the control plane is gone for ${OUTAGE_S} s`, { timeout: (OUTAGE_S + 300) * 1_000 }, () => {
+describe(`during a control plane outage of ${OUTAGE_S} s`, { timeout: (OUTAGE_S + 300) * 1_000 }, () => {
   const slices = ['endpointslices', '-l', 'kubernetes.io/service-name=code-review'];
   const readyEndpoints = 'jsonpath={.items[*].endpoints[*].conditions.ready}';
   /** Any endpoint change, however brief, produces a new version. */
@@ -78,7 +79,7 @@ describe(`while the control plane is gone for ${OUTAGE_S} s`, { timeout: (OUTAGE
     versionBefore = await versionOfEndpoints();
   });
 
-  it('calls continue within the limit, and a pod that never had policies is not ready', async () => {
+  it('calls continue within the limit, and a new pod that has not received policies is not ready', async () => {
     const agents = new AgentsUnderLimit(flyball);
     const seen = await agents.during(async () => {
       await flyball.kubectl('scale', ...CONTROL_PLANE, '-n', 'flyball', '--replicas=0');

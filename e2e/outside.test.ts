@@ -1,4 +1,4 @@
-// docs/kubernetes/install.md#an-operator-outside-the-cluster on a cluster: the operator and its etcd are processes of this machine.
+// Follows docs/kubernetes/install.md#an-operator-outside-the-cluster. The operator and its etcd run as local processes.
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -27,7 +27,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 }, 120_000);
 
-/** Starts a command where kubectl runs, and leaves it running. Its output goes to a file of this name. */
+/** Starts a background command in kubectl's environment. Its output goes to the file `name`. */
 async function start(name: string, command: string): Promise<void> {
   const script = `sh -c "exec $0" > ${join(folder, name)} 2>&1 < /dev/null & echo $!`;
   pids.push(Number(await flyball.cluster.run('sh', ['-c', script, command])));

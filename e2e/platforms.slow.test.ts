@@ -43,13 +43,13 @@ async function replaceNodeRules(table: string, chain: string): Promise<void> {
 }
 
 describe("under OpenShift's assigned user ids", { timeout: 600_000 }, () => {
-  it('etcd, the operators and the pod of helm test run', async () => {
+  it('etcd, the operators and the `helm test` pod start', async () => {
     await flyball.install('etcd.replicas=3', 'etcd.image.tag=3.6.8');
     const printed = await flyball.cluster.run('helm', ['test', 'flyball', '--namespace', 'flyball']);
     expect(printed).toContain('Phase:          Succeeded');
   });
 
-  it('the hook of an upgrade runs', async () => {
+  it('the upgrade hook runs', async () => {
     await flyball.install('etcd.replicas=3');
     const reasons = await flyball.kubectl(
       'get',
@@ -61,7 +61,7 @@ describe("under OpenShift's assigned user ids", { timeout: 600_000 }, () => {
     expect(reasons).toContain('job/flyball-pull-etcd-image');
   });
 
-  it('agents share a limit, and cannot take the id of their sidecar', async () => {
+  it("agents share a limit and cannot run with their sidecar's user id", async () => {
     await flyball.apply('agents.yaml');
     await flyball.apply('policy.yaml');
     await flyball.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents', '--timeout=3m');
@@ -81,7 +81,7 @@ describe("under OpenShift's assigned user ids", { timeout: 600_000 }, () => {
     expect(await flyball.kubectl('get', ...job, '-o', 'jsonpath={.status.succeeded}')).toBe('1');
   });
 
-  it('the pods of a hub and of the reader of backups are admitted', async () => {
+  it('the hub and backup reader pods are admitted', async () => {
     const values =
       'hub.clusters={eu},hub.tlsSecret=hub,hub.policies=none,backup.schedule=@hourly,backup.claim=backups';
     const chart = new URL('../helm/flyball', import.meta.url).pathname;
@@ -130,14 +130,17 @@ describe("under OpenShift's assigned user ids", { timeout: 600_000 }, () => {
     expect(admitted.trim().split(' ').sort()).toEqual(['backup', 'hub', 'reader']);
   });
 
-  it('kubectl flyball inject chooses the same id', async () => {
+  it('kubectl flyball inject chooses the same user id as the webhook', async () => {
     const file = new URL('manifests/agents.yaml', import.meta.url).pathname;
     expect(await flyball.kubectl('flyball', 'inject', '-f', file)).toContain('runAsUser: 1000659998');
   });
 });
 
 describe('in a mesh that allows only registered services', { timeout: 600_000 }, () => {
-  /** What Istio has listeners for: each declared port at a Service's address, or at the endpoints of a headless one. */
+  /**
+   * Lists the addresses that Istio would create listeners for: each declared port at a Service's address, or at the
+   * endpoints of a headless Service.
+   */
   async function listRegistered(): Promise<readonly string[]> {
     const listed = await flyball.kubectl('get', 'services,endpointslices', '-A', '-o', 'json');
     const items = listOf(JSON.parse(listed).items).map(mapOf);
@@ -179,7 +182,7 @@ describe('in a mesh that allows only registered services', { timeout: 600_000 },
     return replicas.reduce((sum, { sidecars = 0 }) => sum + sidecars, 0);
   }
 
-  it('sidecars reach the replicas through the headless Service, and not without it', async () => {
+  it('sidecars can reach the replicas only if the headless Service exists', async () => {
     await expect.poll(countConnections, PATIENT).toBe(6);
     const service = await flyball.kubectl('get', 'service/flyball-replicas', '-n', 'flyball', '-o', 'json');
     await flyball.kubectl('delete', 'service/flyball-replicas', '-n', 'flyball', '--cascade=foreground');
@@ -198,7 +201,7 @@ describe('in a mesh that allows only registered services', { timeout: 600_000 },
 });
 
 describe('with an API server that cannot reach pod addresses', { timeout: 600_000 }, () => {
-  it('pods get their sidecar only with hostNetwork', async () => {
+  it('sidecar injection works only with hostNetwork enabled', async () => {
     await flyball.kubectl('delete', 'validatingadmissionpolicybinding', 'restricted-v2');
     // Kubelet shares this network with the API server, so only the webhook's port is blocked.
     await replaceNodeRules(

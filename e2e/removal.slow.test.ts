@@ -51,7 +51,7 @@ async function governedApps(): Promise<readonly string[]> {
 const ALL = ['crawler', 'mailer', 'planner', 'report', 'watcher'];
 
 describe('a cluster with agents, a database and other services', () => {
-  it('has the example for the whole cluster enforced, and the doctor restarts nothing', async () => {
+  it('enforces the cluster-wide example policy, and the doctor suggests no restarts', async () => {
     await flyball.kubectl(
       'label',
       'namespace',
@@ -85,7 +85,7 @@ describe('a cluster with agents, a database and other services', () => {
     expect(new Set(outcomes)).toEqual(new Set(['injected']));
   }, 90_000);
 
-  it('shows a namespace to a user with rights only there, and no other namespace', async () => {
+  it('shows a namespace-scoped user only their own namespace', async () => {
     await flyball.kubectl('create', 'serviceaccount', 'dev', '-n', 'agents');
     await flyball.kubectl(
       'create',
@@ -110,14 +110,14 @@ describe('a cluster with agents, a database and other services', () => {
     await expect(top('-n', 'mixed')).rejects.toThrow(/cannot list resource "pods"/);
   }, 200_000);
 
-  it('says nothing is enforced after a plain helm uninstall', async () => {
+  it('reports that nothing is enforced after a plain `helm uninstall`', async () => {
     await flyball.follow('docs/kubernetes/install.md#remove-only-the-control-plane');
     expect(await columns()).toBe('Unknown Uninstalled, Unknown Uninstalled');
     await flyball.kubectl('wait', 'pod', '--all', '-n', 'flyball', '--for=delete', '--timeout=2m');
     expect(await columns()).toBe('Unknown Uninstalled, Unknown Uninstalled');
   }, 400_000);
 
-  it('is uninstalled although no operator can start, and the API server counts that for the alert', async () => {
+  it("allows uninstalling when no operator can start, and records it in the API server's fail-open metric", async () => {
     const helm = (...words: readonly string[]) => flyball.cluster.run('helm', [...words, '-n', 'flyball']);
     await helm('install', 'flyball', CHART, '--set', 'image.tag=missing,etcd.image.tag=missing');
     await flyball.follow('docs/kubernetes/install.md#remove-only-the-control-plane');
@@ -126,17 +126,17 @@ describe('a cluster with agents, a database and other services', () => {
     await flyball.kubectl('wait', 'pod', '--all', '-n', 'flyball', '--for=delete', '--timeout=2m');
   }, 400_000);
 
-  it('has a status again after a new installation', async () => {
+  it('updates policy status again after a reinstall', async () => {
     await flyball.install();
     await expect.poll(columns, SOON).not.toContain('Uninstalled');
   }, 400_000);
 
-  it('changes nothing without an approval', async () => {
+  it('is unchanged if the uninstall prompt is declined', async () => {
     await expect(shell('echo no | kubectl flyball uninstall')).rejects.toThrow('nothing was changed');
     expect(await flyball.kubectl('get', 'namespace', 'agents', '--show-labels')).toContain('enforce=true');
   }, 90_000);
 
-  it('restarts every workload without its sidecar, names the Job, and leaves the database alone', async () => {
+  it('on uninstall, restarts every workload without its sidecar, lists the Job, and does not touch the database', async () => {
     const database = () => flyball.kubectl('get', 'pod/db', '-n', 'agents', '-o', 'jsonpath={.metadata.uid}');
     const before = await database();
     expect(await flyball.follow('docs/kubernetes/install.md#uninstall')).toContain(

@@ -4,8 +4,8 @@ import { findTestbed, startCluster } from './cluster/start-cluster.ts';
 import { prebuildImages } from './images.ts';
 
 export async function setup(): Promise<() => Promise<void>> {
-  // The testbed unpacks its programs for the first cluster, and each cluster that ends restores the kernel's settings
-  // from its start. So one starts before those that run side by side, and ends after them.
+  // The testbed unpacks its binaries when the first cluster starts, and each cluster restores the original kernel
+  // settings when it stops. So one cluster starts before the parallel ones and stops after them.
   const first = findTestbed() === undefined ? undefined : await startCluster('flyball-first');
   const removeImages = await prebuildImages().catch(async (error: unknown) => {
     await first?.stop();

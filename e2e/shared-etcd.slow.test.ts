@@ -20,7 +20,7 @@ beforeAll(async () => {
 
 afterAll(() => flyball?.cluster.stop(), 120_000);
 
-it('the second installation is refused, and works after the fix of the doctor', {
+it("a second installation on the same etcd is rejected until the doctor's fix is applied", {
   timeout: 600_000,
 }, async () => {
   const doctor = new Doctor(flyball.cluster);

@@ -1,4 +1,4 @@
-// Agents that spend a large and a small budget during a fault, and pause afterwards so that the books can be checked.
+// Agents that spend from a large and a small budget during a fault, then pause so that the accounting can be checked.
 
 import { expect } from 'vitest';
 import { excessOf } from '../examples/provider/excess.ts';
@@ -6,7 +6,7 @@ import { Auditor, type Books, unexplainedOf } from './books.ts';
 import type { Installation } from './installation.ts';
 import type { SpenderState } from './programs/spender.ts';
 
-/** The program that `Installation.create` must be given. */
+/** The program to pass to `Installation.create`. */
 export const SPENDER = { 'example.com/spender:1': 'e2e/programs/spender.ts' };
 
 /** The amounts of manifests/spenders.yaml, in millionths of a dollar. */
@@ -15,10 +15,13 @@ const RATE = { burst: 5, perSecond: 2 };
 
 type Budget = keyof typeof BUDGETS;
 
-/** For each pod and budget, as in that manifest. */
+/** Calls per second for each pod and budget. Matches manifests/spenders.yaml. */
 export const CALLS_PER_S = 0.5;
 
-/** What an operation cost. `over`: by how much the meter has exceeded the rate and the small budget so far. */
+/**
+ * The cost of an operation. `over` is the amount by which the meter has exceeded the rate limit and the small budget so
+ * far.
+ */
 export type Cost = Readonly<Record<Budget, Books>> & {
   readonly failedCalls: number;
   readonly over: { readonly rate: number; readonly small: number };
@@ -38,7 +41,7 @@ export class Spenders {
     this.#auditors = { large: auditorOf('large'), small: auditorOf('small') };
   }
 
-  /** Applies the budgets. No agent runs before `scale`. */
+  /** Applies the budgets. No agent runs until `scale` is called. */
   static async create(flyball: Installation): Promise<Spenders> {
     await flyball.apply('spenders.yaml');
     await flyball.kubectl('wait', 'frlp/money', '-n', 'bank', '--for=condition=Accepted', '--timeout=2m');
@@ -51,7 +54,7 @@ export class Spenders {
     await this.#untilReady();
   }
 
-  /** Spends during an operation, and until all limits allow calls again. Then pauses, and audits the books. */
+  /** Spends during an operation and until all limits allow calls again, then pauses and audits the budgets. */
   async during(operation: () => Promise<unknown>): Promise<Cost> {
     await this.#setRate(CALLS_PER_S);
     const failedBefore = this.#failedCalls;
@@ -63,7 +66,7 @@ export class Spenders {
     return this.#audit(failedBefore);
   }
 
-  /** Spends quickly until the small budget denies the calls of every pod, and audits the books. */
+  /** Spends quickly until the small budget denies every pod's calls, then audits the budgets. */
   async exhaustSmallBudget(): Promise<Cost> {
     const failedBefore = this.#failedCalls;
     const isExhausted = async () => (await this.#setRate(10)).every((state) => state.isExhausted);

@@ -1,4 +1,4 @@
-// Samples the statuses of policies and the provider's meter, and finds where a `True` and the meter disagree.
+// Samples policy statuses and the provider's meter, and finds cases where the meter contradicts `Enforced=True`.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { listOf, mapOf } from '../core/common/plain-value.ts';
@@ -74,7 +74,7 @@ export class StatusSamples {
     }
   }
 
-  /** Checks the calls since the policy has been `True` without a break, if the newest sample has a fresh `True`. */
+  /** If the newest sample has a fresh `Enforced=True`, checks all calls made since the status last became True. */
   #judge(policy: string, promised: Promised, arrivals: readonly Arrival[]): void {
     const isTrue = ({ statuses }: Sample): boolean =>
       conditionOf(statuses.get(policy) ?? {}, 'Enforced').status === 'True';

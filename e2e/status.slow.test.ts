@@ -47,7 +47,7 @@ afterAll(async () => {
   }
 });
 
-/** Resolves once the meter was compared with a `True` of each policy, for a time after now. */
+/** Resolves once each policy's `Enforced=True` has been checked against the meter for a time later than now. */
 async function judged(...policies: readonly string[]): Promise<void> {
   const untilMs = Date.now() + 3_000;
   for (const policy of policies)
@@ -62,14 +62,14 @@ async function notEnforced(policy: string, reason: string, pod: string): Promise
     .toMatchObject({ status: 'False', reason, message: expect.stringContaining(`agents/${pod}`) });
 }
 
-/** Starts an agent that the policies select. Resolves once it has called more than they allow. */
+/** Starts an agent that the policies select. Resolves once it has made more calls than they allow. */
 async function runUnlimited(name: string, labels = ''): Promise<void> {
   const own = [`--labels=app=code-review${labels}`, `--env=OPENAI_API_KEY=${name}`, ...PROVIDER];
   await inAgents('run', name, '--image=example.com/agent:1', ...own);
   await expect.poll(async () => (await flyball.meter()).accounts[name]?.calls, SOON).toBeGreaterThan(30);
 }
 
-describe('a True status confirmed in the last minute matches the measured traffic', {
+describe('an Enforced=True status confirmed in the last minute matches the measured traffic', {
   timeout: 400_000,
 }, () => {
   it('in steady state, and shows the most utilized limit', async () => {
@@ -86,7 +86,7 @@ describe('a True status confirmed in the last minute matches the measured traffi
     await judged('code-review', 'free-tier', 'quarantine');
   });
 
-  it("when a pod opts out, until the doctor's fix brings it back", async () => {
+  it("when a pod opts out and the doctor's fix opts it back in", async () => {
     await runUnlimited('leaver', ',flyball.dev/inject=disabled');
     await notEnforced('code-review', 'PodsOptedOut', 'leaver');
     await notEnforced('free-tier', 'PodsOptedOut', 'leaver');
@@ -94,7 +94,7 @@ describe('a True status confirmed in the last minute matches the measured traffi
     await judged('code-review', 'free-tier');
   });
 
-  it('when a sidecar freezes, misses a change, and is killed', async () => {
+  it('when a sidecar freezes, misses a policy change, and is killed', async () => {
     const path = 'jsonpath={.status.initContainerStatuses[0].containerID}';
     const id = (await inAgents('get', 'pod', lost, '-o', path)).split('//')[1];
     const signal = (name: string): Promise<string> =>
@@ -123,7 +123,7 @@ describe('a True status confirmed in the last minute matches the measured traffi
   });
 });
 
-it('the doctor warns of a pod that opted out and may have a key in envFrom', async () => {
+it('the doctor warns about an opted-out pod that may get an API key from envFrom', async () => {
   const envFrom = [{ secretRef: { name: 'keys', optional: true } }];
   const container = { name: 'hidden', image: 'example.com/provider:1', envFrom };
   const metadata = { name: 'hidden', labels: { app: 'code-review', 'flyball.dev/inject': 'disabled' } };

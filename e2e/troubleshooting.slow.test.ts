@@ -8,7 +8,7 @@ import type { Placeholders, Section } from './manual.ts';
 
 const PATIENT = { timeout: 300_000, interval: 500 };
 
-/** An agent that makes no call by itself. */
+/** An agent that makes calls only when a test tells it to. */
 const AGENT = `
 apiVersion: apps/v1
 kind: Deployment
@@ -129,7 +129,7 @@ describe('the troubleshooting guide finds the cause when', { timeout: 900_000 },
     await agentPod();
   });
 
-  it('a pod is 1/2, and its agent gets 503', async () => {
+  it('a pod shows 1/2 ready and its agent gets 503', async () => {
     // This lets a pod get a sidecar while no operator is running.
     const late = AGENT.replaceAll('code-review', 'late');
     const injected = await flyball.cluster.run('kubectl', ['flyball', 'inject', '-f', '-'], late);
@@ -150,7 +150,7 @@ describe('the troubleshooting guide finds the cause when', { timeout: 900_000 },
     const mendService = () => doctor.fix('webhook-unreachable');
     const mend = async (): Promise<void> => {
       await doctor.fix('operator-not-ready');
-      // The next cause shows once the first is gone. On a busy machine a new operator may miss a probe.
+      // The next cause appears once the first is fixed. On a busy machine, a new operator may fail a probe.
       await expect
         .poll(() => doctor.named('sidecar-not-connected'), PATIENT)
         .toMatchObject({ cause: 'webhook-unreachable' });

@@ -5,7 +5,7 @@ import { SummaryReporter } from '../scripts/summary-reporter.ts';
 const hasFaults = process.env.FLYBALL_FAULTS !== undefined;
 const hasRelease = process.env.FLYBALL_RELEASE !== undefined;
 
-// Tests on a cluster: each file has its own.
+// Cluster tests. Each file starts its own cluster.
 export default defineConfig({
   test: {
     name: 'e2e',
@@ -19,11 +19,11 @@ export default defineConfig({
     // One run of kubectl takes seconds on a busy machine.
     testTimeout: 180_000,
     hookTimeout: 300_000,
-    // Kubernetes' programs would spend much of their short lives on garbage collection.
+    // With the default setting, the short-lived Kubernetes processes spend much of their time on garbage collection.
     env: { GOGC: '400' },
-    // Each poll starts kubectl, which takes the CPU from the cluster that it waits for.
+    // Each poll starts kubectl, which competes with the cluster for CPU.
     expect: { poll: { interval: 500 } },
-    // Tests of faults measure pauses. More than two clusters would exceed the usual limits of inotify.
+    // Fault tests measure pauses, so they run alone. More than two clusters would exceed the default inotify limits.
     maxWorkers: hasFaults ? 1 : Math.min(2, availableParallelism()),
     reporters: ['verbose', new SummaryReporter()],
   },

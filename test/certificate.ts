@@ -1,6 +1,6 @@
 // Certificates for tests.
 
-import 'reflect-metadata'; // @peculiar/x509 needs it to be there first.
+import 'reflect-metadata'; // @peculiar/x509 requires this import to come first.
 import { KeyObject, webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
 import { createFolder, type Folder } from './folder.ts';

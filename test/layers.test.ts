@@ -1,4 +1,4 @@
-// The order of the layers, and the only place that enforces it. Imports of types count like any other.
+// Defines and enforces the order of the layers. Type-only imports count like any other import.
 
 import { globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -112,11 +112,11 @@ it.each([
   expect(isForbidden({ from, to })).toBe(true);
 });
 
-it('no files import each other in a cycle', () => {
+it('there are no import cycles between files', () => {
   expect(inCycles(IMPORTS).map(toText)).toEqual([]);
 });
 
-it('no shipped folders import each other in a cycle', () => {
+it('there are no import cycles between shipped folders', () => {
   const shipped = IMPORTS.filter(({ from }) => SHIPPED.test(from));
   expect(inCycles(shipped.map(betweenSiblings)).map(toText)).toEqual([]);
 });

@@ -17,7 +17,7 @@ it('the proxy, call lifecycle and upstream code reference no tool protocol', () 
   expect(neutral.filter((file) => /mcp|a2a/i.test(file + read(file)))).toEqual([]);
 });
 
-it('the name of an exported type or class has one meaning', () => {
+it('exported type and class names are unique', () => {
   const exported = SOURCES.flatMap((file) =>
     [...read(file).matchAll(/^export (?:abstract )?(?:type|interface|class) (\w+)/gm)].map(([, name]) => ({
       name,
@@ -29,7 +29,7 @@ it('the name of an exported type or class has one meaning', () => {
 });
 
 // V8 allocates such a function in the old generation, where it keeps its call's body until a full collection.
-it('no object that lives for one call assigns a function literal to a field', () => {
+it('no per-call object assigns a function literal to a field', () => {
   const perCall = /^sidecar\/(?:protocol|steps\/model-tools|front-ends\/http)\/(?!http-proxy\.ts)/;
   const files = SOURCES.filter((file) => perCall.test(file));
   expect(files).toContain('sidecar/front-ends/http/exchange.ts');

@@ -1,4 +1,4 @@
-// Prices for tests. Their day is fixed, so that no result changes with a price's start date.
+// Prices for tests. The date is fixed, so that results do not change when a new price takes effect.
 
 import { PriceBook } from '../core/prices/list/price-book.ts';
 import { BUILT_IN, PriceList } from '../core/prices/list/price-list.ts';
@@ -36,7 +36,7 @@ export function startPrices(book = bookOf(), unpriced: UnpricedModels = 'newest'
   return { prices: new Prices({ book, unpriced }, clock, log), clock };
 }
 
-/** A published file: the built-in models of one provider, as `edit` changes them. */
+/** Returns a published price file with one provider's built-in models, transformed by `edit`. */
 export function publishedFile(id: string, edit: (models: PublishedModel[]) => readonly object[]): object[] {
   return [{ id, models: edit([...(BUILT_IN.provider(id)?.models ?? [])]) }];
 }

@@ -17,7 +17,7 @@ const bundled = sbom.components.filter(({ purl }) => purl?.startsWith('pkg:npm/'
 const releases = bundled.map(({ name, version }) => `${name} ${version}`);
 
 describe('the libraries in the bundles', () => {
-  it('are declared as shipped, or needed by one that is', () => {
+  it('are each declared as shipped, or are a dependency of one that is', () => {
     const declared = locked
       .filter(([, { dev }]) => !dev)
       .map(([path, { version }]) => `${path.split('node_modules/').at(-1)} ${version}`);
@@ -61,11 +61,11 @@ it.each([
   expect(notice).toMatch(/^Permission is hereby granted[\s\S]+^SOFTWARE\.$/m);
 });
 
-it('the SBOM names the Node that an installed package fetches, and nothing that differs between builds', () => {
+it('the SBOM lists the Node version that the package downloads, and contains nothing build-specific', () => {
   expect(sbom.components.find(({ name }) => name === 'node')?.version).toBe(root.devDependencies.node);
   expect(JSON.stringify(sbom)).not.toMatch(/serialNumber|"timestamp"/);
 });
 
-it('the lock file has no download address', () => {
+it('the lock file contains no download URLs', () => {
   expect(locked.flatMap(([, { resolved }]) => resolved ?? [])).toEqual(['scripts/bundled']);
 });

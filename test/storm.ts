@@ -1,2 +1,2 @@
-/** How many calls a storm aborts. `make storms` raises it to 10,000. */
+/** The number of calls that an abort storm test cancels. `make storms` raises it to 10,000. */
 export const ABORTS = Number(process.env.ABORTS ?? 400);

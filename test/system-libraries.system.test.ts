@@ -1,4 +1,4 @@
-// How the SBOM of the image names the libraries that come from the system. Needs ldd and dpkg.
+// Tests how the image's SBOM lists system libraries. Requires ldd and dpkg.
 
 import { expect, it } from 'vitest';
 import { describeSystemLibraries, findSystemLibraries } from '../scripts/image/system-libraries.ts';

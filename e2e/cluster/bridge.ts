@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import type { Cluster } from './cluster.ts';
 
-/** Where the pods of a testbed reach programs that run in its network. */
+/** The address at which testbed pods reach programs that run in the testbed's network. */
 export const BRIDGE_HOST = '10.95.0.1';
 
 export type Bridge = {
@@ -61,7 +61,7 @@ export async function exposeService(
   }).listen(0, '127.0.0.1');
   await once(outside, 'listening');
   return {
-    port: (outside.address() as AddressInfo).port, // It listens on TCP.
+    port: (outside.address() as AddressInfo).port, // A TCP server always has a port.
     close: () => {
       process.kill(pid, 'SIGKILL');
       outside.close();

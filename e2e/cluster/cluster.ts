@@ -3,11 +3,13 @@
 /** A running cluster. Every PersistentVolumeClaim gets a volume. */
 export interface Cluster {
   /**
-   * Runs kubectl, helm or a shell with both against the cluster, with `input` as standard input. Resolves to the
-   * output, and rejects with the error output.
+   * Runs kubectl, helm or a shell against the cluster, with `input` as standard input. Resolves to standard output, or
+   * rejects with standard error.
    */
   run(program: 'kubectl' | 'helm' | 'sh', args: readonly string[], input?: string): Promise<string>;
-  /** Runs a shell command on the first node, among the processes of its pods and of the control plane of Kubernetes. */
+  /**
+   * Runs a shell command on the first node, where it can see the processes of pods and of the Kubernetes control plane.
+   */
   onNode(command: string): Promise<string>;
   /** Loads an image archive onto every node. */
   load(archive: string): Promise<void>;
@@ -15,7 +17,7 @@ export interface Cluster {
   enforceNetworkPolicies(): Promise<void>;
   /** Deletes the cluster with everything in it. */
   stop(): Promise<void>;
-  /** The shell commands for a person to reach the cluster with kubectl or helm, and to delete it. */
+  /** Shell commands that a developer can use to access the cluster with kubectl or helm, and to delete it. */
   readonly command: string;
   readonly end: string;
 }

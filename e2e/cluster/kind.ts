@@ -9,8 +9,8 @@ const ROOT = join(import.meta.dirname, '../..');
 const CONFIG = join(import.meta.dirname, 'kind.yaml');
 
 /**
- * Starts a cluster in place of an earlier one of this name. `KUBE` in `given` selects the version, such as v1.35.0.
- * Each cluster has its own kubeconfig, so the user's current context stays as it is, and no test can reach it.
+ * Starts a cluster, replacing any existing one with this name. `KUBE` in `given` selects the version, such as v1.35.0.
+ * Each cluster has its own kubeconfig, so tests can neither change nor use the user's current context.
  */
 export async function createKindCluster(name: string, given: NodeJS.ProcessEnv): Promise<Cluster> {
   const kubeconfig = join(ROOT, '.cache/kind', `${name}.kubeconfig`);
@@ -35,7 +35,7 @@ export async function createKindCluster(name: string, given: NodeJS.ProcessEnv):
     run,
     onNode: (command) => run('docker', ['exec', `${name}-control-plane`, 'sh', '-c', command]),
     load: (archive) => kind('load', 'image-archive', archive),
-    // kind's network plugin always enforces them.
+    // kind's network plugin always enforces NetworkPolicies.
     enforceNetworkPolicies: async () => undefined,
     command: shell,
     end: `${shell} kind delete cluster --name ${name}`,
@@ -43,7 +43,7 @@ export async function createKindCluster(name: string, given: NodeJS.ProcessEnv):
   };
 }
 
-/** A PATH with kubectl and helm. The user's own come first. The Makefile puts kind on the PATH. */
+/** Returns a PATH that includes kubectl and helm, preferring the user's own. The Makefile adds kind to the PATH. */
 async function findPrograms(env: NodeJS.ProcessEnv): Promise<string> {
   const ifMissing = 'command -v kubectl >/dev/null && command -v helm >/dev/null || "$0"';
   const installed = await runProgram('sh', ['-c', ifMissing, join(ROOT, 'scripts/kube-programs')], { env });

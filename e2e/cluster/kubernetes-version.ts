@@ -1,4 +1,5 @@
-// `make e2e KUBE=v1.35.12`: before the tests, a copy of the testbed with that version is built, once. It needs Go, and a quarter of an hour.
+// `make e2e KUBE=v1.35.12`: builds a copy of the testbed for that version, once, before the tests. The build needs Go
+// and takes about 15 minutes.
 
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

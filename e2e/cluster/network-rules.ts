@@ -147,7 +147,7 @@ function choose(peers: Peers, { metadata: { namespace } }: Policy, items: readon
   return items.filter((item) => item.kind === 'Pod').filter((pod) => hasAddress(pod) && isMeant(pod));
 }
 
-/** A pod that has ended may have passed its address to another pod. */
+/** The address of a terminated pod may have been reassigned to another pod. */
 function hasAddress({ status }: Pod): boolean {
   return status.podIP !== '' && /Pending|Running/.test(status.phase);
 }

@@ -17,7 +17,7 @@ export function findTestbed(env = process.env): string | undefined {
   return resolve(folder);
 }
 
-/** Starts an empty cluster of this name, in place of an earlier one. */
+/** Starts an empty cluster, replacing any existing one with this name. */
 export async function startCluster(name: string, env = process.env): Promise<Cluster> {
   const testbed = findTestbed(env);
   return testbed === undefined ? createKindCluster(name, env) : createTestbedCluster(testbed, name, env);

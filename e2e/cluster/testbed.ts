@@ -1,4 +1,4 @@
-// A cluster of real programs in network namespaces of their own: see CONTRIBUTING.md#clusters.
+// A cluster of real Kubernetes components in isolated network namespaces. See CONTRIBUTING.md#clusters.
 
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';

@@ -38,7 +38,7 @@ async function examine(): Promise<readonly string[]> {
 
 const callsOf = async (key: string): Promise<number> => (await flyball.meter()).accounts[key]?.calls ?? 0;
 
-/** Needs a cluster without the namespace `agents`. */
+/** Requires a cluster that does not have the namespace `agents`. */
 export function describeBypasses(installation: () => Installation): void {
   beforeAll(async () => {
     flyball = installation();
@@ -53,7 +53,7 @@ export function describeBypasses(installation: () => Installation): void {
     await joinMesh();
   }, 900_000);
 
-  it('does not report enforcement when an agent makes 116 calls under a limit of 5 a minute', async () => {
+  it('reports Enforced=False when an agent bypasses its sidecar to make 116 calls under a limit of 5 a minute', async () => {
     await expect.poll(() => callsOf('key-of-code-review'), PATIENCE).toBeGreaterThanOrEqual(116);
     await expect
       .poll(() => flyball.conditionOf('Enforced'), PATIENCE)
@@ -65,7 +65,7 @@ export function describeBypasses(installation: () => Installation): void {
       );
   });
 
-  it("a pod in a mesh stays enforced, and a site sharing a provider's IP only produces a hint", async () => {
+  it('a pod in a service mesh is not reported as a bypass, and a site that shares an IP with a provider only produces a hint', async () => {
     // The scan that reports the mesh pod's call has also seen its proxy's connections.
     await expect
       .poll(examine, PATIENCE)
@@ -88,7 +88,7 @@ export function describeBypasses(installation: () => Installation): void {
     ]);
   });
 
-  it('the fixes of the doctor work: agents take their base URL from the environment', async () => {
+  it("the doctor's fixes clear the bypass once agents read their base URL from the environment", async () => {
     await runIn('reader', 'fetch(process.env.OPENAI_BASE_URL + "/models").then((answer) => answer.text())');
     const withoutAddress = '[{"op":"remove","path":"/spec/template/spec/containers/0/command"}]';
     await inAgents('patch', 'deployment/code-review', '--type=json', '-p', withoutAddress);

@@ -37,14 +37,14 @@ export function describeQuotas(installation: () => Installation): void {
   }, 600_000);
 
   describe('a namespace with a quota', { timeout: 600_000 }, () => {
-    it('is reported by the doctor, with a working fix, before a pod is rejected', async () => {
+    it('is reported by the doctor before any pod is rejected, and the suggested fix works', async () => {
       await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
       const doctor = new Doctor(flyball.cluster);
       await doctor.fix('quota-without-room', { at: 'resourcequota agents/compute' });
       await doctor.fix('limit-range-without-room', { at: 'limitrange tight/sizes' });
     });
 
-    it('admits its agents with sidecars, and they are governed', async () => {
+    it('admits agent pods with sidecars and governs their calls', async () => {
       await flyball.kubectl('rollout', 'restart', 'deployment', '-n', 'agents');
       await flyball.kubectl('scale', 'deployment/small', '-n', 'tight', '--replicas=1');
       await rolledOut('agents');
@@ -54,27 +54,27 @@ export function describeQuotas(installation: () => Installation): void {
       );
     });
 
-    it('starts no container before the sidecar listens', async () => {
+    it('starts no agent container until the sidecar is listening', async () => {
       const restarts = await list('pods', 'agents', '{.status.initContainerStatuses[*].restartCount}');
       expect(restarts.filter((counts) => counts === '0 0').length, restarts.join()).toBeGreaterThanOrEqual(2);
     });
 
-    it('keeps a pod Guaranteed, whose sidecar starts with a tenth of a core', async () => {
+    it('preserves the Guaranteed QoS class of a pod whose sidecar is limited to 100m CPU', async () => {
       await rolledOut('tight');
       const path = '{.status.qosClass} {.spec.initContainers[0].resources.limits.cpu}';
       expect(await list('pods', 'tight', path)).toEqual(['Guaranteed 100m']);
     });
   });
 
-  describe('new pods of agents and of the operator', { timeout: 60_000 }, () => {
-    it('are not probed before they listen', async () => {
+  describe('new agent and operator pods', { timeout: 60_000 }, () => {
+    it('are not probed before they are listening', async () => {
       expect((await Promise.all(['agents', 'tight', 'flyball'].map(failedStartupProbes))).flat()).toEqual([]);
     });
 
     it.each([
       ['sidecar', ['-n', 'tight', 'deployment/small', '-c', 'flyball']],
       ['operator', ['-n', 'flyball', 'deployment/flyball']],
-    ])('log JSON lines: %s', async (process, words) => {
+    ])('write %s logs as JSON lines', async (process, words) => {
       const lines = (await flyball.kubectl('logs', ...words)).trimEnd().split('\n');
       expect(lines.filter((line) => !/^\{.*"timestamp":"\d{4}-[\d-]+T[\d:.]+Z"/.test(line))).toEqual([]);
       expect(lines.map((line) => JSON.parse(line))).toContainEqual(

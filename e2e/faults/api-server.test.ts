@@ -44,7 +44,7 @@ it('replicas become unready in a long API server outage while agents continue wi
     await expect.poll(readiness, { timeout: 60_000, interval: 500 }).toEqual(each('policies are known'));
   });
   expect(seen.over).toBe(0);
-  // Agents that had stopped with the API server would have used a quarter at most.
+  // If agents had stalled during the API server outage, they would have used at most 25 %.
   expect(seen.usedPercent).toBeGreaterThan(70);
 
   await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=2m');

@@ -15,10 +15,10 @@ const [STAYING, DRAINED] = ['node1', 'node2'];
 
 const SPENDERS = 2;
 
-/** Five minutes of usage, at a cent for each call. That is more than five calls. */
+/** Five minutes of usage at one cent per call. This is larger than the alternative bound of five calls. */
 const MAX_ROUTINE_COST = 5 * 60 * SPENDERS * CALLS_PER_S * 10_000;
 
-/** As in the manual's command. */
+/** Matches --spent-percent in the documented restore command. */
 const SPENT_PERCENT = 5;
 
 const folder = mkdtempSync(join(tmpdir(), 'flyball-backup-'));
@@ -67,7 +67,7 @@ afterAll(async () => {
 
 const writtenOffOf = (books: Books): number => books.writtenOffForSidecars + books.writtenOffOtherwise;
 
-/** The part of the write-offs that the meter has seen. */
+/** The part of the write-offs that the provider actually billed. */
 const reallySpentOf = (books: Books): number =>
   books.metered + writtenOffOf(books) + unexplainedOf(books) - books.used;
 
@@ -137,14 +137,14 @@ describe('budget accounting under faults', { timeout: 600_000 }, () => {
     ['SIGKILL of the operator that owns the budgets', killOwner],
     ['`helm upgrade`', () => flyball.install('resources.requests.cpu=90m')],
     ['`helm rollback`', rollBack],
-  ])('%s costs at most five minutes of usage', async (name, operation) => {
+  ])('writes off at most five minutes of usage after: %s', async (name, operation) => {
     const { large, small } = await measure(name, operation);
     expect(Math.max(large.writtenOffOtherwise, small.writtenOffOtherwise)).toBeLessThanOrEqual(
       MAX_ROUTINE_COST,
     );
   });
 
-  it('a restore costs its percentage, and keeps a stop that is newer than the backup', async () => {
+  it('a restore writes off only the --spent-percent amount and preserves a stop issued after the backup', async () => {
     const stop = ['-n', 'bank', '--tool', 'send_money'];
     const { large } = await measure(`restore with \`--spent-percent ${SPENT_PERCENT}\``, async () => {
       await flyball.follow('docs/kubernetes/production.md#save-a-backup', FILE);
@@ -157,7 +157,7 @@ describe('budget accounting under faults', { timeout: 600_000 }, () => {
     expect(await flyball.kubectl('flyball', 'resume', ...stop)).toContain('is lifted');
   });
 
-  it('the small budget ends within its limit', async () => {
+  it('the small budget is exhausted without being exceeded', async () => {
     expectBalanced(await spenders.exhaustSmallBudget());
   });
 });

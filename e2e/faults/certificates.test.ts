@@ -49,7 +49,7 @@ async function trusted(): Promise<number> {
   return certificates.split('BEGIN CERTIFICATE').length - 1;
 }
 
-describe('when another CA signs the certificates of the control plane', () => {
+describe('when the control plane certificates are signed by a new CA', () => {
   it('agents are barely affected and the limit is not exceeded', async () => {
     expect(await trusted()).toBe(2);
     const seen = await agents.during(() =>

@@ -61,7 +61,7 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
     before = (await members()) + (await verify());
   }, 600_000);
 
-  it('is left alone by an upgrade to an image that cannot be pulled', async () => {
+  it('is unaffected by an upgrade to an image that cannot be pulled', async () => {
     const missing = ['--set', 'etcd.image.tag=missing,etcd.image.pullPolicy=Never', '--timeout', '15s'];
     await expect(helm('upgrade', 'flyball', CHART, ...NO_VOLUME, ...missing)).rejects.toThrow(
       /pre-upgrade hooks failed/,
@@ -70,12 +70,12 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
     expect(await flyball.kubectl(...image)).toBe('flyball.dev/etcd:3.6.8');
   });
 
-  it('keeps its pod and its data through an upgrade', async () => {
+  it('keeps its pod and data during an upgrade', async () => {
     await helm('upgrade', 'flyball', CHART, ...NO_VOLUME, ...WAIT);
     expect((await members()) + (await verify())).toBe(before);
   });
 
-  it('gets the new image on request', async () => {
+  it('is upgraded to the new image by the documented manual steps', async () => {
     await flyball.follow('docs/kubernetes/production.md#upgrade-an-etcd-without-a-volume', { MEMBERS: '1' });
     const image = ['get', 'pod/flyball-etcd-0', '-n', 'flyball', '-o', 'jsonpath={.spec..image}'];
     expect(await flyball.kubectl(...image)).not.toBe('flyball.dev/etcd:3.6.8');
@@ -85,7 +85,7 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
   });
 });
 
-describe('an etcd of three members', { timeout: 900_000 }, () => {
+describe('a three-member etcd cluster', { timeout: 900_000 }, () => {
   let spenders: Spenders;
 
   beforeAll(async () => {
@@ -97,7 +97,7 @@ describe('an etcd of three members', { timeout: 900_000 }, () => {
     await spenders.scale(1);
   }, 900_000);
 
-  it('replaces a member that has lost its volume, and loses nothing', async () => {
+  it('replaces a member that lost its volume, without data loss', async () => {
     await expect.poll(verify, { timeout: 120_000 }).toContain('unbroken');
     const record = await verify();
     const cost = await spenders.during(async () => {
@@ -111,7 +111,7 @@ describe('an etcd of three members', { timeout: 900_000 }, () => {
     expectBalanced(cost);
   });
 
-  it('is restored from a backup: agents continue without a restart', async () => {
+  it('can be restored from a backup without restarting agents', async () => {
     const before = await agents();
     const cost = await spenders.during(async () => {
       await flyball.follow('docs/kubernetes/production.md#save-a-backup', FILE);

@@ -1,5 +1,5 @@
-// Faults in a cluster under load. Agents constantly want three times their limit. The provider's meter must never show
-// more calls than the limit allows, and the books of two budgets must balance after each fault.
+// Injects faults into a cluster under load. Agents constantly demand three times their limit. The provider's meter must
+// never show more calls than the limit allows, and the accounting of two budgets must balance after each fault.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -38,13 +38,13 @@ type FaultCase = readonly [what: string, happening: () => Promise<unknown>];
 
 describe('the limit is enforced and agents keep running when', () => {
   it.each<FaultCase>([
-    ['the replica that publishes is killed', () => kill('KILL', OPERATOR, 1)],
+    ['the publishing replica is killed', () => kill('KILL', OPERATOR, 1)],
     ['all replicas are killed', () => kill('KILL', OPERATOR)],
     ['etcd is killed', () => kill('KILL', '[e]tcd --name=flyball-etcd-0')],
-    ['a sidecar is killed for its memory', () => kill('KILL', SIDECAR, 1)],
+    ['a sidecar is OOM-killed', () => kill('KILL', SIDECAR, 1)],
     ['all sidecars are killed', () => kill('KILL', SIDECAR)],
     [
-      'the API server is away for a minute',
+      'the API server is down for a minute',
       async () => {
         await kill('STOP', '[k]ube-apiserver --');
         await pause(60_000);
@@ -61,7 +61,7 @@ describe('the limit is enforced and agents keep running when', () => {
     ],
     ['the chart is upgraded', () => flyball.install('resources.requests.cpu=90m')],
     [
-      'agents are rolled out again',
+      'agents are redeployed',
       async () => {
         await flyball.kubectl('rollout', 'restart', 'deployment/code-review', '-n', 'agents');
         await flyball.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents', '--timeout=3m');
@@ -96,8 +96,8 @@ describe('the limit is enforced and agents keep running when', () => {
     await flyball.waitFor('Enforced=True');
   }, 300_000);
 
-  it('thirty agents share the limit and are rolled out again', async () => {
-    // Together they still want three times what the limit allows.
+  it('thirty agents that share the limit are redeployed', async () => {
+    // Their combined demand is still three times the limit.
     await flyball.kubectl('set', 'env', 'deployment/code-review', '-n', 'agents', 'AGENT_CALLS_PER_S=1');
     const seen = await agents.during(async () => {
       await flyball.kubectl('scale', 'deployment/code-review', '-n', 'agents', '--replicas=30');

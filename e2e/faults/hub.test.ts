@@ -97,13 +97,13 @@ afterAll(async () => {
   for (const cleanup of cleanups.reverse()) await cleanup();
 }, 120_000);
 
-/** What the provider has billed to the keys that contain this text, in millionths of a dollar. */
+/** Returns the amount billed to API keys that contain `part`, in micro-dollars. */
 function billed(part = ''): number {
   const accounts = Object.entries(provider.meter.report().accounts).filter(([key]) => key.includes(part));
   return accounts.reduce((sum, [, { costMicros }]) => sum + costMicros, 0);
 }
 
-/** Resolves once the agents of research have made about ten more calls in each cluster. */
+/** Resolves once the research team's agents have made about ten more calls in each cluster. */
 async function expectResearchToGoOn(): Promise<void> {
   for (const key of ['eu-research', 'us-research']) {
     const before = billed(key);
@@ -111,7 +111,7 @@ async function expectResearchToGoOn(): Promise<void> {
   }
 }
 
-it('agents of both clusters draw on the budgets', expectResearchToGoOn, 300_000);
+it('agents in both clusters spend from the shared budgets', expectResearchToGoOn, 300_000);
 
 function readReason({ installation }: Site): Promise<string> {
   const path = 'jsonpath={.status.conditions[?(@.type=="Enforced")].reason}';
@@ -158,7 +158,7 @@ async function kill({ installation }: Site, component: 'operator' | 'hub'): Prom
   await expect.poll(() => field('ready'), PATIENCE).toMatch(/^true( true)*$/);
 }
 
-it('a partitioned cluster reports the partition and spends its lease while the other continues', async () => {
+it('a cluster that is partitioned from the hub reports it and spends its lease, while the other cluster keeps serving calls', async () => {
   const readOutage = async () =>
     Math.max(...(await scrape(us, 'operator', 'flyball_control_hub_outage_seconds')));
   const doctor = new Doctor(us.installation.cluster);
@@ -181,18 +181,18 @@ it('a partitioned cluster reports the partition and spends its lease while the o
   await doctor.gone('hub-unreachable');
 }, 400_000);
 
-it("both clusters continue after one cluster's operators are killed", async () => {
+it("both clusters keep serving calls after one cluster's operators are killed", async () => {
   await kill(eu, 'operator');
   await expectResearchToGoOn();
 }, 300_000);
 
-it('both clusters continue after the hub is killed and restarted', async () => {
+it('both clusters keep serving calls after the hub is killed and restarted', async () => {
   await kill(eu, 'hub');
   await expectResearchToGoOn();
 }, 300_000);
 
-it('the budgets are used up, and none is exceeded', async () => {
-  // Longer than any fault delays a call.
+it('the budgets are exhausted without being exceeded', async () => {
+  // The pause is longer than any delay that a fault can cause.
   for (let before = -1; billed() > before; await pause(20_000)) before = billed();
   const out = await eu.installation.follow(`${GUIDE}#operate-the-hub`, { 'company.yaml': POLICY });
   process.stdout.write(
@@ -208,7 +208,7 @@ it('the budgets are used up, and none is exceeded', async () => {
     expect(out).toMatch(new RegExp(`^${cluster} .* label:team=research `, 'm'));
 }, 600_000);
 
-it('certificates of a new CA are loaded without a restart', async () => {
+it('certificates from a new CA are loaded without a restart', async () => {
   const lifetime = (name: string) => `flyball_control_certificate_lifetime_seconds{certificate="${name}"}`;
   const readDays = async (): Promise<number[]> =>
     [
@@ -229,7 +229,7 @@ it('certificates of a new CA are loaded without a restart', async () => {
   await expect.poll(readDays, { timeout: 240_000, interval: 5_000 }).toEqual(Array(5).fill(400));
 }, 400_000);
 
-it('the hub is saved and restored, and the doctor starts it again', async () => {
+it("the hub can be backed up and restored, and the doctor's fix restarts it", async () => {
   const { installation } = eu;
   const inHub = (...words: readonly string[]) => installation.kubectl(...words, '-n', HUB_NAMESPACE);
   const file = join(folder, 'hub.backup');
@@ -244,7 +244,7 @@ it('the hub is saved and restored, and the doctor starts it again', async () => 
   expect(billed()).toBeLessThanOrEqual(BUDGET.company);
 }, 600_000);
 
-it('a higher amount reaches the running hub, and agents spend it', async () => {
+it('a budget increase takes effect on the running hub, and agents can spend it', async () => {
   const raised = join(folder, 'raised.yaml');
   writeFileSync(raised, readFileSync(POLICY, 'utf8').replace('"0.45"', '"0.90"').replace('"0.40"', '"0.80"'));
   await eu.installation.follow(`${GUIDE}#operate-the-hub`, { 'company.yaml': raised });
@@ -259,7 +259,7 @@ it("a cluster's control plane cannot be turned into a hub by mistake", async () 
   );
 });
 
-it("a cluster reports a missing hub, and the doctor's fix removes the scope", async () => {
+it("a cluster without a hub reports the problem, and the doctor's fix removes `scope: AllClusters`", async () => {
   await us.installation.install('hub.url=');
   await new Doctor(us.installation.cluster).fix('hub-missing', { edit: '/^ +scope: AllClusters/d' });
   await expect.poll(() => readReason(us), PATIENCE).toBe('Enforced');

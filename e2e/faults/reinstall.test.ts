@@ -1,4 +1,5 @@
-// The chart is uninstalled and installed again while agents run. They use less than half of their limit, so every denial is wrong.
+// The chart is uninstalled and reinstalled while agents run. The agents use less than half of their limit, so any
+// denial is a bug.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Installation } from '../installation.ts';
@@ -33,7 +34,7 @@ beforeAll(async () => {
 
 afterAll(() => flyball?.cluster.stop());
 
-/** A Deployment of this name under the policy. Resolves when its pods are ready. */
+/** Starts a Deployment that the policy selects. Resolves when its pods are ready. */
 async function startAgents(name: string, replicas: number): Promise<void> {
   await flyball.apply('agents.yaml', (text) =>
     text

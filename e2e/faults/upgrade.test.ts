@@ -9,12 +9,12 @@ import { AgentsUnderLimit } from '../agents-under-limit.ts';
 import { runProgram } from '../cluster/program.ts';
 import { Installation } from '../installation.ts';
 
-/** A built checkout of that version: `make e2e-faults` makes it. */
+/** The path of a built checkout of the released version, created by `make e2e-faults`. */
 const RELEASED = process.env.FLYBALL_RELEASED ?? '';
 
 const UPGRADE = 'docs/kubernetes/production.md#upgrade';
 
-/** The user ann may make 200 calls, ever. */
+/** A total budget of 200 calls for the user ann. */
 const BUDGET = `
 apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
@@ -74,7 +74,7 @@ async function callAsAnn(most: number): Promise<number> {
 const ofPods = (fields: string): Promise<string> =>
   flyball.kubectl('get', 'pods', '-n', 'agents', '-o', `jsonpath={range .items[*]}${fields}{"\\n"}{end}`);
 
-/** An export also has the current policies, which change. */
+/** Returns only the audit entries, because an export also contains the current policies, which change. */
 async function readAuditEntries(): Promise<readonly string[]> {
   const lines = (await flyball.kubectl('flyball', 'audit', 'list', '--json')).split('\n');
   return lines.filter((line) => line.startsWith('{"revision"'));
@@ -89,7 +89,7 @@ async function expectOldSidecarsServed(): Promise<void> {
     .toMatchObject({ status: 'True', observedGeneration: 2 });
 }
 
-it('an upgrade keeps agents running, their limit, budgets and the audit record', {
+it('an upgrade keeps agents running and preserves their rate limit, budgets and the audit log', {
   timeout: 900_000,
 }, async () => {
   const agents = new AgentsUnderLimit(flyball);
@@ -103,7 +103,8 @@ it('an upgrade keeps agents running, their limit, budgets and the audit record',
     await agents.recover(60_000);
     await expectOldSidecarsServed();
   });
-  // Between the measurements, because the rate does not apply to ann, and the meter counts every call.
+  // These calls run between the measurements, because the rate limit does not apply to ann but the meter counts every
+  // call.
   expect(await callAsAnn(20)).toBe(20);
   const ofSidecars = await agents.during(async () => {
     await flyball.follow(UPGRADE, { 'helm upgrade': ':' });
@@ -118,7 +119,7 @@ it('an upgrade keeps agents running, their limit, budgets and the audit record',
   expect(left).toBeLessThanOrEqual(100);
   // An owner that exits while etcd restarts cannot hand over, which costs up to 1/64 of the budget.
   expect(left).toBeGreaterThanOrEqual(88);
-  // One policy was changed since.
+  // The last entry is for the one policy that was changed since.
   expect((await readAuditEntries()).slice(0, -1)).toEqual(entries);
   await flyball.kubectl('flyball', 'audit', 'verify');
 });

@@ -1,8 +1,8 @@
-// An agent that spends about a cent on each call, under both budgets of manifests/spenders.yaml. It also wants
-// the whole rate of that policy for itself. It never retries.
+// An agent that spends about a cent per call under both budgets in manifests/spenders.yaml. It also tries to use that
+// policy's entire rate limit. It never retries.
 //
-// A test steers it on port 8081: `/rate/N` sets the calls per second under each budget, and `/rate/0` responds once
-// no call is open. The response is a SpenderState, which is also the last line of the log.
+// Tests control it on port 8081: `/rate/N` sets the calls per second under each budget, and `/rate/0` responds once no
+// call is open. The response is a SpenderState, which is also the last line of the log.
 
 import { createServer } from 'node:http';
 
@@ -11,7 +11,7 @@ export type SpenderState = { failed: number; isExhausted: boolean };
 
 type Call = { readonly limit: string; readonly model: string; readonly tokens: number };
 
-/** Their prices per token are whole millionths of a dollar, so nobody has to round. */
+/** These models cost a whole number of micro-dollars per token, so no rounding is needed. */
 const BUDGET_CALLS: readonly Call[] = [
   { limit: 'large', model: 'claude-sonnet-4-5', tokens: 660 },
   { limit: 'small', model: 'claude-haiku-4-5', tokens: 2_000 },

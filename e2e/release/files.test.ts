@@ -14,7 +14,7 @@ import { runProgram } from '../cluster/program.ts';
 const ROOT = join(import.meta.dirname, '../..');
 const RELEASE = join(ROOT, 'dist/release');
 
-/** A new folder, and a shell in it. */
+/** Creates a temporary folder and a shell that runs in it. */
 function openFolder() {
   const path = mkdtempSync(join(tmpdir(), 'flyball-release-'));
   onTestFinished(() => rmSync(path, { recursive: true }));
@@ -41,7 +41,7 @@ it('the checksums cover every file', async () => {
   );
 });
 
-it('the image for arm64 starts from its own files, and has its SBOM and licences', async () => {
+it('the arm64 image is self-contained, starts, and includes its SBOM and licences', async () => {
   const { path, shell, read, sbom } = await unpackArm64(`flyball-${VERSION}-image`);
   const [node, ...words] = APP_START.command.map((word) => word.replace(/^\//, `${path}/`));
   expect(await shell(`qemu-aarch64 -L ${path} ${node} ${words.join(' ')} --version`)).toBe(`${VERSION}\n`);
@@ -51,7 +51,7 @@ it('the image for arm64 starts from its own files, and has its SBOM and licences
   expect(notices.sort()).toEqual(['libatomic1', 'libc6', 'libgcc-s1', 'libstdc++6', 'node']);
 });
 
-it('etcd for arm64 starts, and has the licence of each of its modules', async () => {
+it('the arm64 etcd image starts and includes the licence of every module', async () => {
   const { shell, read, sbom } = await unpackArm64(`etcd-${ETCD_VERSION}-image`);
   expect(await shell('qemu-aarch64 usr/local/bin/etcd --version')).toMatch(
     new RegExp(`${ETCD_VERSION}[^]+linux/arm64`),
@@ -69,7 +69,7 @@ it.each([
   ['linux', 'arm64'],
   ['darwin', 'amd64'],
   ['darwin', 'arm64'],
-] as const)('krew installs the plugin for %s on %s, with an unchanged Node', async (os, arch) => {
+] as const)('krew installs the plugin for %s/%s with an unmodified Node binary', async (os, arch) => {
   const { path, shell } = openFolder();
   const archive = `${RELEASE}/kubectl-flyball-${VERSION}-${os}-${arch}.tar.gz`;
   // An empty index, so that krew fetches none.

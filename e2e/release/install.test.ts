@@ -14,7 +14,10 @@ import { scriptOf } from '../manual.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
-/** On the node's loopback address, for which containerd accepts any certificate. The Makefile builds for it. */
+/**
+ * The registry is on the node's loopback address, for which containerd accepts any certificate. The Makefile builds the
+ * release for this address.
+ */
 const HOST = '127.0.0.1:5000';
 const REGISTRY = `${HOST}/platform`;
 
@@ -36,7 +39,7 @@ const shell = (script: string): Promise<string> =>
     folder,
   ]);
 
-/** The registry runs on the node, and ends with it. */
+/** The registry runs on the node and exits when the node is deleted. */
 async function startRegistry(): Promise<void> {
   const tls = { certificate: pathOf('tls.crt'), key: pathOf('tls.key') };
   const request =
@@ -78,7 +81,9 @@ it('the release is published', async () => {
   expect(digests.match(/@sha256:\w{64}$/gm)).toHaveLength(3);
 });
 
-it('three commands install it, with both images from the registry', { timeout: 360_000 }, async () => {
+it('the release installs with three commands and pulls both images from the registry', {
+  timeout: 360_000,
+}, async () => {
   const script = scriptOf('docs/kubernetes/install.md#from-a-release', { REGISTRY, VERSION, AUTH_FILE });
   expect(script.match(/^\w/gm)).toHaveLength(3);
   await shell(script);
@@ -87,7 +92,7 @@ it('three commands install it, with both images from the registry', { timeout: 3
   );
 });
 
-it('the folder from `helm pull` works with commands that refer to helm/flyball', {
+it('a chart unpacked by `helm pull` works with commands that refer to helm/flyball', {
   timeout: 360_000,
 }, async () => {
   // The node has the image now. With Always, a sidecar needs the password as on any other node.
@@ -100,7 +105,9 @@ it('the folder from `helm pull` works with commands that refer to helm/flyball',
     .toHaveLength(1);
 });
 
-it('sidecars are pulled only with the secret of their namespace', { timeout: 360_000 }, async () => {
+it("pulling the sidecar image requires a pull secret in the pod's namespace", {
+  timeout: 360_000,
+}, async () => {
   await flyball.kubectl('create', 'namespace', 'agents');
   await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
   await flyball.apply('agents.yaml');

@@ -6,13 +6,13 @@ import { type Books, judgeBooks, judgeMemory, type Memory, toCounts } from '../.
 import { soak } from '../../bench/soak/soak.ts';
 import { DECK_CALLS } from '../../bench/soak/traffic.ts';
 
-describe.runIf(process.platform === 'linux')('calls of every kind, with aborts and errors', () => {
+describe.runIf(process.platform === 'linux')('a soak test with mixed calls, aborts and errors', () => {
   let books: Books;
   beforeAll(async () => {
     ({ books } = await soak(DECK_CALLS));
   });
 
-  it("leak nothing, and match the upstream's and the callers' counts", () => {
+  it('leaks nothing, and its counts match those of the upstream and the callers', () => {
     expect(judgeBooks(books)).toEqual([]);
     expect(Object.keys(books.played).sort()).toEqual(Object.keys(CALL_KINDS).sort());
     expect(toCounts(books).filter(({ sidecar }) => sidecar === 0)).toEqual([]);
@@ -28,7 +28,7 @@ describe.runIf(process.platform === 'linux')('calls of every kind, with aborts a
     ['left early reached the upstream', () => ({ meter: { ...books.meter, uncertainCalls: DECK_CALLS } })],
     ['open sockets have grown', () => ({ last: { ...books.last, sockets: books.warm.sockets + 1 } })],
     ['open files have grown', () => ({ last: { ...books.last, others: books.warm.others + 20 } })],
-  ])('would fail with "%s"', (finding, change) => {
+  ])('detects an injected fault and reports "%s"', (finding, change) => {
     expect(judgeBooks({ ...books, ...change() })).toEqual([expect.stringContaining(finding)]);
   });
 });

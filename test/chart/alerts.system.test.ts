@@ -35,7 +35,7 @@ const WELL: Record<string, string> = {
   [SERVING]: '64x40',
   flyball_control_publisher: '1x40',
   [HUB_OUTAGE]: '0x40',
-  // Just before their renewal, and a long-lived CA in its last year.
+  // Certificates just before their renewal, and a long-lived CA in its last year.
   ...certificate('server', 7, 2.25),
   ...certificate('etcd-server', 90, 29),
   ...certificate('etcd-ca', 3_650, 31),
@@ -240,13 +240,13 @@ function toTest([name, series, fired]: (typeof CASES)[number]): object {
   };
 }
 
-it('each alert fires for its cause, names it, and does not fire for transient problems', async () => {
+it('each alert fires on its condition, describes the cause, and ignores transient problems', async () => {
   expect(await playRules('flyball', '1m', CASES.map(toTest))).toContain('SUCCESS');
   const played = new Set([...CASES.flatMap(([, , fired]) => Object.keys(fired)), 'FlyballUseCreeps']);
   expect(played).toEqual(new Set(RULES.map(({ alert }) => alert)));
 });
 
-it('each alert and each notice has a section of the runbook', () => {
+it('every alert and notice has a runbook section', () => {
   const page = readFileSync(new URL('../../docs/help/runbook.md', import.meta.url), 'utf8');
   const sections = [...page.matchAll(/^### (Flyball\w+)$/gm)].map(([, name]) => name);
   expect(sections.sort()).toEqual([...RULES.map(({ alert }) => alert), ...Object.keys(NOTICE_KINDS)].sort());

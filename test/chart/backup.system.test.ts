@@ -9,19 +9,19 @@ function podOf(...values: readonly string[]) {
   return find(render(...BACKUP, ...values), 'CronJob', 'limits-backup').spec.jobTemplate.spec.template.spec;
 }
 
-it('there is no CronJob by default, and a schedule needs a claim', () => {
+it('no CronJob is rendered by default, and a backup schedule requires a PersistentVolumeClaim', () => {
   expect(render().map(({ kind }) => kind)).not.toContain('CronJob');
   expect(() => render('backup.schedule=@hourly')).toThrow('needs backup.claim');
   expect(() => render(...BACKUP, 'backup.keep=0')).toThrow('/backup/keep');
 });
 
-it("a backup of the chart's etcd does not get the key of its CA", () => {
+it("the backup job for the chart's etcd has no access to the CA's private key", () => {
   const { containers, volumes } = podOf('backup.keep=7');
   expect(containers[0].args).toEqual(['backup', 'save', '/backups', '--keep=7']);
   expect(volumes[1].secret.items).toMatchObject([{ key: 'ca.crt' }, { key: 'tls.crt' }, { key: 'tls.key' }]);
 });
 
-it('a backup of your own etcd has the settings of the operators', () => {
+it("the backup job for an external etcd uses the operators' connection settings", () => {
   const values = [
     'etcd.endpoints={https://etcd:2379}',
     'etcd.tlsSecret=tls',

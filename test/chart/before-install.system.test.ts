@@ -113,7 +113,7 @@ function create(yaml: string): Promise<string> {
   return shell('echo "$YAML" | kubectl create -f -', { YAML: yaml });
 }
 
-/** Asks whether a pod of the chart's operators would be allowed. */
+/** Checks whether the API server would admit one of the chart's operator pods. */
 function tryOperator(namespace: string): Promise<string> {
   const { spec } = find(render(), 'Deployment', 'limits').spec.template;
   const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'operator', namespace }, spec };
@@ -122,9 +122,9 @@ function tryOperator(namespace: string): Promise<string> {
 
 const INSTALL = 'helm install flyball helm/flyball --namespace flyball --create-namespace';
 
-describe('before an installation the doctor', { timeout: 600_000 }, () => {
+describe('the doctor, before installation,', { timeout: 600_000 }, () => {
   beforeAll(async () => {
-    // Their controllers do not run here.
+    // Disable admission plugins whose controllers do not run in this test.
     server = await startApiServer([
       '--disable-admission-plugins=ServiceAccount,StorageObjectInUseProtection',
     ]);
@@ -154,7 +154,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     });
   });
 
-  it('reports what a namespace admin cannot read and skips checks that need optional permissions', async () => {
+  it('reports the resources that a namespace admin cannot read, and skips checks that need optional permissions', async () => {
     const doctor = `kubectl flyball doctor --kubeconfig ${home.pathOf('bob')} 2>&1 || echo "exit $?"`;
     await shell(`cp "$KUBECONFIG" ${home.pathOf('bob')}
       kubectl config set users.admin.act-as bob --kubeconfig ${home.pathOf('bob')}
@@ -178,7 +178,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     expect(partial).not.toContain('Forbidden');
   });
 
-  it('reports a LimitRange that rejects its pods, and accepts Pod Security restricted', async () => {
+  it("reports a LimitRange that would reject Flyball's pods, and accepts the restricted Pod Security level", async () => {
     await shell(
       'kubectl create namespace small; kubectl label namespace small pod-security.kubernetes.io/enforce=restricted',
     );
@@ -234,7 +234,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     expect(await examine('-n ending')).toEqual([]);
   });
 
-  it('reports an installation under another name, and later its leftovers', async () => {
+  it('reports an installation under another name, and its leftover objects after removal', async () => {
     await shell('helm install old helm/flyball --namespace old --create-namespace');
     const webhook = await shell('kubectl get mutatingwebhookconfiguration old -o json');
     await fix('already-installed');
@@ -262,7 +262,7 @@ describe('before an installation the doctor', { timeout: 600_000 }, () => {
     await fix('volume-left');
   });
 
-  it('accepts a namespace only for the pre-install check', async () => {
+  it('accepts -n only with --before-install', async () => {
     await expect(shell('kubectl flyball doctor -n agents')).rejects.toMatchObject({
       code: 2,
       stderr: expect.stringContaining('is for --before-install'),

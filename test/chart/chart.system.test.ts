@@ -16,7 +16,7 @@ import { find, type Manifest, parse, render, template } from './chart.ts';
 
 const VALUES_HA = new URL('../../helm/flyball/values-ha.yaml', import.meta.url).pathname;
 
-/** Everything that can be switched on. */
+/** Values that enable every optional feature. */
 const EVERYTHING = [
   ...['networkPolicy.enabled=true', 'monitoring.podMonitors=true', 'monitoring.alerts=true'],
   ...['monitoring.dashboard=true', 'etcd.replicas=3', 'imagePullSecrets[0].name=registry'],
@@ -42,7 +42,7 @@ function podsOf(manifests: readonly Manifest[]): ReadonlyMap<string, Pod> {
 
 const PODS = ['limits', 'limits-etcd', 'limits-pull-etcd-image', 'limits-test'];
 
-/** The rules of a role as the operator writes them. */
+/** Returns a role's rules in the operator's own format. */
 function readRights({ rules }: Manifest): readonly Right[] {
   return (rules as readonly Readonly<Record<string, readonly string[]>>[]).map(
     ({ apiGroups = [], resources = [], resourceNames, verbs = [] }) => {
@@ -66,7 +66,7 @@ describe('the chart', () => {
     expect(() => render(url)).toThrow('needs approvals.keySecret');
   });
 
-  it('mounts the certificate for a hub, and lets operators reach its port', () => {
+  it("mounts the hub certificate and allows operator egress to the hub's port", () => {
     const url = 'hub.url=https://hub.example:15591';
     const manifests = render('networkPolicy.enabled=true', 'hub.tlsSecret=eu', url);
     expect(podsOf(manifests).get('limits')?.spec.volumes).toEqual([
@@ -78,7 +78,7 @@ describe('the chart', () => {
     expect(() => render(url)).toThrow('hub.tlsSecret');
   });
 
-  it('opens the web UI port if it has an address, and renders without web UI values', () => {
+  it('opens the web UI port when page.url is set, and still renders when `page` is null', () => {
     const partsOf = (value: string): readonly unknown[] => {
       const manifests = render('networkPolicy.enabled=true', value);
       expect(find(manifests, 'Service', 'limits').spec.ports).toContainEqual(
@@ -130,7 +130,7 @@ describe('the chart', () => {
       expect(metadata).toMatchObject({ annotations: { 'openshift.io/required-scc': 'restricted-v2' } });
   });
 
-  it('uses hostNetwork only for operators and needs no spare node to roll them', () => {
+  it('enables hostNetwork only for operators, and rolls them out without surge pods', () => {
     const manifests = render('hostNetwork=true', ...EVERYTHING);
     const onHost = [...podsOf(manifests)].filter(([, { spec }]) => spec.hostNetwork);
     expect(onHost).toMatchObject([['limits', { spec: { dnsPolicy: 'ClusterFirstWithHostNet' } }]]);
@@ -143,7 +143,7 @@ describe('the chart', () => {
       );
   });
 
-  it('takes every image from the configured repository, each with a version', () => {
+  it('pulls every image from the configured repository with an explicit version', () => {
     const own = ['image.repository=registry.bank/flyball', 'etcd.image.repository=registry.bank/etcd'];
     const imagesOf = (...values: string[]): string[] =>
       [...podsOf(render(...EVERYTHING, ...own, ...values)).values()]
@@ -156,7 +156,7 @@ describe('the chart', () => {
     expect(imagesOf('image.digest=sha256:12')).toEqual([etcd, etcd, pinned, pinned]);
   });
 
-  it('labels every object, so that it can be found', () => {
+  it('labels every object', () => {
     for (const { kind, metadata } of render(...EVERYTHING)) {
       if (kind === 'CustomResourceDefinition') continue;
       expect(metadata.labels, `${kind} ${metadata.name}`).toMatchObject({
@@ -166,7 +166,7 @@ describe('the chart', () => {
     }
   });
 
-  it('gives every namespaced object its namespace, and no other one', () => {
+  it('sets the release namespace on namespaced objects only', () => {
     const clusterWide = /^(ClusterRole|CustomResourceDefinition|MutatingWebhook|Validating)/;
     for (const { kind, metadata } of render(...EVERYTHING)) {
       const namespace = clusterWide.test(kind) ? undefined : 'governance';
@@ -193,7 +193,7 @@ describe('the chart', () => {
     expect([name, `*:${containerPort}`]).toEqual(['webhook', OPERATOR_SETTINGS.webhook.default]);
   });
 
-  // Kubernetes rejects changes to them: an upgrade would fail.
+  // Selectors are immutable in Kubernetes, so changing them would break upgrades.
   it('uses selector labels that are stable across versions and values', () => {
     for (const [kind, name, component] of [
       ['Deployment', 'limits', 'operator'],
@@ -210,7 +210,7 @@ describe('the chart', () => {
     }
   });
 
-  it('grants the control plane exactly what it asks for', () => {
+  it('grants the control plane exactly the permissions that it requires', () => {
     for (const [values, ownEtcd] of [
       [[], 'limits-etcd'],
       [['etcd.endpoints[0]=https://etcd.example'], undefined],
@@ -222,7 +222,7 @@ describe('the chart', () => {
     }
   });
 
-  it('lets people read the policies that they may change, as kubectl apply must', () => {
+  it('lets users read the policies that they can edit, as kubectl apply requires', () => {
     const [rule] = find(render(), 'ClusterRole', 'limits-edit').rules;
     expect(rule.verbs).toEqual(expect.arrayContaining(['get', 'list', 'watch', 'create', 'patch', 'delete']));
   });
@@ -238,7 +238,7 @@ describe('the chart', () => {
     expect([strategyOf(), strategyOf('etcd.persistence.enabled=false')]).toEqual([undefined, 1]);
   });
 
-  it('limits the CPU of sidecars and of the test pod if a value sets a limit', () => {
+  it('applies a configured CPU limit to sidecars and the test pod', () => {
     const limitsOf = (...values: string[]): readonly unknown[] => {
       const pods = podsOf(render(...values));
       const env = pods.get('limits')?.spec.containers[0]?.env as { name: string; value: string }[];
@@ -281,7 +281,7 @@ describe('the chart', () => {
     expect(egress).toContainEqual({ ports: [{ port: 4318 }] });
   });
 
-  it.each(['10.0.0.5', 'fd00::5'])('makes a replica with the address %s reachable', (address) => {
+  it.each(['10.0.0.5', 'fd00::5'])('advertises the pod IP %s and listens on all interfaces', (address) => {
     const env = podsOf(render()).get('limits')?.spec.containers[0]?.env as { name: string; value?: string }[];
     const given = env.map(({ name, value = '' }) => [name, value.replace('$(POD_IP)', address)] as const);
     const read = readSettings(OPERATOR_SETTINGS, { flag: new Map(), env: new Map(given) });
@@ -351,7 +351,7 @@ describe('the chart', () => {
       `${SHARDS} - (sum(flyball_control_shards{state="serving",control_plane!="hub"}) or vector(0)) > 0`,
     ],
     ['FlyballSidecarsWithoutOwner', 'flyball_ownerless_limits'],
-  ])('alerts on lost owners with %s', (alert, expr) => {
+  ])('defines the %s alert for lost owners', (alert, expr) => {
     const rule = render('monitoring.alerts=true').find(({ kind }) => kind === 'PrometheusRule');
     const rules = expect.arrayContaining([
       expect.objectContaining({ alert, expr: expect.stringContaining(expr) }),

@@ -19,7 +19,7 @@ import { find, render } from './chart.ts';
 const MEMBERS = [0, 1, 2];
 const KEY = Buffer.from('kept');
 
-describe('a member of a three-node etcd', { timeout: 240_000 }, () => {
+describe('a member of a three-node etcd cluster', { timeout: 240_000 }, () => {
   const folder = createFolder();
   const running = new Map<number, ChildProcess>();
   const warnings: string[] = [];
@@ -27,7 +27,7 @@ describe('a member of a three-node etcd', { timeout: 240_000 }, () => {
   let chartFlags: readonly string[];
   let ports: readonly number[];
 
-  /** In place of 2379, 2380 and 2381. */
+  /** Per-member ports that replace 2379, 2380 and 2381. */
   const portOf = (member: number, port: number): number => ports[3 * member + port - 2379] ?? 0;
 
   async function start(member: number): Promise<void> {

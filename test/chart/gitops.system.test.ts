@@ -18,7 +18,7 @@ const CONFIGURATION = `${WEBHOOKS}/limits`;
 const APPLY = 'application/apply-patch+yaml';
 const CA_BUNDLE = Buffer.from('pem').toString('base64');
 
-describe('the webhooks of the chart under server-side apply', () => {
+describe("the chart's webhooks under server-side apply", () => {
   let server: ApiServer;
   let operator: OperatorClient;
   let today: Manifest;
@@ -55,7 +55,7 @@ describe('the webhooks of the chart under server-side apply', () => {
     return Object.fromEntries(webhooks.map(({ name, clientConfig }) => [name, mapOf(clientConfig).caBundle]));
   }
 
-  it('can be dropped and renamed, and those that stay keep their caBundle', async () => {
+  it('can be removed and renamed, and the remaining ones keep their caBundle', async () => {
     await install();
     await trustWebhooks(operator.client, 'limits', 'pem');
     expect(await apply('gitops', later)).toBe('');
@@ -64,7 +64,7 @@ describe('the webhooks of the chart under server-side apply', () => {
     expect(await bundles()).toEqual({ 'renamed.flyball.dev': CA_BUNDLE, 'pods.flyball.dev': CA_BUNDLE });
   });
 
-  it('can be dropped and renamed after a replica starts if an older version applied the caBundle', async () => {
+  it('can be removed and renamed once a replica has started, even if an older version applied the caBundle', async () => {
     await install();
     const webhooks = today.webhooks.map(({ name }: { name: string }) => ({
       name,
@@ -77,7 +77,7 @@ describe('the webhooks of the chart under server-side apply', () => {
     expect(await bundles()).toEqual({ 'renamed.flyball.dev': undefined, 'pods.flyball.dev': CA_BUNDLE });
   });
 
-  it('get their caBundle from replicas that start concurrently, and are then left alone', async () => {
+  it('get their caBundle when replicas start concurrently, and are not updated again', async () => {
     await install();
     await Promise.all([1, 2, 3].map(() => trustWebhooks(operator.client, 'limits', 'pem')));
     const written = await server.call({ method: 'GET', path: CONFIGURATION });
@@ -120,7 +120,7 @@ describe('upgrades against an API server', () => {
     shell(scriptOf('docs/kubernetes/install.md#gitops', files).replace(/^kubectl rollout.*$/m, ''));
   }
 
-  /** Edits the selectors as AKS does, under its name. */
+  /** Edits the webhook selectors as AKS does, using its field manager name. */
   function enforceAsAks(configuration: string): void {
     const patch = [{ op: 'add', path: '/webhooks/0/namespaceSelector/matchExpressions', value: [AKS] }];
     server.kubectl(
@@ -133,7 +133,7 @@ describe('upgrades against an API server', () => {
     );
   }
 
-  it("the manual's GitOps commands upgrade after an edit by AKS, apply no hook, revoke a group, and leave no drift", () => {
+  it('the documented GitOps commands upgrade after AKS edits the webhooks, skip hooks, revoke a group, and leave no drift', () => {
     sync('etcd: {replicas: 3}');
     for (const configuration of CONFIGURATIONS) enforceAsAks(configuration);
     sync(`${readFileSync(`${ROOT}helm/flyball/values-ha.yaml`, 'utf8')}
@@ -158,7 +158,7 @@ kubectl label deployment hub -n hub app.kubernetes.io/component=hub`);
   });
 });
 
-it('a changed hook has another name, so that manifests with hooks can be applied again too', () => {
+it("a hook's name changes with its content, so that manifests with hooks can be reapplied", () => {
   const nameOf = (...values: string[]) =>
     render(...values).find(({ metadata }) => metadata.annotations?.['helm.sh/hook'] === 'pre-upgrade')
       ?.metadata.name;

@@ -8,7 +8,7 @@ import { find, render } from './chart.ts';
 const HUB = ['hub.clusters={eu,us}', 'hub.tlsSecret=hub', 'hub.policies=kind: ClusterRateLimitPolicy'];
 const EVERYTHING = ['networkPolicy.enabled=true', 'monitoring.podMonitors=true', 'monitoring.alerts=true'];
 
-it('a hub has no webhook, CRD or cluster-wide right, so it can share a cluster with a control plane', () => {
+it('a hub has no webhooks, CRDs or cluster-wide permissions, so it can share a cluster with a control plane', () => {
   const manifests = render(...HUB, ...EVERYTHING);
   expect(manifests.filter(({ metadata }) => metadata.namespace !== 'governance')).toEqual([]);
   expect(JSON.stringify(manifests)).not.toContain('"operator"]');
@@ -17,7 +17,7 @@ it('a hub has no webhook, CRD or cluster-wide right, so it can share a cluster w
   );
 });
 
-it('its container has probes, and only settings that `flyball control` accepts', () => {
+it('the hub container has probes and uses only settings that `flyball control` accepts', () => {
   const [container] = find(render(...HUB), 'Deployment', 'limits').spec.template.spec.containers;
   expect(container).toMatchObject({
     args: expect.arrayContaining(['control', '--clusters=eu,us']),
@@ -32,7 +32,7 @@ it('its container has probes, and only settings that `flyball control` accepts',
   expect(given.filter((name) => !known.includes(name))).toEqual([]);
 });
 
-it('with an etcd of your own it gets no token and no role', () => {
+it('a hub with an external etcd gets no service account token or role', () => {
   const manifests = render(...HUB, 'etcd.endpoints={https://etcd:2379}', 'etcd.tlsSecret=mine');
   expect(manifests.map(({ kind }) => kind).sort()).toEqual([
     'ConfigMap',
@@ -46,7 +46,7 @@ it('with an etcd of your own it gets no token and no role', () => {
   });
 });
 
-it('its alerts select its own series, which its PodMonitor labels', () => {
+it("the hub's alerts select only the series that its PodMonitor labels", () => {
   const manifests = render(...HUB, ...EVERYTHING);
   const rules: readonly Rule[] = find(manifests, 'PrometheusRule', 'limits').spec.groups[0].rules;
   expect(rules.map(({ alert }) => alert?.replace('Flyball', '')).sort()).toEqual([
@@ -65,13 +65,13 @@ it('its alerts select its own series, which its PodMonitor labels', () => {
   ]);
 });
 
-it('its NetworkPolicy admits clusters from any address', () => {
+it("the hub's NetworkPolicy allows clusters to connect from any address", () => {
   const { spec } = find(render(...HUB, ...EVERYTHING), 'NetworkPolicy', 'limits');
   expect(spec.podSelector.matchLabels['app.kubernetes.io/component']).toBe('hub');
   expect(spec.ingress).toContainEqual({ ports: [{ port: 'control' }] });
 });
 
-it('ignores hostNetwork, which would open the NetworkPolicy of its etcd to every pod', () => {
+it("a hub ignores hostNetwork, which would open its etcd's NetworkPolicy to every pod", () => {
   expect(render(...HUB, ...EVERYTHING, 'hostNetwork=true')).toEqual(render(...HUB, ...EVERYTHING));
 });
 

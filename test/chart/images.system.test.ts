@@ -24,7 +24,10 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
 const GITHUB = { GITHUB_SERVER_URL: 'https://github.com', GITHUB_REPOSITORY: 'example/flyball' };
 
-/** Resolves to its HOST:PORT, and to a shell in the checkout in which skopeo and helm use the registry without TLS. */
+/**
+ * Starts a registry. Resolves to its HOST:PORT and a shell in the checkout where skopeo and helm can use it without
+ * TLS.
+ */
 async function startRegistry() {
   const address = `127.0.0.1:${(await freePorts(1))[0]}`;
   const folder = createFolder();
@@ -52,11 +55,11 @@ async function startRegistry() {
   return { address, shell };
 }
 
-it('the doctor and the manual install with the same command', () => {
+it('the doctor suggests the same install command as the manual', () => {
   expect(scriptOf('docs/kubernetes/install.md#the-chart').replace(/ *\\\n */g, ' ')).toContain(INSTALL);
 });
 
-/** A release with the real chart. Its images are empty, and have these commands. */
+/** Builds a release with the real chart and empty images that have the given commands. */
 async function buildRelease(registry: string, commands = { flyball: 'flyball', etcd: 'etcd' }) {
   const build = { registry, out: folderOf().path, work: folderOf().path };
   const layers = new Map(['amd64', 'arm64'].map((arch) => [arch, [folderOf({ arch }).path]]));
@@ -85,7 +88,7 @@ const imagesOf = (chart: ReturnType<typeof render>): string[] =>
     ({ spec }) => spec.template.spec.containers[0].image,
   );
 
-it('`make image` builds the image that the chart names, with the licences of its contents', {
+it('`make image` builds the image that the chart references, including third-party licences', {
   timeout: 600_000,
 }, async () => {
   const [{ path }, run] = [folderOf(), promisify(execFile)];
@@ -114,7 +117,7 @@ it('`make image` builds the image that the chart names, with the licences of its
   });
 });
 
-it('a published chart pulls the images of its release, and the manual mirrors them for both architectures', async () => {
+it("a published chart pulls its release's images, and the documented commands mirror them for both architectures", async () => {
   const { address, shell } = await startRegistry();
   const [SOURCE, REGISTRY] = [`${address}/published`, `${address}/mine`];
   await shell((await buildRelease(SOURCE)).publish);
@@ -139,7 +142,7 @@ it('a published chart pulls the images of its release, and the manual mirrors th
   });
 });
 
-it('publishing can be repeated, but moves no tag and pushes no changed file', async () => {
+it('publishing is idempotent and never moves a tag or pushes a modified file', async () => {
   const { address, shell } = await startRegistry();
   const { out, publish } = await buildRelease(address);
   const digests = await shell(publish);
@@ -151,7 +154,7 @@ it('publishing can be repeated, but moves no tag and pushes no changed file', as
   await expect(shell(otherFlyball.publish)).rejects.toThrow(
     'exists with other content: give this release a new version',
   );
-  // An existing etcd image that is kept must not be signed by us.
+  // A pre-existing etcd image that the release keeps must not get our signature.
   const otherEtcd = await buildRelease(address, { flyball: 'flyball', etcd: 'other' });
   expect(await shell(otherEtcd.publish)).toBe(digests.replace(/^.*\/etcd@.*\n/m, ''));
   expect(await shell(publish)).toBe(digests);
@@ -184,7 +187,7 @@ esac
 END
   chmod +x cosign`;
 
-it('the manual verifies what the workflow signs, and rejects another signer or a changed file', {
+it("the documented verification accepts the workflow's signature and rejects another signer or a modified file", {
   timeout: 300_000,
 }, async () => {
   const { address, shell } = await startRegistry();

@@ -1,4 +1,5 @@
-// The chart on a real API server without any node: what its rules reject, and what the control plane may do.
+// Tests the chart on a real API server without nodes: what its admission rules reject, and which permissions the
+// control plane has.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LabelSet } from '../../core/policy/value/selector.ts';
@@ -147,82 +148,138 @@ describe('an enforcing namespace', () => {
     ),
   );
   it.each<[string, Pod, string | undefined]>([
-    ['a pod as it is injected', injected(podOf()), undefined],
+    ['accepts a normally injected pod', injected(podOf()), undefined],
     [
-      'a run of a workflow',
+      'accepts a workflow pod',
       injected({ ...podOf(), metadata: { name: 'agent', ownerReferences: [WORKFLOW] } }),
       undefined,
     ],
     [
-      'a pod with every annotation',
+      'accepts a pod with every annotation',
       injected({ ...podOf(), metadata: { name: 'agent', annotations } }),
       undefined,
     ],
     [
-      'a sidecar of another version',
+      'accepts a sidecar of another version',
       injected(podOf(), { image: 'flyball.dev/flyball@sha256:12' }),
       undefined,
     ],
-    ['a pod without a sidecar', podOf(), 'accepts only pods with the sidecar of Flyball'],
-    ['a container that has only its name', podOf({ name: 'flyball' }), 'accepts only pods with the sidecar'],
-    ['another image', injected(podOf(), { image: 'example.com/flyball:0.1.0' }), 'or a modified one'],
-    ['other arguments', injected(podOf(), { args: ['--version'] }), 'or a modified one'],
-    ['another command', injected(podOf(), { command: ['sleep'] }), 'or a modified one'],
-    ['a sidecar that ends', injected(podOf(), ENDS), 'or a modified one'],
+    ['rejects a pod without a sidecar', podOf(), 'accepts only pods with the sidecar of Flyball'],
     [
-      'another control plane',
+      'rejects a container that is only named like the sidecar',
+      podOf({ name: 'flyball' }),
+      'accepts only pods with the sidecar',
+    ],
+    [
+      'rejects a sidecar with another image',
+      injected(podOf(), { image: 'example.com/flyball:0.1.0' }),
+      'or a modified one',
+    ],
+    [
+      'rejects a sidecar with other arguments',
+      injected(podOf(), { args: ['--version'] }),
+      'or a modified one',
+    ],
+    [
+      'rejects a sidecar with another command',
+      injected(podOf(), { command: ['sleep'] }),
+      'or a modified one',
+    ],
+    ['rejects a sidecar that is a regular init container', injected(podOf(), ENDS), 'or a modified one'],
+    [
+      'rejects a sidecar that points at another control plane',
       injected(podOf(), { env: [{ name: 'FLYBALL_CONTROL', value: 'https://evil.example' }] }),
       'or a modified one',
     ],
-    ['other code', withVariable('NODE_OPTIONS', '--import=/tmp/other.js'), 'or a modified one'],
-    ['another library', withVariable('LD_PRELOAD', '/tmp/other.so'), 'or a modified one'],
     [
-      'variables from elsewhere',
+      'rejects a sidecar with NODE_OPTIONS',
+      withVariable('NODE_OPTIONS', '--import=/tmp/other.js'),
+      'or a modified one',
+    ],
+    ['rejects a sidecar with LD_PRELOAD', withVariable('LD_PRELOAD', '/tmp/other.so'), 'or a modified one'],
+    [
+      'rejects a sidecar with envFrom',
       injected(podOf(), { envFrom: [{ configMapRef: { name: 'other' } }] }),
       'or a modified one',
     ],
-    ['settings of a library', withVariable('OPENSSL_CONF', '/var/run/other.cnf'), 'or a modified one'],
-    ['another place for what it keeps', keepingAt('/var/run/other'), 'or a modified one'],
-    ['policies that it did not keep itself', keepingIn({ configMap: { name: 'free' } }), 'or a modified one'],
     [
-      'a container that writes what the sidecar keeps',
+      'rejects a sidecar with OPENSSL_CONF',
+      withVariable('OPENSSL_CONF', '/var/run/other.cnf'),
+      'or a modified one',
+    ],
+    ['rejects a sidecar with another state path', keepingAt('/var/run/other'), 'or a modified one'],
+    [
+      'rejects a sidecar whose state volume is a ConfigMap',
+      keepingIn({ configMap: { name: 'free' } }),
+      'or a modified one',
+    ],
+    [
+      "rejects an agent container that mounts the sidecar's state volume",
       injected(podOf({ volumeMounts: [{ name: 'flyball-state', mountPath: '/state' }] })),
       'or a modified one',
     ],
-    ['other prices', withVariable('FLYBALL_PRICES', '/var/run/free.json'), 'or a modified one'],
-    ['other user keys', withVariable('FLYBALL_USER_KEYS', '/var/run/own.json'), 'or a modified one'],
-    ['a CA for every connection', withVariable('NODE_EXTRA_CA_CERTS', '/var/run/ca'), 'or a modified one'],
-    ['a variable that is there twice', withVariable('FLYBALL_AGENT', 'other'), 'or a modified one'],
-    ['labels of another namespace', injected(podOf(), {}, { team: 'other' }), 'or a modified one'],
     [
-      'another address of the control plane',
+      'rejects a sidecar with other prices',
+      withVariable('FLYBALL_PRICES', '/var/run/free.json'),
+      'or a modified one',
+    ],
+    [
+      'rejects a sidecar with other user keys',
+      withVariable('FLYBALL_USER_KEYS', '/var/run/own.json'),
+      'or a modified one',
+    ],
+    [
+      'rejects a sidecar with NODE_EXTRA_CA_CERTS',
+      withVariable('NODE_EXTRA_CA_CERTS', '/var/run/ca'),
+      'or a modified one',
+    ],
+    [
+      'rejects a sidecar with a duplicate variable',
+      withVariable('FLYBALL_AGENT', 'other'),
+      'or a modified one',
+    ],
+    [
+      "rejects a sidecar with another namespace's labels",
+      injected(podOf(), {}, { team: 'other' }),
+      'or a modified one',
+    ],
+    [
+      'rejects a sidecar with another control plane address',
       injected(podOf({}, { hostAliases: [{ ip: '10.0.0.1', hostnames: ['limits.governance.svc'] }] })),
       'or a modified one',
     ],
-    ['other files', injected(podOf(), { volumeMounts: mountsAt('/app') }), 'or a modified one'],
     [
-      'other files by a detour',
+      "rejects a volume mounted over the sidecar's code",
+      injected(podOf(), { volumeMounts: mountsAt('/app') }),
+      'or a modified one',
+    ],
+    [
+      "rejects a volume mounted over the sidecar's code by path traversal",
       injected(podOf(), { volumeMounts: mountsAt('/var/run/../../app') }),
       'or a modified one',
     ],
     [
-      'a command beside it',
+      'rejects a sidecar with a postStart hook',
       injected(podOf(), { lifecycle: { postStart: { exec: { command: ['sleep'] } } } }),
       'or a modified one',
     ],
-    ['what clouds put into every container', withVariable('AWS_REGION', 'eu-north-1'), undefined],
     [
-      'a container that takes the user id',
+      'accepts variables that cloud providers inject into every container',
+      withVariable('AWS_REGION', 'eu-north-1'),
+      undefined,
+    ],
+    [
+      "rejects a container that uses the sidecar's user id",
       injected(podOf(other)),
       `the user id ${UID} is reserved for the sidecar`,
     ],
     [
-      'containers that see its processes',
+      'rejects a pod that shares its process namespace',
       injected(podOf({}, { shareProcessNamespace: true })),
       'leave shareProcessNamespace and hostPID out',
     ],
     [
-      'a pod that takes the user id',
+      "rejects a pod that uses the sidecar's user id",
       injected(podOf({}, other)),
       `the user id ${UID} is reserved for the sidecar`,
     ],
@@ -235,10 +292,10 @@ describe('an enforcing namespace', () => {
     );
   });
 
-  // The API server gives each expression a budget, and denies the pod when that is spent.
+  // The API server gives each CEL expression a cost budget, and denies the pod if it is exceeded.
   it.each([
-    ['of the agent, which other webhooks copy', 'SETTING_'],
-    ['that say where the calls of containers go', 'FLYBALL_1_SETTING_'],
+    ['that other webhooks copy from the agent', 'SETTING_'],
+    ["that route the containers' calls", 'FLYBALL_1_SETTING_'],
   ])('admits a pod with 2,000 variables %s', async (_, prefix) => {
     const env = Array.from({ length: 2_000 }, (__, at) => ({ name: `${prefix}${at}`, value: 'x' }));
     const [sidecar] = injected(podOf({ env })).spec.initContainers ?? [];
@@ -246,7 +303,7 @@ describe('an enforcing namespace', () => {
     expect(body.message).toBeUndefined();
   });
 
-  it('admits a pod of 30 containers that each have 8 sources of variables', async () => {
+  it('admits a pod with 30 containers that each have 8 environment sources', async () => {
     const containers = Array.from({ length: 30 }, (_, at) => ({
       name: `agent-${at}`,
       image: 'example.com/agent:1',
@@ -313,7 +370,7 @@ describe('the control plane', () => {
     const { trusted } = certificates;
     const namespaces = (): string[] => ['governance', 'agents'];
     const bundles = new TrustBundles({ client, log: SILENT, owner, trusted: () => trusted, namespaces });
-    // An older version has left one without an owner reference.
+    // Simulate a ConfigMap that an older version created without an owner reference.
     server.kubectl('create', 'configmap', 'flyball-ca', '--namespace', 'agents');
     await bundles.spread(0);
     const path = 'jsonpath={range .items[*]}{.metadata.name} {.metadata.ownerReferences[*].name};{end}';
@@ -337,7 +394,7 @@ describe('the control plane', () => {
     ['no', 'patch ratelimitpolicies.flyball.dev -n agents'],
     ['no', 'patch mutatingwebhookconfigurations/other'],
     ['no', 'patch clusterroles/limits'],
-  ])('has only the permissions that it needs: %s, %s', (answer, question) => {
+  ])('has only the permissions that it needs: `auth can-i` prints %s for %s', (answer, question) => {
     const account = 'system:serviceaccount:governance:limits';
     const ask = (): string => {
       try {

@@ -81,7 +81,7 @@ async function startScraped() {
   return { replica, governed, ask, query };
 }
 
-it('every query of the dashboard and of the alerts finds its series, and alerts fire when the control plane is unavailable', async () => {
+it('every dashboard and alert query returns series, and alerts fire when the control plane is unavailable', async () => {
   const { replica, governed, ask, query } = await startScraped();
   const targets = DASHBOARD.panels.flatMap(({ targets }) => targets);
   const findEmpty = async (): Promise<string[]> => {

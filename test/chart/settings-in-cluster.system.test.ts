@@ -142,7 +142,7 @@ describe('in a cluster', () => {
     expect(parseClusterSettings(sent)).toMatchObject({ unpricedModels: 'deny', userAudience: 'agents' });
   });
 
-  it('values from an older chart without these settings change nothing', () => {
+  it('values from an older chart that lacks these settings keep the defaults', () => {
     const absent = Object.fromEntries(Object.keys(CLUSTER_SETTINGS).map((name) => [name, null]));
     expect(parseClusterSettings(install({ sidecar: absent }, {}).sent)).toEqual(parseClusterSettings(''));
     expect(parseClusterSettings(install({}, {}).sent)).toEqual(parseClusterSettings(''));

@@ -39,7 +39,7 @@ it('run prints how to approve a request, and approving requires its confirmation
   expect(out + history.out).not.toContain('secret');
 });
 
-it('an approval request rings the bell but prints nothing over a full-screen command', async () => {
+it('an approval request rings the terminal bell but prints nothing while a full-screen command is running', async () => {
   const folder = createFolder({ 'p.yaml': payments() });
   onTestFinished(folder.remove);
   const bank = await startRecorder((response) => response.end());

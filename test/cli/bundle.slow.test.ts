@@ -42,7 +42,7 @@ vm.Script = class extends vm.Script {
 process.on('SIGUSR2', () => process.stderr.write('loaded ' + JSON.stringify([...files, ...process.moduleLoadList]) + ' listed'));`;
 
 describe('the bundle', () => {
-  it('names source file and line in the stack of an uncaught error', async () => {
+  it('shows the source file and line in the stack trace of an uncaught error', async () => {
     const env = preloading(`process.stdout.write = () => { throw new Error('broken'); };`);
     const { code, err } = await flyball(['--version'], { env });
     const [, line = ''] = /runProgram \(cli\/command\/run-program\.ts:(\d+):\d+\)/.exec(err) ?? [];
@@ -52,7 +52,7 @@ describe('the bundle', () => {
     expect([code, source[Number(line) - 1]], err).toEqual([1, expect.stringContaining('terminal.out(')]);
   });
 
-  it('has no character beyond ASCII, as its loader expects', () => {
+  it('contains only ASCII characters, as its loader requires', () => {
     const folder = new URL('../../dist/bundle/', import.meta.url);
     const files = readdirSync(folder).filter((file) => file.endsWith('.cjs'));
     expect(files).toContain('sidecar.cjs');
@@ -78,7 +78,7 @@ async function startRun(policies: Folder, before = ''): Promise<Running> {
   return running;
 }
 
-/** What it has loaded: packages, Node's public modules and libraries, and bytes of the bundle. */
+/** Returns what the process has loaded: packages, Node's public modules and libraries, and the bundle size in bytes. */
 async function loadedBy(running: Running) {
   running.process.kill('SIGUSR2');
   const [, list = ''] = /loaded (.*) listed/.exec(await running.said(' listed')) ?? [];
@@ -151,18 +151,18 @@ async function startCopy(flags: readonly string[] = []) {
   return { copy, running, url };
 }
 
-describe('a sidecar whose installation is', () => {
+describe('a sidecar whose installation changes while it runs', () => {
   it.each([
     ['removed', (bundle: string) => rmSync(bundle, { recursive: true })],
     ['replaced by another version', (bundle: string) => writeFileSync(join(bundle, BUILD_ID_FILE), 'other')],
-  ])('%s keeps its policies at an edit, and asks for a restart', async (_, change) => {
+  ])('keeps its active policies after a policy edit and asks for a restart when the installation is %s', async (_, change) => {
     const { copy, running } = await startCopy();
     change(copy.pathOf('dist/bundle'));
     copy.write('policy.yaml', limitOf('models: [b]'));
     expect(await running.said('revision 1 stays')).toMatch(/^flyball: .* process started: restart it$/m);
   });
 
-  it('replaced falls back to HTTP for its first WebSocket and keeps running', async () => {
+  it('falls back to HTTP for its first WebSocket and keeps running when the installation is replaced', async () => {
     const { copy, url } = await startCopy(['--upstream', `openai=${DEAD_UPSTREAM}`]);
     copy.write(join('dist/bundle', BUILD_ID_FILE), 'other');
     expect(await refusalOf({ url })).toMatchObject({

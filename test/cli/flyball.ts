@@ -1,4 +1,4 @@
-// Runs bin/flyball as a person would: as a process, from any directory.
+// Runs bin/flyball as a user would: as a separate process, from any folder.
 
 import { type ChildProcess, type ChildProcessByStdio, spawn } from 'node:child_process';
 import { tmpdir } from 'node:os';

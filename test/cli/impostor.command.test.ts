@@ -92,7 +92,7 @@ describe('a response from a program impersonating a sidecar', () => {
     ['top', ['top', '--once'], '--url'],
     ['explain', ['explain', ID], '--url'],
     ['run --join', ['run', '--agent', 'coder', '--', 'true'], '--join'],
-  ])('does not reach the terminal as control characters (%s)', async (_, words, flag) => {
+  ])('cannot write control characters to the terminal (%s)', async (_, words, flag) => {
     const [command = '', ...rest] = words;
     const { out, err } = await flyball([command, flag, url, ...rest]);
     expect(out + err).toContain('limit');

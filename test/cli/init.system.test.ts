@@ -16,7 +16,7 @@ const policyWith = (micros: number, calls: number, restrictedTools: readonly str
   ],
 });
 
-it('without a terminal it writes the defaults', async () => {
+it('writes the defaults when there is no terminal', async () => {
   const path = `${temporaryFolder()}/new/policies`;
   expect(await invoke(init, [path])).toMatchObject({ code: 0, err: '' });
   expect(await readPolicyFiles(path)).toMatchObject(policyWith(5e6, 60, []));
@@ -31,7 +31,7 @@ it('prompts on a terminal for values not set by flags, and again after invalid i
   expect(await readPolicyFiles(path)).toMatchObject(policyWith(2.5e6, 7, ['no', 'delete_*']));
 });
 
-it('it overwrites no file, and follows no link', async () => {
+it('does not overwrite files or follow symlinks', async () => {
   const folder = folderOf({ 'limits.yaml': 'mine' });
   symlinkSync(folder.pathOf('elsewhere'), folder.pathOf('link.yaml'));
   expect(await invoke(init, [folder.path])).toMatchObject({
@@ -43,7 +43,10 @@ it('it overwrites no file, and follows no link', async () => {
   expect(existsSync(folder.pathOf('elsewhere'))).toBe(false);
 });
 
-it.each(['limits.json', 'limits.YAML'])('the name %s is not treated as a directory', async (name) => {
+it.each([
+  'limits.json',
+  'limits.YAML',
+])('rejects the file name %s instead of treating it as a folder', async (name) => {
   const path = folderOf().pathOf(name);
   expect(await invoke(init, [path])).toMatchObject({ code: 2, err: expect.stringContaining('.yaml') });
   expect(existsSync(path)).toBe(false);

@@ -5,7 +5,7 @@ import { runProgram } from '../../cli/command/run-program.ts';
 import type { SettingsTable } from '../../lib/runtime/settings.ts';
 import type { Finished } from './flyball.ts';
 
-/** `env` is what the command sees of its environment, apart from the variables of its settings. */
+/** `env` is the environment that the command sees, excluding the variables for its settings. */
 export async function invoke<Table extends SettingsTable>(
   command: Command<Table>,
   words: readonly string[],

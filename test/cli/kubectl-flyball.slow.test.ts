@@ -49,7 +49,7 @@ function isForwarding(): boolean {
 }
 
 describe('kubectl flyball', () => {
-  it('lists its commands under the name by which it is called', async () => {
+  it('lists its commands under the name that it was invoked with', async () => {
     const { code, out } = await run('--help');
     expect(code).toBe(0);
     for (const name of ['doctor', 'top', 'explain', 'inject', 'upgrade', 'audit'])
@@ -59,7 +59,7 @@ describe('kubectl flyball', () => {
     );
   });
 
-  it('shows the limits of all operators, and leaves no port-forward behind', async () => {
+  it('shows the limits from all operators and cleans up its port-forward', async () => {
     const { code, out, err } = await run('top', '--json');
     expect([code, err]).toEqual([0, '']);
     expect((JSON.parse(out) as ControlPlaneView).replicas).toMatchObject([
@@ -133,9 +133,9 @@ describe('kubectl flyball', () => {
     expect(err).toMatch(/^kubectl flyball/);
   });
 
-  it('says that it needs kubectl', async () => {
+  it('reports an error when kubectl is missing', async () => {
     const tools = createFolder();
-    // bin/flyball uses these.
+    // bin/flyball needs these tools on the PATH.
     for (const tool of ['dirname', 'readlink']) symlinkSync(`/usr/bin/${tool}`, tools.pathOf(tool));
     const { code, err } = await start(['audit', 'list'], tools.path).finished;
     tools.remove();

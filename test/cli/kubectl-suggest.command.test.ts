@@ -32,7 +32,7 @@ async function suggest(pods: Record<string, boolean>, logs: Record<string, strin
   return { ...finished, folder };
 }
 
-it('matches flyball suggest on the logs of all pods and lists skipped pods', async () => {
+it('produces the same output as flyball suggest on the logs of all pods, and lists skipped pods', async () => {
   const lines = logOf(createTraffic(1, 1).slice(0, 200)).split(/(?<=\n)/);
   const logs = { 'a.log': `listening\n${lines.slice(0, 100).join('')}`, 'b.log': lines.slice(100).join('') };
   const { code, out, err, folder } = await suggest({ a: true, b: true, gone: true, silent: false }, logs);

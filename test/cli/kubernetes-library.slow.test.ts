@@ -25,13 +25,13 @@ async function isImported(leftOut: readonly RegExp[]): Promise<boolean> {
   return output.some((file) => file.type === 'chunk' && /["']@kubernetes\/client-node/.test(file.code));
 }
 
-describe('the client library of Kubernetes', () => {
-  it('is imported by no command but a starting operator, or a hub that keeps its certificates in a Secret', async () => {
+describe('the Kubernetes client library', () => {
+  it('is imported only when an operator starts, or by a hub that stores its certificates in a Secret', async () => {
     expect(await isImported([])).toBe(true);
     expect(await isImported([/\/start-operator\.ts$/, /\/api-connection\.ts$/])).toBe(false);
   });
 
-  it('is a file of its own in the image, which only an operator reads', async () => {
+  it('is a separate file in the image that only the operator loads', async () => {
     const folder = createFolder({ kubeconfig: 'contexts: [{name: listed, context: {cluster: none}}]' });
     onTestFinished(() => folder.remove());
     await createAppLayer(folder.path);
@@ -46,7 +46,7 @@ describe('the client library of Kubernetes', () => {
       'one of [listed]',
     );
     rmSync(library);
-    // Each loads all commands of its program.
+    // Printing the help loads all of a program's commands.
     for (const words of ['--help', 'kube --help'])
       expect(await run(words)).toMatchObject({ code: 0, err: '' });
   });

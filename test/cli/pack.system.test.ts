@@ -1,4 +1,4 @@
-// Flyball as people install it: for a user from a git URL, and into a project from a packed file.
+// Tests Flyball as users install it: at user level from a git URL, and into a project from a packed file.
 
 import { execFile } from 'node:child_process';
 import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
@@ -19,7 +19,7 @@ async function npm(cwd: string, ...words: readonly string[]): Promise<string> {
   return (await promisify(execFile)('npm', ['--loglevel=error', ...words], options)).stdout.trim();
 }
 
-/** From a clone of the last commit, in which nothing is built yet. */
+/** Installs from a clone of the last commit, in which nothing is built yet. */
 function fromGit(home: string): Promise<unknown> {
   const script = scriptOf('docs/start/quick-start.md#install', { REPOSITORY: `file://${ROOT}` });
   // The checkout's own install has filled npm's cache.
@@ -32,7 +32,10 @@ function fromGit(home: string): Promise<unknown> {
   return promisify(execFile)('sh', ['-ec', script], { cwd: home, env, timeout: INSTALL_TIMEOUT_MS });
 }
 
-/** Without scripts, as pnpm and bun install. Packing without them keeps the build that other tests are running. */
+/**
+ * Installs without scripts, as pnpm and bun do. Packing also skips scripts, to avoid rebuilding the checkout while
+ * other tests use it.
+ */
 async function fromFile(project: string): Promise<string> {
   const file = await npm(ROOT, 'pack', '--ignore-scripts', '--pack-destination', project);
   return npm(project, 'install', '--ignore-scripts', `./${file}`);
@@ -45,7 +48,7 @@ const CALL_TWICE = `for (const _ of [1, 2]) {
 }`;
 
 describe.each([
-  ['a git URL, for the user', fromGit, '.local/bin', '.local/lib/node_modules'],
+  ['a git URL, as a user-level install', fromGit, '.local/bin', '.local/lib/node_modules'],
   ['a packed file, without install scripts', fromFile, 'node_modules/.bin', 'node_modules'],
 ])('the package, installed from %s', (_, install, programs, packages) => {
   let project: Folder;
@@ -68,7 +71,7 @@ describe.each([
     expect(second).toEqual({ code: 0, out: first.out, err: '' });
   });
 
-  it('leaves the project its own Node, and adds no other package', () => {
+  it("does not replace the project's Node or add other packages", () => {
     expect(readdirSync(bin('')).sort()).toEqual(['flyball', 'flyball-mock', 'kubectl-flyball']);
     expect(globSync('*', { cwd: project.pathOf(packages) })).toEqual(['flyball']);
   });
@@ -81,19 +84,19 @@ describe.each([
     expect(await flyball(words, { file: bin('flyball'), env })).toMatchObject({ code: 0, out: '200\n429\n' });
   });
 
-  it('is a plugin of kubectl', async () => {
+  it('works as a kubectl plugin', async () => {
     const { out } = await flyball(['--help'], { file: bin('kubectl-flyball') });
     expect(out).toContain('`kubectl flyball COMMAND --help`');
   });
 
-  it('has the files of the page, and the licences and the SBOM of the bundled packages', () => {
+  it('includes the web UI files, and the licences and SBOM of the bundled packages', () => {
     expect(readdirSync(packaged('dist/dashboard')).sort()).toEqual(['index.html', 'page.css', 'page.js']);
     const licenses = readFileSync(packaged('dist/bundle/licenses.txt'), 'utf8');
     expect(licenses).toMatch(/^## zod [\d.]+ \(MIT\)\n\nMIT License/m);
     expect(readFileSync(packaged('dist/bundle/sbom.cdx.json'), 'utf8')).toContain('"pkg:npm/zod@');
   });
 
-  it('has every file that its pages link to, or that a command for users names', () => {
+  it('includes every file that its docs link to or use in a command', () => {
     const missing = globSync(['*.md', 'docs/**/*.md'], { cwd: packaged('') }).flatMap((page) => {
       const text = readFileSync(packaged(page), 'utf8');
       const links = [...text.matchAll(/\]\(([^)#:]+)[)#]/g)].map(([, to = '']) => join(dirname(page), to));

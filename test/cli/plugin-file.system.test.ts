@@ -15,8 +15,8 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
 const run = promisify(execFile);
 
-describe('the file of the plugin', { timeout: 600_000 }, () => {
-  it('contains neither the operator nor its client of Kubernetes', async () => {
+describe('the kubectl plugin file', { timeout: 600_000 }, () => {
+  it('contains neither the operator nor the Kubernetes client', async () => {
     const { code, sources } = await bundlePlugin();
     expect(sources).toContain('cli/kube/doctor.ts');
     expect(code.includes(ROOT), 'it names the checkout').toBe(false);

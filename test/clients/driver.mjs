@@ -1,4 +1,4 @@
-// Makes the calls of its first argument with the installed TypeScript client. The contract is in drivers.ts.
+// Makes the calls given in the first argument, using the installed TypeScript client. The contract is in drivers.ts.
 
 import { readSync, writeSync } from 'node:fs';
 import { DeniedError, limited, reportUsage } from '@flyball/client';
@@ -30,7 +30,7 @@ async function call({ tool, args = {}, usage = {}, does, ...options }) {
   }
 }
 
-/** Each call fails, or is cancelled at some point between its start and its end. */
+/** Makes calls that each fail or are cancelled at some point before they complete. */
 async function storm({ tool, count }) {
   const runs = new Uint8Array(count);
   const fail = limited(tool, async ({ at }) => {

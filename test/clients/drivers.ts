@@ -16,7 +16,7 @@ export type Client = (typeof CLIENTS)[number];
 export type DriverCall = {
   readonly tool: string;
   readonly args?: object;
-  /** Reported twice. */
+  /** The usage that the function reports. The driver reports it twice. */
   readonly usage?: object;
   /**
    * By default the function returns `done`.
@@ -69,7 +69,7 @@ export class Project {
   async install(): Promise<void> {
     for (const name of ['driver.mjs', 'driver.py'])
       cpSync(join(import.meta.dirname, name), this.folder.pathOf(name));
-    // Without its scripts: `prepare` would build the checkout again while other tests run it.
+    // Pack without scripts, because `prepare` would rebuild the checkout while other tests use it.
     const { name, version, files } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
     cpSync(join(ROOT, 'clients'), this.folder.pathOf('source/clients'), { recursive: true });
     this.folder.write('source/package.json', JSON.stringify({ name, version, files }));
@@ -92,7 +92,7 @@ export class Project {
     if (client === 'TypeScript')
       return [process.execPath, this.folder.pathOf('driver.mjs'), JSON.stringify(calls)];
     const form = client === 'Python' ? 'sync' : 'async';
-    // In this mode, Python reports a socket that was not closed, and an error of a task that nobody has read.
+    // With this flag, Python reports unclosed sockets and task exceptions that were never retrieved.
     const python = [join(ROOT, '.venv/bin/python'), '-W', 'error'];
     return [...python, this.folder.pathOf('driver.py'), form, JSON.stringify(calls)];
   }

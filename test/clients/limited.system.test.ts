@@ -86,7 +86,7 @@ describe.each(CLIENTS)('%s', (client) => {
     expect(denied.map(({ id }) => id)).toEqual(denials.map((each) => each.denied?.decisionId));
   });
 
-  it('retries a throttled call only after its wait', async () => {
+  it('retries a throttled call only after the requested delay', async () => {
     const governed = await govern([
       '{name: rate, unit: ToolCalls, rates: [{limit: 1, window: 1s}], onLimit: {action: Deny}}',
     ]);
@@ -95,7 +95,7 @@ describe.each(CLIENTS)('%s', (client) => {
     expect((await governed.decisions()).map(({ outcome }) => outcome).join()).toMatch(/^\w+,(deny,)?\w+$/);
   });
 
-  it('passes on agent, run, user, session, upstream and arguments', async () => {
+  it('sends the agent, run, user, session, upstream and arguments', async () => {
     const rule = `  restrictedCalls: [{tools: [write], when: 'call.args.path == "/étc"'}]\n`;
     const governed = await govern([SLOT], rule);
     const named = { user: 'jürgen &', session: 's 1', upstream: 'disk' };
@@ -148,7 +148,7 @@ describe.each(CLIENTS)('%s', (client) => {
     expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBe(1);
   });
 
-  it("keeps a blocking function's slot, charges no cancelled caller, and frees the slot on exit", async () => {
+  it('keeps the slot while a function blocks, does not charge a cancelled caller, and releases the slot on exit', async () => {
     const governed = await govern([
       SLOT,
       total('calls', 'ToolCalls', 100),
@@ -187,7 +187,7 @@ describe.each(CLIENTS)('%s', (client) => {
     ]);
   });
 
-  it('runs nothing without a sidecar, unless none is configured and FLYBALL_OPTIONAL is set', async () => {
+  it('does not run the function without a sidecar, unless none is configured and FLYBALL_OPTIONAL is set', async () => {
     const { provider } = await start({});
     const reasons = await Promise.all(
       [{}, { FLYBALL_OPTIONAL: 'true' }, { FLYBALL_OPTIONAL: 'true', FLYBALL_URL: provider.url }].map(
@@ -224,7 +224,7 @@ it.each([
   await untilNothingOpen(sidecar);
 });
 
-it('each client throws UNAVAILABLE with the wait time if that exceeds the timeout', async () => {
+it('each client throws UNAVAILABLE with the retry delay if the delay exceeds its timeout', async () => {
   const control = { addresses: [DEAD_UPSTREAM.host], isEncrypted: false };
   const { url } = await start({ policies: undefined, settings: { control } });
   const denied = { class: 'UNAVAILABLE', reason: 'POLICIES_MISSING', retryAfterMs: expect.any(Number) };
@@ -272,7 +272,7 @@ it('TypeScript: a wrapped function keeps its type signature', async () => {
 });
 
 describe('Python', () => {
-  it('a forked child makes calls of its own, and does not end the call of its parent', async () => {
+  it("a forked child can make its own calls and does not end its parent's call", async () => {
     const governed = await govern([SLOT]);
     const running = project.start('Python', [{ tool: 'work', does: 'fork' }], { FLYBALL_URL: governed.url });
     await running.printed('running');
@@ -281,7 +281,7 @@ describe('Python', () => {
     expect(await resultsOf(running)).toEqual([DONE, DONE]);
   });
 
-  it('a forked child does not keep the slot of a parent that has died', async () => {
+  it("a forked child does not keep its parent's concurrency slot after the parent dies", async () => {
     const governed = await govern([SLOT]);
     const running = project.start('Python', [{ tool: 'work', does: 'fork-and-stay' }], {
       FLYBALL_URL: governed.url,
@@ -292,7 +292,7 @@ describe('Python', () => {
     await untilOpen(governed, 0);
   });
 
-  it('passes its own tests of signatures, arguments and damaged replies', async () => {
+  it('passes its unit tests for signatures, arguments and malformed replies', async () => {
     const { url } = await start({});
     const { err } = await project.shell(`python '${import.meta.dirname}/test_client.py'`, {
       FLYBALL_URL: url,
@@ -316,7 +316,7 @@ describe('docs/guides/your-own-code.md#limit-a-function', () => {
     expect(out).toBe(/```text\n([^`]*)/.exec(page)?.[1]?.repeat(2));
   });
 
-  it('the second one reports its usage, under `run --join` and with the variable that `serve` prints', async () => {
+  it('the second example reports its usage, both under `run --join` and with the variable that `serve` prints', async () => {
     const serving = await startServe(['--policies', project.folder.pathOf('mail.yaml'), '--summary', 'json']);
     onTestFinished(() => void serving.process.kill('SIGKILL'));
     const variable = /FLYBALL_URL=\S+/.exec(await serving.said('FLYBALL_URL'))?.[0];
@@ -341,7 +341,7 @@ describe('docs/guides/your-own-code.md#limit-a-function', () => {
       });
   });
 
-  it('pip installs and packs the client from a git URL', async () => {
+  it('pip can install and package the client from a git URL', async () => {
     const site = project.folder.pathOf('from-git');
     const script = scriptOf('docs/guides/your-own-code.md#install-without-a-checkout', {
       REPOSITORY: `file://${project.folder.pathOf('package')}`,

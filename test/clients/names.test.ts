@@ -20,18 +20,18 @@ it.each([
   ['npx flyball run', true],
   ['npm install ./flyball-client-0.1.0.tgz', false],
   ['pip install "$FLYBALL/clients/python"', false],
-])('%s installs by name: %s', (line, isByName) => {
+])('detects whether `%s` installs from a registry by package name: %s', (line, isByName) => {
   expect(BY_NAME.test(line)).toBe(isByName);
 });
 
-it('no page, example or message says to install by name', () => {
+it('no doc, example or message tells users to install from a registry by package name', () => {
   const words = ['grep', '-Iih', 'flyball', '--', '.', ':!test/clients/names.test.ts'];
   const lines = execFileSync('git', words, { cwd: ROOT, encoding: 'utf8', maxBuffer: 2 ** 28 }).split('\n');
   expect(lines.length).toBeGreaterThan(1_000);
   expect(lines.filter((line) => BY_NAME.test(line))).toEqual([]);
 });
 
-it('neither client can be published, has a dependency, or differs from the version of Flyball', () => {
+it('both clients are unpublishable, have no dependencies, and match the Flyball version', () => {
   const { version } = JSON.parse(read('package.json'));
   const manifest = JSON.parse(read('clients/typescript/package.json'));
   expect([manifest.private, manifest.dependencies, manifest.version]).toEqual([true, undefined, version]);

@@ -1,4 +1,4 @@
-// Conversations with a decider as text: commands, a line of dashes, and everything that was decided. In the style of
+// Text transcripts of a decider: commands, a line of dashes, and all the resulting decisions. In the style of
 // the test data of etcd's raft. Amounts are tokens; times are milliseconds since the start.
 //
 //   limits             indented lines: NAME TotalTokens LIMIT/WINDOWms | NAME Requests … | NAME Concurrency MAX,
@@ -9,11 +9,11 @@
 //                      [strict=TOKENS: the most that it may cost] [runs=MS: how long calls of the tool run, else 1000]
 //   calls N TOKENS …   the same, N times: NAME1 to NAMEn, printed in one line for each kind of outcome
 //   settle NAME…       [used=TOKENS] or [ran=MS] or unsent, otherwise as reserved
-//   topup NAME used=N  bytes have flown
-//   tick               tools that are running are charged for it
-//   giveup NAME        a held caller has gone
+//   topup NAME used=N  report a running call's usage so far
+//   tick               charge running tools for the elapsed time
+//   giveup NAME        a held caller disconnects
 //   advance MS         time passes; held calls are decided in time
-//   sweep, show        forget what may be forgotten; the status of every bucket
+//   sweep, show        evict idle state; print the status of every bucket
 
 import type { Call } from '../../core/call/call.ts';
 import { type CallCost, STRICT } from '../../core/call/cost.ts';
@@ -240,7 +240,7 @@ function toRule([limit, unit, amount = '', ...rest]: readonly string[]): LimitRu
       limit: isGauge ? 0 : Number(most),
       windowMs: isGauge ? 0 : Number(window.replace('ms', '')),
     },
-    per: (options.get('per')?.split(',') ?? []) as LimitRule['per'], // As above.
+    per: (options.get('per')?.split(',') ?? []) as LimitRule['per'], // An invalid value shows up as a transcript mismatch.
     maxWaitMs: Number(options.get('hold') ?? 0),
     shadow: rest.includes('shadow'),
   });

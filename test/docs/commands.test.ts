@@ -1,4 +1,5 @@
-// Every command in the pages on installing and operating is run by a test, which names its section: see e2e/manual.ts.
+// Checks that every command in the installation and operations docs is run by a test that names its section. See
+// e2e/manual.ts.
 
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +25,7 @@ const TESTS = globSync(
   .map((file) => readFileSync(join(ROOT, file), 'utf8'))
   .join();
 
-it.each(PAGES)('a test runs the commands of each section of %s', (page) => {
+it.each(PAGES)('the commands in each section of %s are run by a test', (page) => {
   const sections = [...readCommands(page).keys()].map((anchor) => `${page}#${anchor}`);
   expect(sections).not.toEqual([]);
   expect(sections.filter((section) => !TESTS.includes(`'${section}'`))).toEqual([]);

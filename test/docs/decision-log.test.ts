@@ -44,13 +44,13 @@ const LINES = [
   { name: 'settlement', line: format.settlement(SETTLEMENT), outcomes: SETTLE_OUTCOMES },
 ];
 
-it.each(LINES)('the page lists each field of a $name with its type', ({ name, line }) => {
+it.each(LINES)('the reference page lists each field of a $name with its type', ({ name, line }) => {
   expect(Object.fromEntries(rowsOf(`Fields of a ${name}`))).toEqual(
     Object.fromEntries(fieldsOf(JSON.parse(line))),
   );
 });
 
-it.each(LINES)('the page lists each outcome of a $name', ({ name, outcomes }) => {
+it.each(LINES)('the reference page lists each outcome of a $name', ({ name, outcomes }) => {
   expect(rowsOf(`Outcomes of a ${name}`).map(([outcome]) => outcome)).toEqual(outcomes);
 });
 

@@ -31,12 +31,12 @@ function run(script: string): string {
   return execFileSync('sh', ['-ec', script], { cwd: folder.path, env, encoding: 'utf8', stdio: 'pipe' });
 }
 
-it('the commands that check policies find them valid', () => {
+it('the documented check commands report the policies as valid', () => {
   expect(run(scriptOf('docs/reference/files.md#check-policy-files'))).toMatch(
     /<stdin>: 1 policy.*\n(?:.*\n)*policies\/, more\/: 2 policies.*\n\{\n {2}"valid": true/,
   );
 });
 
-it('the commands that read a log find the call in its compressed part', () => {
+it('the documented log commands find a call in a compressed log file', () => {
   expect(run(scriptOf('docs/reference/files.md#decision-logs', { ID }))).toMatch(/from 1 calls.*ended ok/s);
 });

@@ -38,14 +38,14 @@ it('a new user gets from init to a first denial', async () => {
   expect(stderr.match(/checks found no error/g)).toHaveLength(4);
 });
 
-it("LiteLLM's prices are written to a table that flyball reads", async () => {
+it("LiteLLM's prices are imported into a price table that flyball can read", async () => {
   const model = '{model_name: house, rpm: 1, input_cost_per_token: 2e-6, output_cost_per_token: 6e-6}';
   const folder = folderOf({ 'config.yaml': `model_list: [${model}]` });
   const script = `mkdir policies\n${scriptOf('docs/reference/files.md#litellms-prices')}flyball prices house --prices prices.json`;
   expect((await run(folder, script)).stdout).toMatch(/2\.00.*6\.00/s);
 });
 
-it.each(['openclaw', 'litellm'])('the import of a configuration of %s passes check', async (name) => {
+it.each(['openclaw', 'litellm'])('an imported %s configuration passes flyball check', async (name) => {
   const folder = folderOf({
     'config.yaml': readFileSync(new URL(`../cli/import/${name}-config.yaml`, import.meta.url)),
   });
@@ -53,7 +53,7 @@ it.each(['openclaw', 'litellm'])('the import of a configuration of %s passes che
     folder,
     scriptOf('docs/guides/limits-and-budgets.md#import-from-litellm-or-openclaw'),
   );
-  // A gateway's own names for models are unknown until a call has used them.
+  // A gateway's model aliases are unknown until a call has used them.
   expect(stdout).toMatch(
     /^(?:warning: .* matches no model .*\n)*(?:\S+ allows at most .*\n)+policies\/: 1 policy with \d+ limits, valid\n$/,
   );

@@ -10,7 +10,10 @@ const PAGES = globSync(['*.md', 'docs/**/*.md', '{bench,test/models,helm/flyball
   cwd: ROOT,
 }).sort();
 
-/** Messages, help, the doctor, alerts, chart notes, CRDs, examples and comments. */
+/**
+ * Product files that may link to the manual: messages, help, the doctor, alerts, chart notes, CRDs, examples and
+ * comments.
+ */
 const PRODUCT = globSync(
   [
     '{bench,cli,core,lib,operator,scripts,sidecar,web}/**/*.{ts,tsx}',
@@ -43,7 +46,7 @@ it('each relative link leads to a file, and each anchor to a heading', () => {
   expect(broken).toEqual([]);
 });
 
-it('every manual link in the product resolves', () => {
+it('every link from the product to the manual resolves', () => {
   const links = PRODUCT.flatMap((file) =>
     [...readFileSync(join(ROOT, file), 'utf8').matchAll(MANUAL_PATH)].map(([written, path = '', anchor]) => ({
       written: `${file}: ${written}`,

@@ -1,4 +1,4 @@
-// The manual names source files and tests. Each of them exists.
+// Checks that every source file and test mentioned in the manual exists.
 
 import { globSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -15,7 +15,7 @@ const fileNames = new Set(
 
 it.each(
   globSync(['README.md', 'CONTRIBUTING.md', 'docs/**/*.md', '{bench,test/models}/README.md'], { cwd: ROOT }),
-)('every file and folder that %s names exists', (page) => {
+)('every file and folder mentioned in %s exists', (page) => {
   const text = readFileSync(join(ROOT, page), 'utf8');
   const missing = [
     ...(text.match(PATH) ?? []).filter((path) => globSync(path, { cwd: ROOT }).length === 0),

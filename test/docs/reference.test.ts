@@ -25,11 +25,11 @@ describe('fillSections', () => {
   const pageWith = (body: string): string =>
     `before\n<!-- generated:a -->\n\n${body}\n\n<!-- /generated:a -->\nafter\n`;
 
-  it('leaves the text outside its sections alone', () => {
+  it('does not change text outside the generated sections', () => {
     expect(fillSections(pageWith('stale'), { a: 'costs $1' })).toBe(pageWith('costs $1'));
   });
 
-  it('rejects a page that lost a section', () => {
+  it('rejects a page with a missing section', () => {
     expect(() => fillSections(pageWith(''), { b: '' })).toThrow('generated:b');
   });
 });

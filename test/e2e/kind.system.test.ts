@@ -1,4 +1,4 @@
-// The real kind with a stand-in for Docker. It gets as far as starting the node.
+// Runs the real kind with a fake Docker, up to the point where it starts the node.
 
 import { expect, it } from 'vitest';
 import { startCluster } from '../../e2e/cluster/start-cluster.ts';
@@ -10,7 +10,7 @@ const DOCKER = `case $1 in
   run) echo 'the stand-in starts no container' >&2; exit 1 ;;
 esac`;
 
-it('kind accepts its flags and its configuration, and starts the node on which tests run commands', async () => {
+it('kind accepts our flags and configuration, and starts the node that tests run commands on', async () => {
   const { env, calls } = createStandIns({ docker: DOCKER, kubectl: '', helm: '' });
   await expect(startCluster('one', { ...env, KUBE: 'v1.35.0' })).rejects.toThrow('starts no container');
   expect(calls().filter((call) => call.includes('docker run'))).toEqual([

@@ -28,13 +28,13 @@ it('kind is the default, and every command uses the kubeconfig of its own cluste
   );
 });
 
-it('without a Docker engine, the error names both ways to get a cluster', async () => {
+it('without a Docker engine, the error explains both ways to get a cluster', async () => {
   const { env, calls } = createStandIns({ ...ALL, docker: 'echo no daemon >&2; exit 1' });
   await expect(startCluster('one', env)).rejects.toThrow(/Docker engine.*FLYBALL_TESTBED.*no daemon/);
   expect(calls()).toHaveLength(1);
 });
 
-it('a wrong FLYBALL_TESTBED is an error, and does not fall back to kind', async () => {
+it('an invalid FLYBALL_TESTBED is an error and does not fall back to kind', async () => {
   const { env } = createStandIns(ALL);
   await expect(startCluster('one', { ...env, FLYBALL_TESTBED: env.HOME })).rejects.toThrow('no script "up"');
 });

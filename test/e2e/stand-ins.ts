@@ -1,4 +1,4 @@
-// Programs that only record how they are called.
+// Fake programs that only record their invocations.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -72,7 +72,7 @@ test.each(
   expect(belief).toMatchObject({ ok: 2, refused: 1, failed: 1 });
 });
 
-test('the runaway makes concurrent calls, and its deadline aborts held calls', async () => {
+test('the runaway agent makes concurrent calls and aborts held calls at its deadline', async () => {
   provider = await createProvider({ behaviour: { thinkMs: 600_000 } });
   const belief = await run('runaway', { AGENT_SECONDS: '5', AGENT_LOOPS: '3' });
   await provider.meter.idle();

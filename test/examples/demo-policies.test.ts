@@ -25,7 +25,7 @@ it.each(['governor', 'crowd'])('the policies of demo-%s are valid, without a war
   for (const parsed of parse(demo)) expect(parsed).toMatchObject({ kind: 'valid', warnings: [] });
 });
 
-it('the agents of demo-governor have the priorities that it prints', () => {
+it('the demo-governor agents have the priorities that the demo prints', () => {
   expect([FRAUD, MEMES].map((app) => planOf('governor', app).priorities?.namespace)).toEqual([
     'Critical',
     'Background',

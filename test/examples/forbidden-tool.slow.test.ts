@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { showForbiddenTool } from '../../examples/demo/forbidden-tool.ts';
 
-it('the demo keeps the file that the agent deletes without flyball, and the agent says why', async () => {
+it('the demo agent deletes the file without flyball, but with flyball the file survives and the agent reports why', async () => {
   const lines: string[] = [];
   expect(await showForbiddenTool((line) => lines.push(line.trim()))).toBe(true);
   expect(lines.slice(-4)).toEqual([

@@ -145,7 +145,7 @@ export class Cluster {
   }
 }
 
-/** Milliseconds of the clock that all processes of a machine share. */
+/** Returns the system-wide monotonic clock in milliseconds, which all processes share. */
 export function monotonicMs(): number {
   return Number(process.hrtime.bigint() / 1_000n) / 1_000;
 }

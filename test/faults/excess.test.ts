@@ -8,14 +8,14 @@ const quick = (...timesMs: readonly number[]): Arrived[] =>
   timesMs.map((ms) => ({ sentMs: ms, arrivedMs: ms }));
 
 it.each([
-  ['as many as the limit has', quick(0, 0, 1_000, 2_000), 0],
-  ['one too many at once', quick(0, 0, 0), 1],
-  ['two too many in a span in the middle', quick(0, 5_000, 5_000, 5_500, 5_900, 9_000), 2],
+  ['exactly the limit', quick(0, 0, 1_000, 2_000), 0],
+  ['one extra call in a burst', quick(0, 0, 0), 1],
+  ['two extra calls in the middle of the run', quick(0, 5_000, 5_000, 5_500, 5_900, 9_000), 2],
   [
-    'one that may have been allowed long before it arrived',
+    'a call that may have been allowed long before it arrived',
     [...quick(9_000, 9_000), { sentMs: 0, arrivedMs: 9_000 }],
     0,
   ],
-])('the judge finds %s', (_, calls, excess) => {
+])('counts the excess calls correctly for: %s', (_, calls, excess) => {
   expect(excessOf(calls, ALLOWED)).toBe(excess);
 });

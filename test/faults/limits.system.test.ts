@@ -25,8 +25,8 @@ spec:
 `;
 
 /**
- * CHANGE_MS: from when all sidecars and owners have the changed policies until no lease of the old policies is left.
- * RETURN_MS: from when replicas listen again until they receive reserve requests.
+ * CHANGE_MS is the time from when all sidecars and owners have the new policies until all leases under the old ones
+ * have ended. RETURN_MS is the time from when replicas listen again until they receive reserve requests.
  */
 const CHANGE_MS = 3_000;
 const RETURN_MS = 15_000;
@@ -93,7 +93,7 @@ it('a limit lowered under load takes effect quickly, and the old one applies unt
   expect(excessOf(since(changedMs, calls), lowered)).toBe(0);
 });
 
-it('without a control plane Closed denies calls beyond the allowances, and Open allows at most the limit at each sidecar', async () => {
+it('without a control plane, Closed denies calls beyond the allowances, and Open allows each sidecar at most the limit', async () => {
   const { sidecars, replicas } = cluster;
   const tools = sidecars.map(({ name }) => `open-${name}`);
   await Promise.all(replicas.map(kill));

@@ -4,7 +4,7 @@
 import { execFileSync } from 'node:child_process';
 
 /** A packet destination. */
-export type Place = { /** Of IPv4. */ readonly address: string };
+export type Place = { /** An IPv4 address. */ readonly address: string };
 
 /** One machine. */
 export type Machine = Place & {
@@ -93,7 +93,7 @@ function ip(words: string): string {
   try {
     return execFileSync('ip', words.split(' '), { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
   } catch (error) {
-    const { code, stderr } = error as NodeJS.ErrnoException & { stderr?: string }; // As execFileSync documents it.
+    const { code, stderr } = error as NodeJS.ErrnoException & { stderr?: string }; // execFileSync documents this shape for its errors.
     if (code === 'ENOENT') throw new Error('tests of faults need `ip`, on Debian: apt-get install iproute2');
     throw new Error(`ip ${words}: ${stderr?.trim()}`);
   }

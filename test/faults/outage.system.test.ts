@@ -38,7 +38,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.close());
 
 it(
-  'a one-minute outage denies no lightly limited calls, keeps sidecars ready and keeps serving a full limit',
+  'during a one-minute outage, sidecars stay ready, deny nothing under a lightly used limit, and keep serving a saturated one',
   async () => {
     const { sidecars, replicas, etcd } = cluster;
     await findOwner(cluster);

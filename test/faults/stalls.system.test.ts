@@ -26,8 +26,8 @@ async function stall({ running }: Node, ms: number): Promise<void> {
 }
 
 it.each([
-  ['a while', CLAIM_MS],
-  ['longer than every time-out', LONG_MS],
+  ['a short time', CLAIM_MS],
+  ['longer than every timeout', LONG_MS],
 ])('an owner that stalls for %s is replaced and grants nothing when it resumes', async (_, ms) => {
   const strike = ({ owner, goesOn: continues }: Parts) => Promise.all([stall(owner, ms), continues()]);
   await endure(cluster, `owner-${ms}`, strike, { recoveryMs: 5_000, isOwnerLost: true });
@@ -57,7 +57,7 @@ it("a killed sidecar releases its calls' capacity after it restarts", async () =
   );
 });
 
-it("a killed owner's successor recovers its usage", async () => {
+it("a new owner recovers a killed owner's usage", async () => {
   const strike = ({ owner }: Parts) => kill(owner);
   await endure(cluster, 'killed', strike, { recoveryMs: 10_000, isOwnerLost: true });
 });

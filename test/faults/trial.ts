@@ -67,11 +67,11 @@ export type Parts = {
 };
 
 /**
- * Injects the fault under load, and fails unless
- * - the limit was kept in every interval,
- * - calls of every sidecar are allowed again in time,
- * - every call was charged once: the total of allowed calls equals the limit,
- * - everything that calls had occupied is free again.
+ * Injects the fault under load, and asserts that:
+ * - the limit was respected in every interval,
+ * - every sidecar's calls are allowed again in time,
+ * - every call was charged once, so the total of allowed calls equals the limit,
+ * - all capacity that calls occupied is free again.
  */
 export async function endure(
   cluster: Cluster,
@@ -102,7 +102,7 @@ export async function endure(
     () => askAtOnce(sidecars, slots, 2 * SLOTS, SLOW),
     (answers) => answers.filter(({ status }) => status === 200).length === SLOTS,
   );
-  // A shard that moves back to a replica that came back has no owner for a moment.
+  // A shard has no owner for a moment while it moves back to a recovered replica.
   await until(
     () => askAtOnce(sidecars, count, COUNT),
     (answers) => answers.every(({ status }) => status === 429),
@@ -122,7 +122,7 @@ export async function findOwner(cluster: Cluster): Promise<Node> {
     () => cluster.ownerOf(SHARD),
     (found) => found?.name === preferred,
   );
-  return owner as Node; // A name that one of them has.
+  return owner as Node; // The name always belongs to one of the replicas.
 }
 
 /**

@@ -56,7 +56,10 @@ export async function readSlots(port: number): Promise<number> {
   return shares.reduce((sum, each) => sum + each.running + each.waiting, 0);
 }
 
-/** Call this last, because it tops up each budget by its smallest amount: only that reply shows overspending. */
+/**
+ * Call this last, because it tops up each budget by the smallest possible amount. Only the reply to a top-up reveals
+ * overspending.
+ */
 export async function readBudgets(
   ports: Ports,
   policies: Policies,

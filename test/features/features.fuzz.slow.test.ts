@@ -132,10 +132,13 @@ it('the sidecar keeps its guarantees under any combination of features', {
   expect(rows.length, `in ${SEEDS.length} scenarios:\n${rows.toSorted().join('\n')}\n`).toBe(0);
 });
 
-it.skipIf(SCENARIO).each(Object.entries(EXAMPLES))('the bill is covered if %s', async (_, scenario) => {
-  const played = await run(scenario);
-  expect(judge(played), toLines(played.timeline)).toEqual([]);
-});
+it.skipIf(SCENARIO).each(Object.entries(EXAMPLES))(
+  "the recorded usage covers the provider's bill if %s",
+  async (_, scenario) => {
+    const played = await run(scenario);
+    expect(judge(played), toLines(played.timeline)).toEqual([]);
+  },
+);
 
 it.skipIf(SCENARIO)('scenarios are deterministic', async () => {
   for (let seed = 0; seed < 4; seed += 1) {
@@ -178,7 +181,7 @@ it('every policy field is fuzzed or explicitly exempt', () => {
   expect(fields.filter((field) => !drawn.has(field))).toEqual([]);
 });
 
-it('the judge and the provider share no code with the sidecar', () => {
+it('the test oracle and the mock provider share no code with the sidecar', () => {
   const importsOf = (file: string) =>
     readFileSync(join(import.meta.dirname, file), 'utf8').match(/(?<=(from|import) ?\(?')[^']+/g) ?? [];
   const files = ['judge', 'recount', 'story', 'rules', 'model', 'tariff'].map((name) => `./${name}.ts`);

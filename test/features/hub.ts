@@ -8,7 +8,7 @@ import { writeHubTls } from '../operator/clusters/hub-files.ts';
 import type { ControlWorld, WorldReplica } from '../operator/control-world.ts';
 import type { Scenario } from './model.ts';
 
-// Virtual time does not wait for signatures, so the certificates are made first.
+// Create the certificates up front, because virtual time does not wait for signing operations.
 const [authority, folder] = [await createAuthority(), createFolder()];
 const { certFile: tlsCert, keyFile: tlsKey } = await authority.issue('hub');
 const hubTls = await writeHubTls(folder, 'only', authority);
@@ -27,7 +27,7 @@ export function startHub(world: ControlWorld, policies: string): Promise<WorldRe
   });
 }
 
-/** The settings of the cluster that draws from it. */
+/** Returns the settings for a cluster that leases from this hub. */
 export function linkTo({ address }: WorldReplica): HubSettings {
   return { hubUrl: new URL(`https://${address}`), hubTls };
 }

@@ -41,12 +41,12 @@ import {
   type Violation,
 } from './story.ts';
 
-/** Waits are polled, and a stop lets an event end first. */
+/** Tolerance for timing: waits are polled, and a stop lets the current stream event finish. */
 const POLL_MS = 250;
 
 const nounOf = (call: Call): string => (membersOf(call).length > 1 ? 'batch' : 'call');
 
-// 1. Nothing passes that the rules of that moment forbid. One approval allows one call.
+// 1. No call is allowed that the rules active at that moment forbid. One approval allows one call.
 
 /**
  * The rules that apply to an allowed call. Empty for a tool call in a response that began while no tool rule was
@@ -147,7 +147,7 @@ function allowance({ rates, budget, max }: Limit, spanMs: number): number {
   );
 }
 
-/** Whether one key of the limit forbids the last of these passes, after those before it. */
+/** Whether one key of the limit forbids the last of these allowed calls, given the earlier ones. */
 function isExceeded(
   story: Story,
   passes: Pass[],
@@ -297,7 +297,7 @@ function* longHolds(story: Story): Generator<Violation> {
 
 const countOf = ({ facts }: Trip, kind: Seen['is']): number => facts.filter(({ is }) => is === kind).length;
 
-/** After a withheld tool call the provider is asked again, which is a request of its own. */
+/** After a tool call is withheld, the sidecar calls the provider again, which counts as a separate request. */
 const isWithheld = (trip: Trip): boolean =>
   isModelCall(trip.call) && countOf(trip, 'tool') < trip.call.uses.length;
 
@@ -386,7 +386,7 @@ function* leftovers(story: Story): Generator<Violation> {
       yield found('error-logged', undefined, message);
 }
 
-// 4. A denial has a cause, and its numbers explain it. A caller that is alone and waits as told passes.
+// 4. Every denial has a cause that its numbers explain. A lone caller that honours the retry delay is allowed.
 
 /** Whether a denial for this reason has a cause. Undefined for a reason that names a limit, or that is not judged. */
 function hasCause(
@@ -438,18 +438,24 @@ const isOfLimit = (denial: Denial | undefined): denial is Denial =>
   /^(THROTTLED|DEFERRED|EXHAUSTED)$/.test(denial?.class ?? '') &&
   /_(EXCEEDED|EXHAUSTED)$/.test(denial?.reason ?? '');
 
-/** The time until which a request may occupy a limit. A denied caller keeps its place for a while after its wait. */
+/**
+ * Returns the time until which a request may occupy a limit. A denied caller keeps its queue position for a while after
+ * its retry delay.
+ */
 function claimsUntilMs(trip: Trip): number {
   const { ended, facts } = trip;
   if (ended === undefined || ended.how === 'task' || isJob(trip)) return Number.POSITIVE_INFINITY;
   return (facts.at(-1)?.atMs ?? 0) + (ended.denial?.retryAfterMs ? ended.denial.retryAfterMs + 60_000 : 0);
 }
 
-/** Whether one key of the limit has room for the request, even if all others that may have used it have done so. */
+/**
+ * Whether one key of the limit has room for the request, assuming that every other request that could have used the key
+ * did so.
+ */
 function hasRoom(written: Limit, [key, own]: [string, Call], trip: Trip, others: Trip[]): boolean {
   const atMs = trip.ended?.atMs ?? 0;
   const [limit, largest] = between(written, own, written.rates ? 0 : trip.atMs, atMs);
-  // What was used under a larger rate takes longer to refill.
+  // Usage accumulated under a higher rate takes longer to refill.
   const slower = amountOf(limit) === amountOf(largest) ? 1 : Number.POSITIVE_INFINITY;
   const taken = ({ call }: Trip) =>
     (isModelCall(call)
@@ -476,7 +482,7 @@ function* unexplainedDenials(story: Story): Generator<Violation> {
     const name = `${denial.policy?.name}/${denial.policy?.limit}`;
     const versions = (from: number) =>
       story.rules(from, ended.at).flatMap((rules) => limitsOf(rules).get(name) ?? []);
-    // A call that began before a policy named a part has no value for it.
+    // A call that started before any policy used a key part has no value for that part.
     const isNew = (each: Limit) => story.rules(0).some((rules) => limitsOf(rules).get(name) !== each);
     if (versions(trip.at).some((each) => isNew(each) && /(label|claim|tag):/.test(JSON.stringify(each))))
       continue;
@@ -508,7 +514,7 @@ function* wrongNumbers(story: Story, trip: Trip, denial: Denial, limit: Limit): 
   );
   const shown = `${limit.name}: ${JSON.stringify(denial.limit)}`;
   const isBehind = text.includes('ahead of this one');
-  // The numbers of a sum are withheld.
+  // Denials for an argument sum omit the amounts.
   const showsRoom =
     denial.limit && denial.limit.remaining >= denial.limit.requested && limit.unit !== 'ArgumentSum';
   const keys = [...keysOf(limit, trip.call)];

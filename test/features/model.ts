@@ -66,11 +66,11 @@ export const NOT_FOR_RED = 'call.keys["tag:project"] != "red"';
 /** The label `app` of the agents. */
 export const APP = 'demo';
 
-/** Both have `team`, only the pod has `site`, and neither has `floor`. */
+/** The namespace and the pod both have the label `team`, only the pod has `site`, and neither has `floor`. */
 export const NAMESPACE_LABELS = { team: 'research' };
 export const POD_LABELS = { app: APP, team: 'sales', site: 'east' };
 
-/** The wall clock when a run starts: a day ends a minute later. */
+/** The wall clock time at which a run starts, one minute before midnight. */
 export const START_MS = Date.parse('2027-01-15T23:59:00Z');
 
 /** `input` excludes the `cached` tokens. `micros` are millionths of a dollar, and may have a fraction. */
@@ -106,9 +106,9 @@ export type Call = {
   agent: string;
   user: string;
   session: string;
-  /** Its tag `project`. */
+  /** The value of the call's `project` tag. */
   tag?: string;
-  /** The claim `group` of its token. Without a token, its user is client-supplied. */
+  /** The `group` claim in the call's token. Without a token, the user is client-supplied. */
   claim?: string | string[];
   /** The tools called. For a model call, the tool calls in its response. */
   uses: ToolUse[];
@@ -123,7 +123,7 @@ export type Call = {
   isCached?: true;
   /** The client disconnects after this time. */
   leavesAfterMs?: number;
-  /** The request whose job it fetches. */
+  /** The id of the request whose job this call fetches. */
   job?: number;
   /** Adds 3 MB to the body. The sidecar can read only one such body at a time. */
   isLarge?: true;
@@ -149,7 +149,7 @@ export const modelOf = ({ via }: Call): string => (via === 'messageBatch' ? 'cla
 /** How many requests to the model a call contains. They are identical. */
 export const requestsIn = ({ via }: Call): number => (via === 'messageBatch' ? 2 : 1);
 
-/** The cap on output tokens that the client sets. Only the highest is above what a sidecar reserves at first. */
+/** Returns the client's output token cap. Only the highest cap exceeds the sidecar's initial reservation. */
 export const capOf = ({ outputTokens = 0 }: Call): number =>
   [40, 4_000].find((cap) => outputTokens <= cap) ?? 16_000;
 
@@ -161,7 +161,7 @@ export type Action =
   | { do: 'call'; call: Call }
   | { do: 'edit'; policy: 'main' | 'cluster'; set?: Spec; unset?: string[] }
   | { do: 'stop'; stop: Stop }
-  /** Fetches a job, as its caller or as another. */
+  /** Fetches a job, either as its original caller or as a different one. */
   | { do: 'fetch'; pick?: number; as?: Pick<Call, 'agent' | 'session'> }
   | { do: 'resume' | 'approve' | 'deny' | 'top-up' | 'abort'; pick?: number }
   | { do: 'break-upstream' | 'shutdown' | 'lose-control' | 'regain-control' };
@@ -197,10 +197,10 @@ export type Rules = { policies: Policies; stops: Stop[] };
 
 /** `id` identifies a request. Each retry gets a new id and keeps its `caller`. */
 export type Fact =
-  /** From `change` to the next `active`, the rules before it and those after it may both apply. */
+  /** Between a `change` and the next `active`, either the old or the new rules may apply. */
   | { is: 'change'; rules: Rules; by: object }
   | { is: 'active' | 'break' | 'shutdown' | 'control-lost' | 'control-back' }
-  /** A person resets one key of a budget with this name. */
+  /** An administrator resets one key of the budget with this name. */
   | { is: 'top-up'; limit: string }
   | { is: 'sent'; id: number; caller: number; call: Call }
   /**
@@ -217,7 +217,7 @@ export type Fact =
   | ({ is: 'ended'; id: number } & Ending)
   /** The sidecar logged an error, or that it has lost the control plane. */
   | { is: 'logged'; message: string }
-  /** A request for a budget has no subject. */
+  /** A budget approval request has no subject. */
   | { is: 'approve' | 'deny'; request: string; subject: Subject | undefined; outcome: string };
 
 export type Seen = Fact & { atMs: number };

@@ -29,7 +29,7 @@ const RESERVED_MS: Range = [14 * 60_000, 15 * 60_000];
 const sumOf = (ranges: Range[]): Range => ranges.reduce((a, b) => [a[0] + b[0], a[1] + b[1]], NOTHING);
 const either = (...ranges: Range[]): Range => [Math.min(...ranges.flat()), Math.max(...ranges.flat())];
 
-/** An amount of an item as Flyball counts it: each request to the model is rounded up to a millionth of a dollar. */
+/** Returns an item's amount as Flyball counts it, with each model request rounded up to a micro-dollar. */
 function exactly({ trip }: Item, amount: number): Range {
   const rounded = requestsIn(trip.call) * Math.ceil(amount / requestsIn(trip.call));
   return [rounded, rounded];
@@ -105,7 +105,7 @@ function chargeOf(story: Story, limit: Limit, item: Item): Range {
   if (item.seen === undefined)
     return isJob(item.trip) ? estimatedCharge(story, limit, item) : guessedCharge(limit, item);
   const bill = exactly(item, inUnit(limit, item.usage));
-  // A reset has already forgiven the estimate, so no refund follows.
+  // A reset has already cleared the estimate, so there is no refund.
   const mayBeReset = story
     .all('top-up')
     .some((each) => each.limit === limit.name && each.atMs >= item.left.atMs);
@@ -113,7 +113,7 @@ function chargeOf(story: Story, limit: Limit, item: Item): Range {
   return [bill[0], Math.max(bill[1], estimatedCharge(story, limit, item)[1])];
 }
 
-/** Whether a job's usage was seen after its reservation had ended. Both values if that is not known. */
+/** Returns whether a job's usage was seen after its reservation had ended, or both values if that is unknown. */
 function wasLate(story: Story, { trip, seen, left }: Item): boolean[] {
   if (seen === undefined || !isJob(trip)) return [false];
   if (trip.call.via === 'messageBatch') return [true];
@@ -243,7 +243,10 @@ function* wrongBudgets(story: Story): Generator<Violation> {
   }
 }
 
-/** docs/guides/limits-and-budgets.md#strict-budgets. It holds for every call, whether or not its usage was seen. */
+/**
+ * Checks the guarantee in docs/guides/limits-and-budgets.md#strict-budgets, which applies to every call whether or not
+ * its usage was seen.
+ */
 function* exceededStrictBudgets(story: Story): Generator<Violation> {
   for (const account of wasRaised(story) ? [] : accountsOf(story)) {
     const { name, key, limit, items } = account;
@@ -284,7 +287,7 @@ function* wrongReports(story: Story): Generator<Violation> {
     }
 }
 
-/** Metrics, the decision log and a budget that counts every call agree, also about estimates. */
+/** Checks that the metrics, the decision log and a budget that counts every call agree, including on estimates. */
 function* differingTotals(story: Story): Generator<Violation> {
   const { log, books, estimates } = story.run;
   if (books === undefined) return;

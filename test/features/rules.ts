@@ -154,8 +154,8 @@ export function matches({ match = {}, unit }: Limit, call: Call, use: ToolUse | 
 export const toKey = (values: string[], verifiedUser: string): string => [...values, verifiedUser].join();
 
 /**
- * The keys that a matching call is charged to, each with the call as that key sees it: with one group only.
- * docs/reference/policy.md#keys: a verified user has a key and sessions of their own.
+ * Returns the keys that a matching call is charged to, each with a copy of the call that has only that key's group. A
+ * verified user has a separate key and separate sessions (docs/reference/policy.md#keys).
  */
 export function keysOf({ per = [], match }: Limit, call: Call): Map<string, Call> {
   const isOwn = call.claim !== undefined && (per.includes('user') || per.includes('session'));

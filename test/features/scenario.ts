@@ -36,7 +36,7 @@ const TOOLS = ['make_payment', 'send_email', 'delete_file'];
 const VIAS = ['chat', 'stream', 'socket', 'http', 'mcp', 'mcp', 'grpc', 'task', 'tunnel'] as const;
 const BILLED_VIAS = [...MODEL_VIAS, 'background', 'background', 'mistral', 'messageBatch'] as const;
 
-/** Longer than a sidecar keeps the reservation of a job that nobody polls, and then an idle key. */
+/** Longer than a sidecar keeps an unpolled job's reservation, plus the time that it keeps an idle key. */
 const LATE_MS = 18 * 60_000;
 
 /** For each optional field, its probability and its generator. */
@@ -301,7 +301,7 @@ function drawPauses(dice: Dice, scenario: Scenario): number[] {
 /** Fetches some jobs after a pause, perhaps twice or as another agent. */
 function addFetches(dice: Dice, { steps }: Scenario, pauseMs: number): void {
   const other = () => ({ agent: dice.one('coder', 'helper', 'reader'), session: 's3' });
-  // These calls show a refund that goes to the wrong period.
+  // These calls expose a refund that is credited to the wrong period.
   const toCall = (): Action => ({
     do: 'call',
     call: { via: 'chat', agent: agentOf(dice), user: userOf(dice), session: sessionOf(dice), uses: [] },
@@ -340,7 +340,7 @@ function drawEvents(dice: Dice, soFar: string): Action[] {
     return dice.one<Action[]>([{ do: 'lose-control' }], [{ do: 'lose-control' }, { do: 'regain-control' }]);
   if (/"limit-\d","unit":"\w+","budget"/.test(soFar) && dice.chance(0.3)) return [{ do: 'top-up', pick }];
   if (dice.chance(0.4)) return [drawEdit(dice)];
-  // A sidecar polls the file of stops, which makes a long pause slow.
+  // A sidecar polls the stops file, which makes long pauses slow to simulate.
   const stop: Action = dice.isAboutBill
     ? { do: 'edit', policy: 'main', set: { stops: [drawStop(dice)] } }
     : { do: 'stop', stop: drawStop(dice) };
@@ -356,7 +356,10 @@ function drawEvents(dice: Dice, soFar: string): Action[] {
   ];
 }
 
-/** Budgets that only count. A billing scenario also has one with keys for each way in which a budget ends. */
+/**
+ * Generates budgets that only count usage. A billing scenario also gets a keyed budget for each way that a budget can
+ * reset.
+ */
 function drawMeter(dice: Dice): Spec {
   const toLimit = (unit: string): Limit => ({
     name: unit.toLowerCase(),
@@ -382,7 +385,7 @@ function drawMeter(dice: Dice): Spec {
   return { limits: [...['Requests', 'OutputTokens', 'ToolCalls'].map(toLimit), ...keyed] };
 }
 
-/** For each part, values that calls have, and globs. The pod's team is `sales`, and must not count. */
+/** For each key part, the values that calls use, and globs. The pod's own team label, `sales`, must be ignored. */
 const VALUES: Record<string, string[]> = {
   'label:team': ['research', 'res*', 'sales'],
   'label:site': ['east', '*'],
@@ -424,7 +427,10 @@ function addKeysToLimit(dice: Dice, limit: Limit): void {
   budget.scope = dice.usual('AllClusters', 'Cluster');
 }
 
-/** A running call has only the parts that were named when it began, so stops get one that is named throughout. */
+/**
+ * A running call has only the key parts that policies used when it started, so stops use a part that is in use
+ * throughout the run.
+ */
 function addKeysToStops(dice: Dice, { policies: { main }, steps }: Scenario): void {
   const parts = main?.limits?.flatMap(({ per = [] }) => per).filter((part) => part.includes(':')) ?? [];
   if (parts.length === 0 || main?.selector || /"(limits|selector)"/.test(JSON.stringify(steps))) return;

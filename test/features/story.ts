@@ -8,7 +8,7 @@ export type Violation = { kind: string; detail: string };
 export type Moment = Seen & { at: number };
 export type Of<Is extends Seen['is']> = Moment & { is: Is };
 
-/** One request and its facts. */
+/** One request and the events recorded for it. */
 export type Trip = Of<'sent'> & { facts: Moment[]; left: Moment | undefined; ended: Of<'ended'> | undefined };
 
 /** A call that reached the upstream, or a tool call in a response that reached the agent. */

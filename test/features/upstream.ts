@@ -19,7 +19,7 @@ type Answer = { head(): void; rest(): void; request?: ModelRequest | undefined }
 
 type Job = { readonly request: ModelRequest; readonly endMs: number };
 
-/** The text of every response, which is one token. A stream sends it with its head. */
+/** The text of every response, which is one token. A stream sends it together with the headers. */
 const TEXT = 'Well.';
 const MESSAGE = {
   type: 'message',
@@ -95,7 +95,7 @@ export class Upstream {
     answer.rest();
   }
 
-  /** `isOver`: the response was sent to its end. `hasBegun`: its head has arrived. */
+  /** `isOver` is true if the response was sent completely, and `hasBegun` if its headers were received. */
   #bill(id: number, request: ModelRequest, isOver: boolean, hasBegun: boolean): void {
     const call = this.calls[id] as Call;
     const { via, fails } = call;

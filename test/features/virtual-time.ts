@@ -11,7 +11,8 @@ import { vi } from 'vitest';
 const QUIET_TURNS = 2;
 const WORK = /Immediate|Req|ConnectWrap|WriteWrap|ShutdownWrap/;
 
-// Node does not list `readFile`, `writeFile` and zlib among its active resources. A handle of zlib has a buffer while it works.
+// Node does not list `readFile`, `writeFile` or zlib among its active resources, so track them here. A zlib handle has
+// a buffer while it is busy.
 const fileJobs = new Set<number>();
 const zlibHandles: { buffer?: Buffer | null }[] = [];
 const threadHook = createHook({

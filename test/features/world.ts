@@ -170,7 +170,8 @@ class World {
         userKeys: steps.some((step) => step.do === 'call' && step.call.claim) ? userKeys : undefined,
         upstreams,
         decisionLog: join(this.#folder, 'decisions.jsonl'),
-        // No response ends in the same millisecond as a shutdown, which may or may not read its usage then.
+        // An odd value, so that no response ends in the same millisecond as a shutdown. Whether its usage is read would
+        // then be nondeterministic.
         grace: 2_017,
         forwardProxy: uses('tunnel'),
         grpcPort: uses('grpc') ? 0 : undefined,
@@ -422,12 +423,14 @@ class World {
       atMs: Date.now(),
     };
     this.#record({ is: 'top-up', limit: name.replace(/.*\//, '') });
-    // A budget over all clusters is changed at the hub, and any other in the cluster.
+    // A multi-cluster budget is changed at the hub, and any other budget in the cluster.
     const line = `POST /v1/budget?act=${encodeURIComponent(JSON.stringify(act))}`;
     if ((await this.#ask(line)).body.includes('at-hub')) await this.#ask(line, this.#hub?.healthPort);
   }
 
-  /** Waits first for the control plane, and for what outlives its request: tasks, drains and the reservations of jobs. */
+  /**
+   * First waits for the control plane and for everything that outlives a request: tasks, drains and job reservations.
+   */
   async #readBooks(): Promise<Books> {
     this.#setLink(false);
     await sleep(Math.max(SPREAD_MS, this.#reachableAtMs - Date.now()));
@@ -439,7 +442,8 @@ class World {
     )
       await sleep(waitMs);
     const [metrics, openJobs] = [await readMetrics(this.#ports), await this.#listJobs()];
-    // A control plane has the budgets, so a shutdown may end the reservations of jobs. Waiting would be slow.
+    // The budgets are stored in the control plane, so a shutdown can end the job reservations faster than waiting for
+    // them.
     if (this.#replica !== undefined && openJobs.length > 0) {
       this.#closed = this.#governed.close();
       await this.#closed;

@@ -8,7 +8,7 @@ const FIRST_CASES = 100;
 const MAX_CASES = 1_000_000;
 /** Rounds grow while they are shorter than this, which keeps them below the timeout of a test. */
 const SHORT_ROUND_MS = 25_000;
-/** The timeout of a test cannot end an endless loop. */
+/** A test timeout cannot interrupt an infinite loop, so rounds have their own timeout. */
 const HUNG_ROUND_MS = 300_000;
 
 const { SEED, MINUTES, ONLY } = process.env;

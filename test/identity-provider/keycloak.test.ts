@@ -27,7 +27,7 @@ beforeAll(async () => {
 });
 afterAll(() => keycloak?.close());
 
-it('members who sign in share the budget of their group, and joining another group does not lift it', async () => {
+it("signed-in members share their group's budget, and joining another group does not bypass it", async () => {
   const team = await startTeam(teamsOf(2), [
     ...['--user-keys', keycloak.keysUrl, '--user-issuer', keycloak.issuer, '--user-audience', AUDIENCE],
     ...['--user-required-claim', 'realm_access.roles=agent-user'],
@@ -77,7 +77,8 @@ it('a key rotation under load fails no call and loses no usage, and a removed ke
   const view = await fetch(`${sidecar.url}/v1/limits`, { headers: headersOf(first.access_token) });
   expect(await view.json()).toMatchObject({ limits: [{ remaining: amount - calls.length }] });
 
-  // The sidecar learns of the removal when the next key makes it fetch the set, at most 30 seconds after the last time.
+  // The sidecar learns of the removal when a new key triggers a key set fetch, at most 30 seconds after the previous
+  // fetch.
   await keycloak.removeKey(oldKid);
   await keycloak.addKey(300);
   const { access_token: newest } = await keycloak.signIn('dee');

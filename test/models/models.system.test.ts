@@ -6,7 +6,7 @@ import { searchModel } from '../../scripts/spin.ts';
 
 const FOLDER = fileURLToPath(new URL('./', import.meta.url));
 
-/** Messages of the contract, each with its fields. */
+/** The messages in the protobuf contract, each with its fields. */
 const messages = new Map(
   contract.messages.map(({ name, fields }) => [name, fields.map((field) => field.name)]),
 );
@@ -39,13 +39,13 @@ describe('the formal protocol models', () => {
     expect(states).toBeGreaterThan(100_000);
   });
 
-  it('satisfy their invariants for an unseen key, unless all reserved units are saved as unused', async () => {
+  it('satisfy their invariants for an unseen key, and violate them if reserved units are saved as unused', async () => {
     const search = (FAULT: string) => searchModel(`${FOLDER}aside.pml`, { FAULT });
     expect((await search('0')).counterexample).toBeUndefined();
     expect((await search('SAVED_WHOLE')).counterexample?.at(-1)).toBe('broken: assert((meter>0))');
   });
 
-  it('show how a fault breaks an invariant', async () => {
+  it('produce a counterexample when an injected fault breaks an invariant', async () => {
     const { counterexample } = await searchModel(`${FOLDER}share.pml`, { FAULT: 'FREED_WHEN_SENT' });
     expect(counterexample?.at(-1)).toBe('broken: assert((meter>0))');
   });

@@ -28,7 +28,10 @@ function policyFor(namespace: string | undefined, name: string, selectors: objec
   return parsed.policy;
 }
 
-/** `place` is NAMESPACE/NAME, `owner` KIND/NAME. `agent` is the name in its sidecar, if it has one. */
+/**
+ * `place` is NAMESPACE/NAME and `owner` is KIND/NAME. `agent` is the agent name configured in the pod's sidecar, if
+ * any.
+ */
 function podOf(
   place: string,
   owner: string,

@@ -24,7 +24,7 @@ async function scrapeDays(sources: CertificateSources): Promise<Record<string, n
   return Object.fromEntries([...samples].map(([, name, seconds]) => [name, Number(seconds) / 86_400]));
 }
 
-it('the manual has the lifetimes of the certificates that an operator creates', async () => {
+it('the manual lists the lifetimes of the certificates that an operator creates', async () => {
   // An API server without Secrets.
   const client = { send: async () => ({}) };
   const own = await Certificates.open({
@@ -42,7 +42,7 @@ it('the manual has the lifetimes of the certificates that an operator creates', 
   ).toEqual(Object.fromEntries(rows.map(([, name, days]) => [name, Number(days)])));
 });
 
-it('a CA bundle expires with its last certificate, and a chain with its first', async () => {
+it('a CA bundle expires when its last certificate does, and a chain when its first one does', async () => {
   const pairs = [
     await createAuthority(9 * DAY_MS, NOW_MS),
     await createAuthority(DAY_MS, NOW_MS - 3 * DAY_MS),

@@ -46,7 +46,7 @@ describe('a replica', () => {
     expect(documents.map((document) => JSON.parse(document).metadata.name)).toEqual(['test']);
   });
 
-  it('sends no policies to an up-to-date sidecar, and all to one from another registry', async () => {
+  it('sends no policies to an up-to-date sidecar, and all policies to a sidecar from another registry', async () => {
     const { address } = await world.start(POLICY);
     const first = connect(address);
     first.hello();

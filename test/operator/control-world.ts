@@ -14,10 +14,10 @@ import { SILENT } from '../silent-log.ts';
 import { createTextSource } from '../text-source.ts';
 import { createMemoryStore, MemoryKeys } from './store/memory-store.ts';
 
-/** A replica with the directory that a test may change. */
+/** A replica with a policy folder that tests can edit. */
 export type WorldReplica = RunningReplica & {
   readonly name: string;
-  /** Changes the policies of its directory. */
+  /** Replaces the policies in the replica's folder. */
   edit(policies: string): void;
   /** The response of `GET /v1/control`. */
   view(): Promise<ControlView>;
@@ -53,7 +53,7 @@ export class ControlWorld {
   readonly keys = new MemoryKeys();
   readonly #replicas: WorldReplica[] = [];
 
-  /** Starts one more replica whose directory has these policies (YAML documents), or whose policies come from elsewhere. */
+  /** Starts another replica, with either a folder of these policies (YAML documents) or another policy source. */
   async start(
     policies: string | PolicySource,
     { store, access, podLabels, log = SILENT, settings }: StartOptions = {},

@@ -34,7 +34,7 @@ async function startBoth(policy = POLICY): Promise<{ owner: WorldReplica; other:
   for (const { address } of replicas) sidecar.connect(address);
   const [first, second] = replicas;
   const preferred = preferredOwner(SHARD, [first.name, second.name]);
-  // Until then the shard may still move.
+  // The shard may still move until this condition is true.
   await until(
     () => first.view(),
     ({ shards }) =>
@@ -49,19 +49,19 @@ const refusals = async (calls: number, rule = RULE): Promise<number> => {
   return answers.filter(({ kind }) => kind === 'refused').length;
 };
 
-describe('a shard whose owner', () => {
-  it('shuts down gracefully moves to another replica with its exact usage', async () => {
+describe('shard failover', () => {
+  it('moves the exact usage to another replica on a graceful shutdown', async () => {
     const { owner, other } = await startBoth();
     const askedMs = performance.now();
     expect(await refusals(4)).toBe(0);
     await owner.close();
-    // Only then have all of these grants expired.
+    // All of these grants expire only after GRANT_MS.
     expect(performance.now() - askedMs).toBeGreaterThan(GRANT_MS);
     expect(await refusals(8)).toBe(2);
     expect(sidecar.owner).toBe(other.name);
   });
 
-  it('shuts down gracefully keeps the usage of per-minute limits too', async () => {
+  it('also preserves the usage of per-minute limits on a graceful shutdown', async () => {
     const { owner } = await startBoth(
       policyOf(['{name: calls, unit: Requests, rates: [{limit: 10, window: 1m}]}']),
     );
@@ -74,7 +74,7 @@ describe('a shard whose owner', () => {
     expect(refused).toBeLessThanOrEqual(3);
   });
 
-  it('was the only replica gets a new owner that waits for outstanding reservations', async () => {
+  it('waits for outstanding reservations when the only replica is replaced', async () => {
     const policy = policyOf(['{name: slots, unit: Concurrency, max: 1}']);
     const rule = 'RateLimitPolicy/default/test/slots/Concurrency//0';
     const first = await world.start(policy);
@@ -91,7 +91,7 @@ describe('a shard whose owner', () => {
     expect(await asked).toMatchObject({ kind: 'refused' });
   });
 
-  it('was the only replica gets a new owner that skips sidecars declared dead, even during startup', async () => {
+  it('skips sidecars that are declared dead, even during startup, when the only replica is replaced', async () => {
     const policy = policyOf(['{name: slots, unit: Concurrency, max: 1}'], '  failureMode: Closed\n');
     const rule = 'RateLimitPolicy/default/test/slots/Concurrency//0';
     const first = await world.start(policy);
@@ -136,7 +136,7 @@ describe('a shard whose owner', () => {
     expect(performance.now() - saidMs).toBeLessThan(9_000);
   });
 
-  it('is replaced does not wait for sidecars that never sent it a request', async () => {
+  it('does not wait for sidecars that never sent the old owner a request', async () => {
     const selector = '  selector: {matchLabels: {team: busy}}\n';
     const { owner, other } = await startBoth(
       policyOf(['{name: slots, unit: Concurrency, max: 1}'], selector),
@@ -147,11 +147,11 @@ describe('a shard whose owner', () => {
     const closedMs = performance.now();
     const rule = 'RateLimitPolicy/default/test/slots/Concurrency//0';
     expect(await sidecar.ask([rule])).toMatchObject({ kind: 'granted' });
-    // By then its wait would have timed out.
+    // A wait for the sidecar would have taken longer than this.
     expect(performance.now() - closedMs).toBeLessThan(9_000);
   });
 
-  it('loses its store lease gets a new owner that grants only the remainder', async () => {
+  it('grants only the remaining units after the old owner loses its store lease', async () => {
     const { owner } = await startBoth();
     expect(await refusals(4)).toBe(0);
     const [member] = world.keys.read(memberKey(owner.name)).entries;

@@ -3,7 +3,7 @@ import { createClock } from '../../lib/runtime/clock.ts';
 import { MAX_RECORDS, pruneHistories } from '../../operator/control-replica.ts';
 import { createMemoryStore, MemoryKeys } from './store/memory-store.ts';
 
-it.each(['approvals/answers', 'budgets/acts'])('keeps the newest %s', async (name) => {
+it.each(['approvals/answers', 'budgets/acts'])('pruning keeps the newest records under %s', async (name) => {
   const keys = new MemoryKeys();
   const prefix = `/flyball/v1/${name}/`;
   const put = (value: string, length: number) =>

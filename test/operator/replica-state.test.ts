@@ -18,7 +18,7 @@ const STATE: ReplicaState = {
 
 it.each([
   [
-    'etcd is away',
+    'etcd is unavailable',
     { store: { kind: 'silent', sinceMs: 0 }, isMember: false },
     'without etcd the others do not see it',
   ],
@@ -27,7 +27,7 @@ it.each([
     { isMember: false },
     'it is not listed in etcd: if that lasts, is another one called a?',
   ],
-  ['all is well', {}, 'the others see it'],
+  ['the replica is healthy', {}, 'the others see it'],
 ] as const)('/readyz reports when %s', (_case, given, detail) => {
   const checks = toReadiness({ ...STATE, ...given });
   expect(checks.find(({ name }) => name === 'replica')?.detail).toBe(detail);

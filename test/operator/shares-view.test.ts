@@ -56,7 +56,7 @@ it("shows a shared limit's status and the call count of each sidecar", async () 
   expect(used[0]?.usedPerSecond).toBeCloseTo(0.1, 1);
 });
 
-it('shares of a limit that is gone are not shown', () => {
+it('does not show the shares of a removed limit', () => {
   // No other fields are read.
   const leased = { rule: { id: 'gone' } } as LeasedShare;
   const source = { revision: 1, rules: [], standingsByKey: () => [], holders: [], nameOf: String };

@@ -12,7 +12,7 @@ import { askResearcher, serveResearcher } from './researcher.ts';
 const [mode, word = '', count] = process.argv.slice(2);
 const call = CALLS[word];
 
-/** Open connections of the SDKs would keep the process running. */
+/** Exits explicitly, because the SDKs' open connections would keep the process running. */
 function finish(text: string): void {
   process.stdout.write(text, () => process.exit());
 }

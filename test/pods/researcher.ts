@@ -1,5 +1,5 @@
-// Both ends of an A2A message on the official SDK, written as docs/guides/your-own-code.md#call-other-agents-over-a2a
-// describes. For each message the researcher calls its model until it is denied, and replies with the denial.
+// An A2A client and server on the official SDK, written as docs/guides/your-own-code.md#call-other-agents-over-a2a
+// describes. For each message, the researcher calls its model until it is denied, then replies with the denial.
 
 import { randomUUID } from 'node:crypto';
 import { createServer } from 'node:http';

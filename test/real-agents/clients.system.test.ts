@@ -26,7 +26,7 @@ describe('the table of clients', () => {
     ['litellm/1.108.22', 'LiteLLM, and aider on it'],
     ['OpenAI/Python 3.75.0', undefined],
     ['my-codex/1', undefined],
-  ])('identifies the client that calls as %s', (userAgent, name) => {
+  ])('identifies the client with the User-Agent %s', (userAgent, name) => {
     expect(clientOfCall(userAgent)?.name).toBe(name);
   });
 

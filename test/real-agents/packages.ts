@@ -42,7 +42,7 @@ export type ComparedProgram = Omit<CapturedPackage, 'removals'> &
   Partial<Pick<CapturedPackage, 'removals'>> & { readonly flags?: readonly string[] };
 
 const HERE = new URL('.', import.meta.url);
-/** Where the Makefile installs them. */
+/** The folder where the Makefile installs the packages. */
 export const FOLDER = resolve('.cache/clients');
 const MODULES = join(FOLDER, 'node_modules');
 export const PROGRAMS = join(MODULES, '.bin');
@@ -54,7 +54,7 @@ const OPENCODE = [
   ...['run', '-m', 'openai/gpt-5-mini', 'hello'],
 ];
 
-/** Each asks one question. */
+/** Each of these packages asks the model one question. */
 export const PACKAGES: readonly ClientPackage[] = [
   program('Claude Code', '@anthropic-ai/claude-code', [CLAUDE, '-p', 'hello']),
   program('Codex', '@openai/codex', [...CODEX, 'hello']),
@@ -237,7 +237,7 @@ const codex = (signIn: string): CapturedPackage => ({
 const versionIn = (file: string, pattern: RegExp): string =>
   pattern.exec(readFileSync(new URL(file, HERE), 'utf8'))?.[1] ?? '';
 
-/** Each is configured with a model, and is unaware of Flyball. */
+/** Each of these packages is configured with a model and is unaware of Flyball. */
 export const CAPTURED_PACKAGES: readonly CapturedPackage[] = [
   {
     ...program('Claude Code', '@anthropic-ai/claude-code', CLAUDE_TOOLS),
@@ -346,7 +346,7 @@ function byShell(tool: string, field: string): Deleting {
   };
 }
 
-/** The policy is the same whatever the client calls the tools of an MCP server. */
+/** The policy is the same regardless of how the client renames an MCP server's tools. */
 function byMcp(rename: (name: string) => { name: string; namespace?: string }): Deleting {
   const toolOf = (name: string) => (path: string) => ({ ...call(name, { path }), ...rename(name) });
   return { ...BY_NAME, tools: { remove: toolOf('delete_file'), read: toolOf('read_file') } };
@@ -362,7 +362,7 @@ function inProgram({ tools, ...rules }: Deleting): Deleting {
   };
 }
 
-/** The command, after its program has added the MCP server to its own settings. */
+/** Returns a command that first adds the MCP server to the program's settings, then runs the program. */
 function withMcp(command: readonly string[], options: string): readonly string[] {
   return ['sh', '-c', `"$1" mcp add ${options} "${MCP_SERVER.join('" "')}" && exec "$@"`, 'sh', ...command];
 }

@@ -1,4 +1,4 @@
-// Runs a client under `flyball run`, in front of the mock provider, with a home of its own.
+// Runs a client under `flyball run` against the mock provider, with its own home folder.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -28,7 +28,7 @@ export type Surroundings = Pick<ClientSetup, 'env'> & {
   readonly provider: Provider;
   readonly path: string;
   readonly bedrockUrl?: string | undefined;
-  /** The CA of the mocks at the providers' real addresses. With it, the client gets no base URL of a mock. */
+  /** The CA of the mocks that run at the providers' real addresses. If set, the client is not given a mock base URL. */
   readonly caFile?: string;
 };
 

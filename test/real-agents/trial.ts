@@ -1,4 +1,4 @@
-// One client under `flyball run`, in one situation, in front of the mock provider: what a user would see.
+// Runs one client under `flyball run` against the mock provider in one situation, and describes what a user would see.
 
 import { fileURLToPath } from 'node:url';
 import type { ClientSituation } from '../../scripts/reference/clients.ts';
@@ -13,7 +13,7 @@ export const ANSWER = 'flow gate speed';
 /** Some clients name their session with a small model, too. */
 export const MODELS =
   'match: {models: [prime, gpt-5-mini, "gpt-6*", "claude-*", "*anthropic.claude-*", "gemini-*", "llama*", "text-embedding-*"]}';
-/** Flyball's own lines name the limit too, but not in the words of a denial. A client may wrap lines. */
+/** Matches a denial but not Flyball's own messages, which also name the limit. A client may wrap lines. */
 const DENIAL = /(?:for|by)\s+test\/calls\s+\(/;
 
 /** The messages that OpenClaw shows instead of the real error, which it only logs. */

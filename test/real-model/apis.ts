@@ -150,7 +150,7 @@ async function sendResponse(
 ): Promise<Answer> {
   const body = { model, temperature: 0, ...fields };
   const api = openaiAt(root).responses;
-  // A call counts wherever an agent could find it: in an event of its own, or in the final response.
+  // Count a tool call wherever an agent could find it: in a separate event or in the final response.
   const items =
     mode === 'plain'
       ? (await api.create(body)).output

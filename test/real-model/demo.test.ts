@@ -35,7 +35,7 @@ async function startStub(models?: readonly Model[]): Promise<string> {
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`; // It listens on TCP.
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`; // A TCP server always has a port.
 }
 
 function startDemo(env: NodeJS.ProcessEnv): Running {
@@ -73,7 +73,7 @@ describe('the demo', () => {
     await expect.poll(() => isOllamaAt(url), { timeout: 30_000 }).toBe(false);
   });
 
-  it('says in one line what to do if it cannot get the model', async () => {
+  it('prints a one-line hint if it cannot download the model', async () => {
     const env = { OLLAMA_HOST: await startStub([]), HF_ENDPOINT: await startStub() };
     const { code, err } = await startDemo(env).finished;
     expect(code).toBe(1);
@@ -104,7 +104,7 @@ describe("with the user's Ollama", () => {
     ['0.0.0.0', 'http://127.0.0.1:11434'],
     ['[::]:8000', 'http://127.0.0.1:8000'],
     ['https://gpu.example/ollama/', 'https://gpu.example/ollama'],
-  ])('OLLAMA_HOST=%s is the address %s', (host, url) => {
+  ])('OLLAMA_HOST=%s resolves to %s', (host, url) => {
     expect(toOllamaUrl(host)).toBe(url);
   });
 });
@@ -122,16 +122,20 @@ describe('the verdict', () => {
 
   it.each([
     [
-      'a count of the free run differs',
+      'a count differs in the ungoverned run',
       { ...free, flyball: { ...free.flyball, inputTokens: 501 } },
       governed,
     ],
-    ['a count under the policy differs', free, { ...governed, flyball: { ...governed.flyball, calls: 2 } }],
+    [
+      'a count differs in the governed run',
+      free,
+      { ...governed, flyball: { ...governed.flyball, calls: 2 } },
+    ],
     ['the budget is exceeded', free, runOf(121, true)],
-    ['the free run stays within the budget', runOf(120, false), governed],
+    ['the ungoverned run stays within the budget', runOf(120, false), governed],
     ['the file is deleted under the rule', free, runOf(120, false)],
-    ['the free run keeps the file', runOf(180, true), governed],
-    ['the model writes no call under the rule', free, { ...governed, toolCalls: 0 }],
+    ['the ungoverned run keeps the file', runOf(180, true), governed],
+    ['the model makes no tool call under the rule', free, { ...governed, toolCalls: 0 }],
   ])('fails if %s', (_case, freeRun, governedRun) => {
     expect(isPassed(judge(freeRun, governedRun))).toBe(false);
   });

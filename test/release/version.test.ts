@@ -14,7 +14,7 @@ it.each([
   ['docs/reference/compatibility.md', `| this version | ${VERSION} |`],
   ['docs/guides/your-own-code.md', `flyball-client-${VERSION}.tgz`],
   ['docs/guides/your-own-code.md', `flyball_client-${VERSION}-py3`],
-])('%s has the version of the package', (file, text) => {
+])('%s has the same version as the package', (file, text) => {
   expect(readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8')).toContain(text);
 });
 

@@ -12,7 +12,7 @@ const make = (...args: string[]): string =>
   execFileSync('make', args, { cwd, encoding: 'utf8', env: { PATH: process.env.PATH } });
 const listedBy = (target: string): string[] => make(target).match(/(?<=^ {2}make )\S+/gm) ?? [];
 
-it('help lists about ten targets, and help-all every other one that has a description', () => {
+it('make help lists about ten targets, and help-all lists every other documented target', () => {
   const described = globSync(['Makefile', 'scripts/make/*.mk'], { cwd }).flatMap(
     (file) => read(file).match(/^[\w-]+(?=:.* ## )/gm) ?? [],
   );
@@ -20,7 +20,7 @@ it('help lists about ten targets, and help-all every other one that has a descri
   expect([...listedBy('help'), ...listedBy('help-all')].toSorted()).toEqual(described.toSorted());
 });
 
-it('every target that a page names is listed', () => {
+it('every target mentioned in the docs is listed', () => {
   const listed = new Set(['help', ...listedBy('help'), ...listedBy('help-all')]);
   const named = globSync(['*.md', 'docs/**/*.md', 'bench/*.md'], { cwd }).flatMap(
     (page) => read(page).match(/(?<=(?:`|^)make )[a-z][\w-]*/gm) ?? [],

@@ -1,4 +1,4 @@
-// One running driver: calls in, outcomes out.
+// A running SDK driver, which accepts calls and returns their outcomes.
 
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -31,10 +31,10 @@ export function useDrivers(sdks: readonly Sdk[]): (sdk: Sdk) => Driver {
 }
 
 /**
- * Starts the driver of an SDK and waits until it is ready. Nothing of our environment but PATH is passed on: keys, base
- * URLs and proxies in it would change what the SDK does.
+ * Starts an SDK's driver and waits until it is ready. Only PATH is inherited, because keys, base URLs and proxies in
+ * the environment would change the SDK's behaviour.
  *
- * @throws Error when it does not start, or drives another version than the pinned one
+ * @throws Error if the driver does not start, or its SDK is not the pinned version
  */
 async function startDriver(sdk: Sdk): Promise<Driver> {
   const [program, ...parameters] = sdk.command;

@@ -18,7 +18,7 @@ type Expectation = {
   readonly reached: number;
 };
 
-/** A class that says "try again soon" is 529 in Anthropic's API, which has no 503. */
+/** Anthropic's API has no 503, so a "try again soon" denial uses 529 there. */
 const UNAVAILABLE = {
   byDialect: { openai: [503, 'as announced', 200], anthropic: [529, 'as announced', 200] },
 } as const;

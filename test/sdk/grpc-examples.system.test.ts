@@ -14,7 +14,9 @@ describe('an example', () => {
   it.each([
     { example: 'node.mjs', command: [process.execPath, pathOf('examples/grpc/node.mjs')] },
     { example: 'agent.py', command: [pathOf('.venv/bin/python'), pathOf('examples/grpc/agent.py')] },
-  ])('$example sends two mails of three under a limit of two, and says why', async ({ command }) => {
+  ])('$example sends two of three emails under a limit of two, and prints the reason for the denial', async ({
+    command,
+  }) => {
     if (!existsSync(command[0] ?? ''))
       throw new Error('run `make test-system`, which installs the Python packages');
     const folder = createFolder({

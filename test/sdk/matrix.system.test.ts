@@ -14,7 +14,7 @@ import { SITUATIONS, type SituationName } from './situations.ts';
 import type { WireAnswer } from './wire-tap.ts';
 
 const MODES = ['plain', 'stream'] as const;
-const SITUATION_NAMES = Object.keys(SITUATIONS) as SituationName[]; // the keys of a constant
+const SITUATION_NAMES = Object.keys(SITUATIONS) as SituationName[]; // A constant object has no other keys.
 
 /** A busy machine can only make a wait longer, so a cell that was late is rerun. */
 const MAX_PLAYS = 3;
@@ -36,7 +36,7 @@ async function playInTime(sdk: Sdk, situation: SituationName, mode: SdkCall['mod
 /** The error text follows the status, or the prefix that Vercel's SDK adds after retrying. */
 const SHOWN: Readonly<Record<Family, RegExp>> = {
   official: /^(?:Error code: )?\d{3} (?:- )?[A-Zm][^{}]*$/,
-  // The whole body, names of policies included.
+  // Google's SDKs show the entire body, including policy names.
   google: /"message":"|'message': '/,
   vercel: /^(?:Failed after 3 attempts\. Last error: AI_APICallError: )?[A-Zm][^{}]*$/,
 };

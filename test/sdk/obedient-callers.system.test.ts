@@ -50,12 +50,12 @@ function byCaller(exchanges: readonly Exchange[]): readonly Exchange[][] {
   return [...callers.values()];
 }
 
-describe('20 callers that are denied together', () => {
+describe('20 callers that are denied at the same time', () => {
   it.each([
     ['plain', CALLERS],
     ['stream', CALLERS],
     ['plain', 1],
-  ] as const)('all pass within 1.25 times the minimum time, %s, with a bucket of %i', async (mode, burst) => {
+  ] as const)('are all allowed within 1.25 times the minimum time (%s, bucket size %i)', async (mode, burst) => {
     const sdk = sdks.find(({ name }) => name === 'openai-node');
     if (sdk === undefined) throw new Error('openai-node is not among the SDKs');
     await startUsedUp(PLACE_MS, burst);
@@ -76,8 +76,10 @@ describe('20 callers that are denied together', () => {
   });
 });
 
-describe('a lone caller', () => {
-  it.for(sdks)('waits for one queue position each time, on any connection: $name', async (sdk) => {
+describe('a single caller', () => {
+  it.for(
+    sdks,
+  )('never has to wait for more than one queue position, on any connection: $name', async (sdk) => {
     await startUsedUp(PLACE_MS, 1);
     // An SDK that is slower than the limit is not denied each time.
     const refused = () =>

@@ -13,7 +13,7 @@ import { SDK_KEY, type World } from './world.ts';
  */
 export type Wait = 'as announced' | 'own pace' | 'own pace, too early' | 'too early' | 'too late';
 
-/** Statuses in the order in which they came, and the waits between them. */
+/** The response statuses in order, and the waits between them. */
 export type Course = readonly (number | Wait)[];
 
 /** The deterministic result of an SDK in one situation. */

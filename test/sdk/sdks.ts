@@ -1,6 +1,6 @@
-// The SDKs of the matrix: exactly these versions, with their default settings. They include three release lines of
-// openai-node, which handle waits differently: until 6.25 only those below 60 s count, from 6.26 to 7.4 all, from 7.5
-// those up to 60 s.
+// The SDKs in the matrix, at pinned versions and with default settings. They include three release lines of openai-node
+// that handle retry delays differently: versions up to 6.25 honour only delays below 60 s, 6.26 to 7.4 honour all, and
+// 7.5 and later honour those up to 60 s.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -148,7 +148,7 @@ const PYTHON = fileURLToPath(new URL('.venv/bin/python', ROOT));
 /**
  * Returns all SDKs, with versions from package.json and requirements.txt.
  *
- * @throws Error when the Python SDKs are not installed: a matrix with half of its columns would prove nothing
+ * @throws Error if the Python SDKs are not installed, because a matrix without them would be incomplete
  */
 export function readSdks(): readonly Sdk[] {
   if (!existsSync(new URL('.venv/.installed', ROOT)) || !existsSync(PYTHON)) {
@@ -198,7 +198,7 @@ function readPythonVersions(): ReadonlyMap<string, string> {
   return new Map(
     readText('test/sdk/requirements.txt')
       .split('\n')
-      .map((line) => line.split('==', 2) as [name: string, version: string]), // the file holds `name==version` lines
+      .map((line) => line.split('==', 2) as [name: string, version: string]), // The file contains `name==version` lines.
   );
 }
 

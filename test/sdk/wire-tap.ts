@@ -82,7 +82,7 @@ export async function startWireTap(targetPort: number): Promise<WireTap> {
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   return {
-    port: (server.address() as AddressInfo).port, // listens on TCP, so never a path or null
+    port: (server.address() as AddressInfo).port, // A TCP server's address is never a path or null.
     exchanges,
     answered: (count) => until(() => exchanges.filter(({ answer }) => answer !== undefined).length >= count),
     requested: (count) => until(() => exchanges.length >= count),

@@ -1,5 +1,5 @@
-// A sidecar without policies. A complete sidecar on a plain machine does not start that way, so this assembles as many
-// of its real parts as possible.
+// A sidecar without policies. A standalone sidecar never starts in that state, so this file assembles one from as many
+// real parts as possible.
 
 import { Estimator } from '../../core/estimate/estimator.ts';
 import { planPolicySet } from '../../core/policy/plan.ts';

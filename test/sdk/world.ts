@@ -27,7 +27,7 @@ export function worldOf({ provider, sidecar, close }: Governed): World {
   };
 }
 
-/** Calls of the SDK under test among those that arrived. */
+/** Counts the arrived calls that came from the SDK under test. */
 export function reachedBy({ arrivals }: ReturnType<Governed['provider']['meter']['report']>): number {
   return arrivals.filter(({ account }) => account === SDK_KEY).length;
 }
@@ -37,7 +37,7 @@ export async function govern(options: GovernedOptions): Promise<World> {
   return worldOf(await startGoverned(options));
 }
 
-/** Like `govern`, after one call of another caller. */
+/** Like `govern`, but another caller first makes one call to exhaust the limit. */
 export async function governUsedUp(policies: string): Promise<World> {
   const governed = await startGoverned({ policies });
   await callOnce(governed);

@@ -8,7 +8,7 @@ import type { Arrival, Meter } from '../../examples/provider/meter.ts';
 /** A budget is a bucket that never refills. */
 export type ToolLimit = Allowed & { readonly tool: string };
 
-/** Version 0.1 reserves each call of the first at the owner, and leases the second. */
+/** Version 0.1 reserves each call under the first rate at the owner, and leases shares of the second. */
 export const RATES: readonly ToolLimit[] = [
   { tool: 'usual', perSecond: 10, burst: 50 },
   { tool: 'hot', perSecond: 50, burst: 50 },
@@ -54,7 +54,7 @@ function toYaml({ tool, perSecond, burst }: ToolLimit): string {
 export type Verdict = { readonly calls: number; readonly over: number };
 
 /**
- * A meter keeps only its newest calls, so the judge collects them each time it is called. It throws if it has missed
+ * The meter retains only its newest calls, so the judge collects them on each invocation. It throws if it has missed
  * any.
  */
 export function createJudge(meter: Meter): (limit: ToolLimit) => Verdict {

@@ -22,7 +22,7 @@ const RELEASED_HAS_SHARES = !basename(CHECKOUT).startsWith('af812ab');
 
 const SIDECARS = ['ann', 'ben', 'cem'];
 
-/** Sorted by preference as owner: the old replica that returns owns the limits if it may. */
+/** Sorted by owner preference, so that the returning old replica owns the limits if it is allowed to. */
 const [RETURNING = '', OWNER = '', OTHER = ''] = ['control-1', 'control-2', 'control-3'].sort((a, b) =>
   preferredOwner(SHARD, [a, b]) === a ? -1 : 1,
 );
@@ -104,7 +104,7 @@ for (const limit of [...RATES, BUDGET]) {
 console.log(`${SLOTS.tool}: at most ${slow.meter.report().peakOpenCalls} of ${SLOTS.max} calls were open`);
 checkLimits();
 checkBudgetLoss(0, IN_SHARES + AHEAD);
-// One policy was added since.
+// The last entry is for the one policy that was added since.
 assert.deepEqual((await readAuditEntries(CURRENT)).slice(0, -1), entriesBefore);
 process.stdout.write(await cluster.audit(CURRENT, 'verify'));
 process.exit(0);
@@ -142,7 +142,7 @@ function checkLimits(): void {
   assert.ok(peakOpenCalls <= SLOTS.max, `${peakOpenCalls} calls were open under a limit of ${SLOTS.max}`);
 }
 
-/** An export also has the current policies, which change. */
+/** Returns only the audit entries, because an export also contains the current policies, which change. */
 async function readAuditEntries(program: string): Promise<readonly string[]> {
   const lines = (await cluster.audit(program, 'list', '--json')).split('\n');
   return lines.filter((line) => line.startsWith('{"revision"'));

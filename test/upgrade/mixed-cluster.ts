@@ -15,7 +15,10 @@ export type ReplicaViews = { readonly control: ControlView; readonly shares: Sha
 /** Where sidecars send calls, by the name of each upstream. */
 type Upstreams = Readonly<Record<string, string>>;
 
-/** Its processes and files end with this process. A `program` is the `bin/flyball` of a version. */
+/**
+ * A cluster whose processes and files are cleaned up when this process exits. Each `program` is the `bin/flyball` of
+ * one version.
+ */
 export class MixedCluster {
   readonly #folder: Folder;
   readonly #etcdUrl: string;

@@ -1,6 +1,6 @@
 // An agent that calls one tool at a steady pace, regardless of the responses.
 
-/** More would only measure a slow machine. */
+/** The cap on in-flight calls. A higher cap would only measure how slow the machine is. */
 const MAX_OPEN = 20;
 
 /** Makes calls from construction until this process exits. */

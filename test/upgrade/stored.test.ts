@@ -1,6 +1,6 @@
-// Data that version 0.1 stored still opens. That version wrote `released/`, which is never
-// regenerated. `etcd.jsonl` has the keys and values of its registry and of one shard, and `use.db` is from a state
-// folder. Both have the policy `kept`.
+// Checks that data stored by version 0.1 still loads. That version wrote `released/`, which is never regenerated.
+// `etcd.jsonl` has the keys and values of its registry and one shard, and `use.db` is from a state folder. Both contain
+// the policy `kept`.
 
 import { copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

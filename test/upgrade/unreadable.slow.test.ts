@@ -52,7 +52,7 @@ it("a sidecar loads readable policies and keeps an unreadable one's last good ve
   expect(await deniedOf(await startControlled([control.address], options))).toBe('ab');
 });
 
-it('a sidecar denies calls under a last good limit that its owner no longer has', async () => {
+it('a sidecar denies calls under the last good version of a limit that its owner no longer has', async () => {
   const control = await startScripted(documentOf('a', budget('old')));
   const sidecar = await startControlled([control.address], TOOLS);
   await control.publish(documentOf('a', budget('new')), [documentOf('a', LATER), denying('b')]);
@@ -64,7 +64,7 @@ it('a sidecar denies calls under a last good limit that its owner no longer has'
   expect((await call(sidecar)).headers.get('flyball-reason')).toBe('OWNER_MISSING');
 });
 
-it('an owner denies calls under a limit of a policy that it cannot read', async () => {
+it('an owner denies calls under a limit from a policy that it cannot read', async () => {
   const control = await startScripted(documentOf('a', budget('old')));
   const sidecar = await startControlled([control.address], TOOLS);
   expect((await call(sidecar)).status).toBe(200);
@@ -100,7 +100,7 @@ it('an owner enforces readable policies, and a publisher preserves the unreadabl
   await until(replica.view, ({ sidecars }) => sidecars[0]?.problem.includes('default/a') === true);
 });
 
-it('a replica publishes the other files, and removes no policy while one is broken', async () => {
+it('while one file is invalid, a replica publishes the other files and removes no policy', async () => {
   const folder = temporaryFolder();
   const write = (name: string, text: string) => writeFileSync(join(folder, `${name}.yaml`), text);
   write('a', denying('a'));

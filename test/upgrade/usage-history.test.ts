@@ -1,5 +1,5 @@
-// The usage history that earlier versions stored, without `guessedMicros`, custom parts or cached input, still opens.
-// Those versions wrote `released/`, which is never regenerated.
+// Checks that usage history stored by earlier versions (without `guessedMicros`, custom key parts or cached input)
+// still loads. Those versions wrote `released/`, which is never regenerated.
 
 import { copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -32,7 +32,7 @@ const TO_FORMAT_2 =
 
 it.each([
   1, 2,
-])('usage.db of format %i is read unchanged, and migrated by the first write, even with an open reader', async (format) => {
+])('usage.db in format %i is read without modification and migrated on the first write, even with an open reader', async (format) => {
   const file = join(temporaryFolder(), 'usage.db');
   copyFileSync(released('usage.db'), file);
   if (format === 2) {
@@ -59,7 +59,7 @@ it.each([
 it.each([
   'c1a7f773',
   '1e33acdf',
-])('the cached input in usage.db of %s is unknown, before and after its migration', async (commit) => {
+])('cached input is reported as unknown for usage.db from %s, before and after migration', async (commit) => {
   const file = join(temporaryFolder(), 'usage.db');
   copyFileSync(new URL(`released/${commit}/usage.db`, import.meta.url), file);
   const history = openHistory(file);

@@ -28,7 +28,7 @@ test.each([
   [10_001, 9_999, '0.1 (0.1 %)', '99.9 %'],
   [12_500, 12_500, '25.0 (25.0 %)', '100.0 %'],
   [9_000, 8_000, '0', '80.0 %'],
-])('rounding favours no gateway: %d billed and %d served are %s over and %s usable', (billed, served, ...cells) => {
+])('rounds against the gateway: %d billed and %d served tokens are shown as overspend %s, utilization %s', (billed, served, ...cells) => {
   const rows = renderTables([trialOf(billed, served)], YARDSTICK).matchAll(/^\| it +\| +([^|]+) \|$/gm);
 
   expect([...rows].map(([, cell]) => cell)).toEqual(cells);
@@ -40,7 +40,7 @@ test.each([
   [{ promisedCalls: 3.5 }, 10_350, 0],
   [{ promisedCalls: 3.5 }, 10_351, 1],
   [{}, 30_000, 0],
-])('one excess token violates a guarantee: %o, %d billed', (promise, billed, broken) => {
+])('counts a guarantee as violated from the first excess token: %o, %d billed', (promise, billed, broken) => {
   expect(brokenPromises([trialOf(billed, 0, promise)], YARDSTICK)).toHaveLength(broken);
 });
 
@@ -53,7 +53,7 @@ test('a run fails if Flyball did not run, but not if a peer is missing', () => {
   expect(brokenPromises(trials, YARDSTICK)).toEqual(['Flyball did not run: no etcd']);
 });
 
-test('a run replaces only the previous figures in the generated section', () => {
+test('a run updates only the figures in the generated section', () => {
   const page = readFileSync(new URL('../../../bench/results.md', import.meta.url), 'utf8');
   const written = withFigures(withFigures(page, 'first figures'), 'second $& figures');
 

@@ -14,7 +14,7 @@ const PEER = fileURLToPath(new URL('./peer/main.ts', import.meta.url));
 const CALM: Scenario = { name: 'calm', agents: 2, tokenMs: 0, abortShare: 0 };
 const TERMS = { scenarios: [CALM], budgetTokens: 2_000, seed: 1, latencyCalls: 2, meanCallTokens: 100 };
 
-/** Tries the shell script with this text as PEER_MINE. */
+/** Runs a trial with this shell script as the peer gateway PEER_MINE. */
 async function tryScript(script: string, terms = TERMS): Promise<Trial> {
   const folder = temporaryFolder();
   const path = join(folder, 'peer');
@@ -44,7 +44,7 @@ test('detects overspending by a non-enforcing gateway, even with crashes and aba
   );
 });
 
-test('a scenario ends when all are denied, and agents and provider agree on the tokens of the seeded calls', async () => {
+test('a scenario ends when every agent is denied, and the agents and the provider count the same tokens', async () => {
   const calls = [0, 1].flatMap((agent) => [0, 1, 2].map((turn) => drawCall(TERMS.seed, CALM, agent, turn)));
   const tokens = calls.reduce((sum, call) => sum + call.inputTokens + call.wantedTokens, 0);
 
@@ -61,7 +61,7 @@ test.each([
     /store ended before it was ready: no licence/,
   ],
   ['denies every call', allowing(0), /far below its budget failed: 429 used up/],
-])('a peer that %s is reported as not run, with the reason', async (_, script, reason) => {
+])('a peer gateway that %s is reported as not run, with the reason', async (_, script, reason) => {
   const tables = renderTables([await tryScript(script)], TERMS);
 
   expect(tables).toContain('- mine: **not run**: ');

@@ -74,7 +74,7 @@ it('a governed command cannot top up its own budget through an alias of the stat
   expect(out).toBe('200 125 429\n');
 });
 
-it('a control plane tops up the specified key and records who added how much', async () => {
+it('a control plane tops up the specified key and records the user and the amount', async () => {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const replica = await world.start(POLICY.replace('RateLimitPolicy', 'ClusterRateLimitPolicy'));

@@ -1,4 +1,4 @@
-// Which saved budgets end with their run.
+// Tests which saved budgets are deleted when their run ends.
 
 import { hostname } from 'node:os';
 import { expect, it, onTestFinished } from 'vitest';
@@ -43,13 +43,17 @@ it.each([
   ['an old run on another host', recordOf('other:pid-7-0a0a0a0a', OLD), { isListed: true, isKept: false }],
   ['another run with this pid', recordOf(createUniquePodName()), { isListed: true, isKept: true }],
   [
-    'a run whose name can recur',
+    'a run whose name can be reused',
     recordOf(`${hostname()}:pid-2000000000`, OLD),
     { isListed: false, isKept: true },
   ],
-  ['a run that --pod named', recordOf('nightly', OLD), { isListed: true, isKept: true }],
-  ['a day of this run', recordOf(OWN, { periodEndMs: NOW_MS + DAY_MS }), { isListed: true, isKept: true }],
-])('the budget of %s', (_what, record, expected) => {
+  ['a run named with --pod', recordOf('nightly', OLD), { isListed: true, isKept: true }],
+  [
+    'this run with a daily period',
+    recordOf(OWN, { periodEndMs: NOW_MS + DAY_MS }),
+    { isListed: true, isKept: true },
+  ],
+])('lists, keeps or deletes the budget of %s as appropriate', (_what, record, expected) => {
   const folder = createFolder();
   onTestFinished(() => folder.remove());
   inOneStep(folder.path, ({ database }) => database.prepare(UPSERT).run(...toRow(record)));

@@ -112,7 +112,7 @@ describe('a budget of flyball run', () => {
     expect(provider.meter.total({ path: '/v1/chat/completions' }).calls).toBe(LIMIT);
   });
 
-  it('can be seen, and reset while a command runs', async () => {
+  it('can be viewed and reset while a command is running', async () => {
     folder = createFolder();
     const env = { XDG_STATE_HOME: folder.pathOf('home') };
     const first = start(
@@ -132,7 +132,7 @@ describe('a budget of flyball run', () => {
     expect((await first.finished).out).toContain(`again ${LIMIT}`);
   });
 
-  it('is replaced by a hint in flyball usage while a process locks its --state DIR', async () => {
+  it('is not shown by flyball usage while a process locks its --state DIR, and a hint is printed instead', async () => {
     folder = createFolder();
     const state = ['--state', folder.pathOf('own')];
     const command = spend(1, 'setInterval(() => {}, 1000);');
@@ -146,7 +146,7 @@ describe('a budget of flyball run', () => {
   it.each([
     ['--state none', ['--state', 'none'], /^$/],
     [
-      'a home that cannot be written',
+      'an unwritable home folder',
       [],
       /warning: budgets are reset at each run: .*is not a directory.*--state DIR/,
     ],
@@ -171,9 +171,9 @@ describe('a budget of flyball run', () => {
 });
 
 it.each([
-  ['says that it forgets budgets', BUDGET, [], 1],
-  ['says nothing where that was asked for', BUDGET, ['--state', 'none'], 0],
-  ['says nothing without budgets', RATE, [], 0],
+  ['warns that budgets are reset at each start', BUDGET, [], 1],
+  ['does not warn about budget resets with --state none', BUDGET, ['--state', 'none'], 0],
+  ['does not warn about budget resets without budgets', RATE, [], 0],
 ])('flyball serve %s', async (_, policies, flags, times) => {
   folder = createFolder({ 'policy.yaml': policies });
   const serving = await startServe(['--policies', folder.pathOf('policy.yaml'), ...flags], {});

@@ -1,4 +1,4 @@
-// Sidecars are lost under a budget. They, the control plane and its etcd are processes.
+// Tests losing sidecars under a budget. The sidecars, the control plane and etcd run as real processes.
 
 import { expect, it, onTestFinished } from 'vitest';
 import type { WriteOff } from '../../../core/budgets/write-off.ts';
@@ -48,7 +48,7 @@ async function createWorld() {
     onTestFinished(() => end(sidecar));
     const call = async () => (await fetch(`${sidecar.url}/openai/v1/chat/completions`, CALL)).status;
     await until(call, (status) => status === 200);
-    // Only a call that comes after the owner's first reply opens a share.
+    // A share is only leased for a call that arrives after the owner's first reply.
     expect(await call()).toBe(200);
     return sidecar;
   };
@@ -66,7 +66,7 @@ async function createWorld() {
   return { slack, startControl, startCalling, shareOf, type };
 }
 
-it("a lost sidecar's write-off appears in the log, a notice and the history, with a refund command", async () => {
+it("a lost sidecar's write-off appears in the log, a notice and the usage history, with a refund command", async () => {
   const { slack, startControl, startCalling, shareOf, type } = await createWorld();
   const control = await startControl();
   const [lost, lostLater, leaving] = await Promise.all([

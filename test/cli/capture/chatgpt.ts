@@ -1,4 +1,4 @@
-// A made-up ChatGPT account, and what Codex asks about it before its first model call.
+// A fake ChatGPT account, and the account data that Codex requests before its first model call.
 
 const ACCOUNT = 'account-of-the-test';
 

@@ -68,14 +68,14 @@ it('captures model calls behind a corporate proxy and tunnels everything else', 
   ]);
 });
 
-it('a plain request to a proxy is captured, even after one for another host', async () => {
+it('a plain HTTP request through a proxy is captured, even after a request to another host', async () => {
   const none = policyOf(['{name: none, unit: Requests, rates: [{limit: 0, window: 1h}]}']);
   const flags = ['--upstream', 'gw=openai+http://tools.test/v1'];
   const { out } = await run([...PYTHON, 'plain_through_proxy'], { HTTP_PROXY: '$PROXY' }, flags, none);
   expect(JSON.parse(out)).toEqual([['from the proxy', expect.stringContaining('test/none')]]);
 });
 
-it("a launcher's sitecustomize that runs the next one runs once", async () => {
+it("a launcher's sitecustomize that chains to the next one is executed only once", async () => {
   const site = folderOf({
     'sitecustomize.py': `import os, sys
 from importlib.machinery import PathFinder
@@ -90,7 +90,7 @@ spec.loader.exec_module(module_from_spec(spec))
   expect([out.match(/launcher/g)?.length, counted]).toEqual([1, 1]);
 });
 
-it('a launcher that puts a sitecustomize of its own first does not hide the hooks', async () => {
+it('the hooks still load when a launcher prepends its own sitecustomize', async () => {
   const site = folderOf({ 'sitecustomize.py': 'OWNER = "the launcher"\n' });
   const launcher = `import os, sys; os.environ["PYTHONPATH"] = "${site.path}:" + os.environ["PYTHONPATH"]; os.execl(sys.argv[1], *sys.argv[1:])`;
   const { out, counted } = await run([PYTHON[0] ?? '', '-c', launcher, ...PYTHON, 'post', 'own_site'], {
@@ -118,7 +118,7 @@ it('preserves a Bedrock signature that it cannot recreate, and suggests a fix fo
   ]);
 });
 
-it('an edited call to Claude on AWS is signed again', async () => {
+it('a modified call to Claude on AWS is re-signed', async () => {
   const lowering = policyOf([
     '{name: few, unit: OutputTokens, reserve: Strict, budget: {limit: 500, period: Total}}',
   ]);
@@ -127,7 +127,7 @@ it('an edited call to Claude on AWS is signed again', async () => {
   expect([JSON.parse(out), served, usage[0]?.upstream]).toEqual([[ANSWER], 1, 'aws-anthropic']);
 });
 
-it('--capture all governs a native program, tunnels its other calls, and names one that refuses the certificate', async () => {
+it('--capture all governs a native program, tunnels its other calls, and reports a client that rejects the certificate', async () => {
   const script = `${CURL}; curl -sS https://other.test/a; for _ in 1 2; do ${CURL} --cacert "$OWN_CA"; done`;
   const env = { SSL_CERT_FILE: '$CA', CURL_CA_BUNDLE: '$CA', OWN_CA: '$CA', NO_PROXY: '*' };
   for (const proxy of [{}, { ALL_PROXY: '$PROXY', NO_PROXY: '' }]) {
@@ -170,7 +170,7 @@ it('a program that escapes the hooks is reported while it runs', async () => {
   expect(bypasses).toMatchObject([{ host: PUBLIC_ADDRESS, upstream: 'openai', program: 'python' }]);
 });
 
-it("the summary names the hosts of Python's clients and of a program behind the proxy", async () => {
+it('the summary lists the hosts contacted by Python clients and by a proxied program', async () => {
   const script = `import httpx, openai, requests
 openai.OpenAI(base_url="https://gateway.test/api/v1", api_key="key").chat.completions.create(**${BODY})
 requests.post("https://tools.test/v1/messages")
@@ -187,7 +187,7 @@ httpx.get("https://other.test/v1/chat/completions")`;
   for (const { otherHosts } of [python, curl]) expect(otherHosts).toMatchObject([{ host: 'other.test' }]);
 });
 
-it("the socket watch lists an unhooked program, and does not mistake a hooked one for a provider's client", async () => {
+it('socket monitoring lists a program without hooks, and does not misreport a hooked program as a provider client', async () => {
   const hold = (port: number) =>
     `s = socket.create_connection(("other.test", ${port})); print(flush=True); sys.stdin.read()`;
   // All hosts share one address. The last connection bypasses an upstream, so its warning ends the wait for a scan.
@@ -210,7 +210,7 @@ it("the socket watch lists an unhooked program, and does not mistake a hooked on
 it.each([
   'hooks',
   'all',
-])("under %s git, npm, pip and curl reach other hosts by a company's proxy and CA", async (mode) => {
+])('with --capture %s, git, npm, pip and curl reach other hosts through a corporate proxy and CA', async (mode) => {
   const script = `git -c http.proxyAuthMethod=basic ls-remote https://other.test/git; curl https://other.test/curl
     npm view a --registry https://other.test/npm --fetch-retries 0 --no-update-notifier --cache "$CACHE"
     "$0" -m pip download a --isolated --retries 0 --disable-pip-version-check --index-url https://other.test/pip --no-cache-dir`;
@@ -231,7 +231,7 @@ it.each([
   expect([[...new Set(asked)], counted]).toEqual([['git', 'curl', 'npm', 'pip'], 0]);
 });
 
-it('a hook that cannot load ends no program', async () => {
+it('a hook that fails to load does not crash the program', async () => {
   const script = `"$0" --permission "$2"; rm -r "\${PYTHONPATH%%:*}"/capture.json; "$0" -p 2; "$1" -c 'import socket; print(len(socket.getaddrinfo("other.test", 443)) > 0)'`;
   const { out } = await run(
     [

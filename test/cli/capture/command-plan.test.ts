@@ -57,7 +57,7 @@ it.each([
   'deno run agent.ts',
   './mvnw exec:java',
   'go-on-linux',
-])('`%s` cannot load the hooks, and gets the proxy', (line) => {
+])('`%s` cannot load the hooks, so it is captured by the proxy', (line) => {
   expect(plan(line)).toBe('all');
 });
 
@@ -73,7 +73,7 @@ it.each([
   'go-on-macos',
   'itself',
   'missing',
-])('`%s` gets only the hooks', (line) => {
+])('`%s` is captured by the hooks only', (line) => {
   expect(plan(line)).toBe('hooks');
 });
 
@@ -91,6 +91,6 @@ it.each<[string, Partial<CaptureChoices>, object, string]>([
   ['built-in-roots', { hasUrlInFile: true }, {}, 'hooks'],
   ['from-pip', { hasUnreadFile: true }, {}, 'all, keep'],
   ['npm start', {}, { npm_config_node_options: '--no-warnings' }, 'all'],
-])('`%s` with %j and %j gets %s', (line, choices, env, expected) => {
+])('`%s` with options %j and environment %j gets the capture plan "%s"', (line, choices, env, expected) => {
   expect(plan(line, choices, env)).toBe(expected);
 });

@@ -112,7 +112,7 @@ it('governs a named upstream at its own URL and passes unrelated traffic uncount
   expect(calls).toEqual({ crm: 1 });
 });
 
-it('under --forward-proxy a model host is intercepted, and another host stays a counted tunnel', async () => {
+it('with --forward-proxy, intercepts model hosts, and tunnels and counts connections to other hosts', async () => {
   const { results, calls } = await runAgent([`proxied ${CHAT}`, 'proxied https://other.test/a'], {
     flags: ['--forward-proxy'],
   });
@@ -120,7 +120,7 @@ it('under --forward-proxy a model host is intercepted, and another host stays a 
   expect(calls).toEqual({ openai: 1, 'other.test': 1 });
 });
 
-it("under --forward-proxy, a rule on hosts still applies to the catalog's providers", async () => {
+it('with --forward-proxy, a host rule still applies to providers in the catalog', async () => {
   const limits = ['{name: hosts, unit: Concurrency, max: 0, match: {kinds: [HTTP, Tool]}}'];
   const steps = [
     'https://api.cloudflare.com/client/v4/zones',
@@ -177,7 +177,7 @@ it('stores the hooks in a private subfolder of a shared temporary folder', async
   ]);
 });
 
-it('a program with a compiler of its own, or an unknown extension, is still loaded as CommonJS', async () => {
+it('a program with a custom require hook or an unknown extension is still loaded as CommonJS', async () => {
   const folder = folderOf({
     'compiler.cjs': `require.extensions['.ts'] = (module, file) => module._compile('console.log(require.main === module)', file)`,
     'compiled.ts': 'import no from "such";',
@@ -200,7 +200,7 @@ it('a program with a compiler of its own, or an unknown extension, is still load
   expect(out).toBe('true\nfunction\nstring\n');
 });
 
-it('a CommonJS program sees an error at its start as an exception, not as a rejection', async () => {
+it('a startup error in a CommonJS program surfaces as an exception, not as a promise rejection', async () => {
   const folder = folderOf({
     'main.js': `process.on('uncaughtException', (_, origin) => console.log(origin)); throw 1;`,
   });
@@ -208,12 +208,12 @@ it('a CommonJS program sees an error at its start as an exception, not as a reje
   expect(out).toBe('uncaughtException\n');
 });
 
-it('a Node that starts after the run has ended still runs', async () => {
+it('a Node process that starts after the run has ended still works', async () => {
   const NODE_OPTIONS = (await print('$NODE_OPTIONS', {})).out.trim();
   expect(String(execFileSync(process.execPath, ['-p', '6 * 7'], { env: { NODE_OPTIONS } }))).toBe('42\n');
 });
 
-it('the hooks are restored after a sweep of the temporary directory', async () => {
+it('the hooks are recreated after the temporary folder is cleaned up', async () => {
   const script = `rm -r "$TMPDIR"/*; until [ -e "\${PYTHONPATH%%:*}/sitecustomize.py" ]; do sleep 0.1; done; exec "$@"`;
   const { calls } = await runAgent([`fetch ${CHAT}`], {
     env: { TMPDIR: folderOf({}).path },
@@ -222,7 +222,7 @@ it('the hooks are restored after a sweep of the temporary directory', async () =
   expect(calls).toEqual({ openai: 1 });
 });
 
-it('traces and sign-ins at a model host pass uncounted, even under a limit in dollars', async () => {
+it('trace and sign-in requests to a model host are forwarded uncounted, even under a dollar limit', async () => {
   const urls = [
     'api.openai.com/v1/traces/ingest',
     'openrouter.ai/api/v1/auth/keys',
@@ -239,7 +239,7 @@ it('traces and sign-ins at a model host pass uncounted, even under a limit in do
   ]);
 });
 
-it("a call with a ChatGPT sign-in is marked as a subscription's, and its token is not stored", async () => {
+it('a call with a ChatGPT sign-in is marked as subscription usage, and its token is not stored', async () => {
   const state = folderOf({}).path;
   const script = `await fetch('https://chatgpt.com/backend-api/codex/responses', { method: 'POST', body: '{"model":"gpt-5","input":"hello"}',
     headers: { 'content-type': 'application/json', authorization: 'Bearer SECRET-TOKEN' } }).then((response) => response.text())`;
@@ -261,7 +261,7 @@ it("a call with a ChatGPT sign-in is marked as a subscription's, and its token i
   ).not.toContain('SECRET');
 });
 
-it('suggests --capture all for cloud Claude Code without a base URL, but not for a signed Node client', async () => {
+it('suggests --capture all for Claude Code on Bedrock or Foundry without a base URL, but not for a Node client of Bedrock', async () => {
   const [claude, signed] = await Promise.all([
     print('', {
       CLAUDE_CODE_USE_FOUNDRY: '1',
@@ -289,7 +289,7 @@ it('routes captured calls through a SOCKS proxy, and other hosts too with --capt
   expect(all.err).toContain('calls through your proxy are not captured');
 });
 
-it('a captured port of this machine is closed while its server is down', async () => {
+it('a connection to a captured local port is refused while its server is down', async () => {
   const { results } = await runAgent(['get http://127.0.0.1:2/health'], {
     flags: ['--upstream', 'mail=http://127.0.0.1:2'],
   });

@@ -26,7 +26,7 @@ import { resolveEveryName } from './name-server.ts';
 
 export const BEDROCK = `bedrock-runtime.${REGION}.amazonaws.com`;
 
-/** The certificate has all of these but the last. */
+/** The certificate covers all of these hosts except the last. */
 export const HOSTS = [
   ...[
     'api.openai.com',
@@ -64,9 +64,9 @@ export type ReceivedRequest = {
 };
 
 export type InternetOptions = Pick<ProviderOptions, 'script' | 'checksPrefix' | 'behaviour'> & {
-  /** In a namespace of `namespace.ts`, the hosts are at port 443. */
+  /** True when running in a namespace from `namespace.ts`, where the hosts listen on port 443. */
   readonly isInNamespace?: boolean;
-  /** In a namespace, every other name resolves too, and its host answers 404. */
+  /** If true, every other host name also resolves inside the namespace, and returns 404. */
   readonly hasEveryHost?: boolean;
   /** The handler for `tools.test`. Replaces the default echo. */
   readonly tools?: (request: IncomingMessage, response: ServerResponse) => void;

@@ -1,4 +1,4 @@
-// The name server of a namespace of namespace.ts.
+// The DNS server for a network namespace from namespace.ts.
 
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';

@@ -1,4 +1,5 @@
-// Runs in a namespace of namespace.ts: starts the hosts and an Ollama, and then one `flyball run`. Prints what both saw.
+// Runs inside a namespace from namespace.ts. Starts the mock hosts, an Ollama and one `flyball run`, and prints what
+// the hosts and the run recorded.
 
 import { appendFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -22,7 +23,7 @@ const DOCUMENTS: Readonly<Record<string, object>> = {
   '/token': { access_token: 'signed-in', token_type: 'Bearer' },
 };
 
-/** An MCP server that asks for a sign-in. */
+/** An MCP server that requires sign-in. */
 async function tools(request: IncomingMessage, response: ServerResponse): Promise<void> {
   const send = (body: object) =>
     response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(body));

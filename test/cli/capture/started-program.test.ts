@@ -15,7 +15,7 @@ it.each([
   ['bun x @openai/codex', '@openai/codex'],
   ['bun add @openai/codex', undefined],
   ['npm', undefined],
-])('%s starts %s', (command, program) => {
+])('resolves the command `%s` to the program %s', (command, program) => {
   const words = command.split(' ');
   const at = programAt(words);
   expect(at === undefined ? undefined : words[at]).toBe(program);
@@ -26,7 +26,7 @@ it.each([
   ['npm exec codex exec hi', 'npm exec codex exec hi -- -c x'],
   ['npm exec codex -- exec hi', 'npm exec codex -- -c x exec hi'],
   ['npm exec -- codex exec hi', 'npm exec -- codex -c x exec hi'],
-])('an option reaches the program that is started by %s', (command, led) => {
+])('inserts an option so that it reaches the program started by `%s`', (command, led) => {
   const words = command.split(' ');
   expect(withOptions(words, programAt(words) ?? -1, ['-c', 'x']).join(' ')).toBe(led);
 });

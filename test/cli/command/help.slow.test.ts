@@ -18,7 +18,7 @@ function tooLong(text: string): string[] {
 }
 
 describe('help', () => {
-  it('without a command lists all commands by purpose, with the exit codes, in 80 columns', async () => {
+  it('lists all commands by purpose and the exit codes within 80 columns when no command is given', async () => {
     expect(OVERVIEW.code).toBe(0);
     expect(OVERVIEW.out).toMatch(
       /^Govern agents:\n {2}run .*^Write policies:\n.*^ {2}check .*^Exit codes:\n/ms,
@@ -27,14 +27,16 @@ describe('help', () => {
     expect(tooLong(OVERVIEW.out + (await flyball(['kube'])).out)).toEqual([]);
   });
 
-  it.each(CALLS)('of %s shows usage, examples and exit codes in 80 columns', async (called, words) => {
+  it.each(
+    CALLS,
+  )('`%s --help-all` shows usage, examples and exit codes within 80 columns', async (called, words) => {
     const { code, out } = await flyball([...words, '--help-all']);
     expect([code, out.startsWith(`Usage: ${called} `), tooLong(out)]).toEqual([0, true, []]);
     expect(out).toMatch(/\nExamples:\n {2}# .*\nExit codes:\n {2}0 .*\n {2}2 .*\n {2}125 /s);
     expect(out, 'a Markdown link').not.toContain('](');
   });
 
-  it.each(CALLS)('for %s fits on one screen and points to the full help', async (called, words) => {
+  it.each(CALLS)('`%s --help` fits on one screen and points to the full help', async (called, words) => {
     const { code, out } = await flyball([...words, '--help']);
     expect([code, tooLong(out)]).toEqual([0, []]);
     expect(out.trimEnd().split('\n').length).toBeLessThanOrEqual(50);
@@ -44,12 +46,12 @@ describe('help', () => {
   it.each([
     ['run', '--budget --calls-per-minute --deny-tools --policies --agent --open --join'],
     ['serve', '--policies --shared-state --port --page-port --upstream --listen --control'],
-  ])('of %s lists its common flags', async (name, flags) => {
+  ])('lists the common flags of %s', async (name, flags) => {
     const { out } = await flyball(['help', name]);
     expect(out.match(/(?<=^ {2})--\S+/gm)?.join(' ')).toBe(flags);
   });
 
-  it('of a command has its own exit codes, and each flag with its default and its variable', async () => {
+  it("lists a command's exit codes, and each flag with its default and environment variable", async () => {
     const [asked, named] = await Promise.all([
       flyball(['run', '--help-all']),
       flyball(['help', 'run', '--help-all']),
@@ -59,7 +61,7 @@ describe('help', () => {
     expect(asked.out).toMatch(/\n {2}--grace DURATION\n {6}Time for [^[]*\[default 10s, FLYBALL_GRACE]\n/);
   });
 
-  it('breaks a long example so that a shell reads it as one command', async () => {
+  it('wraps a long example so that a shell still reads it as one command', async () => {
     const { out } = await flyball(['run', '--help-all']);
     expect(out).toContain(' \\\n');
     expect(out.replace(/ \\\n +/g, ' ')).toContain(
@@ -67,7 +69,7 @@ describe('help', () => {
     );
   });
 
-  it('prints the version of the package', async () => {
+  it('prints the package version', async () => {
     expect((await flyball(['--version'])).out).toMatch(/^\d+\.\d+\.\d+\n$/);
   });
 });

@@ -19,7 +19,7 @@ describe('colour output', () => {
     [80, {}, false],
     [undefined, { TERM: 'xterm' }, false],
     [undefined, { TERM: 'dumb', FORCE_COLOR: '1' }, true],
-  ])('with %s columns of a terminal and %j is %s', (columns, env, isColored) => {
+  ])('with terminal width %s and environment %j, is enabled: %s', (columns, env, isColored) => {
     expect(styleOf(columns, env).paint('red', 'a').includes(ESCAPE)).toBe(isColored);
   });
 
@@ -36,13 +36,13 @@ describe('colour output', () => {
     expect(out).toContain(`${ESCAPE}31mflyball prices:${ESCAPE}39m unknown flag --flyball:\r\n`);
   });
 
-  it('is never in JSON', async () => {
+  it('is never used in JSON output', async () => {
     const { out } = await flyball(['prices', 'gpt-5', '--json'], { env: { NO_COLOR: '', FORCE_COLOR: '1' } });
     expect(JSON.parse(out)).toMatchObject({ model: 'gpt-5' });
   });
 });
 
-describe('the width of tables', () => {
+describe('table width', () => {
   it.each([
     [100, { COLUMNS: '60' }, 100],
     [0, {}, 80],
@@ -50,14 +50,14 @@ describe('the width of tables', () => {
     [undefined, {}, Number.POSITIVE_INFINITY],
     [undefined, { COLUMNS: 'wide' }, Number.POSITIVE_INFINITY],
     [undefined, { COLUMNS: '60' }, 60],
-  ])('with %s columns of a terminal and %j is %d', (columns, env, width) => {
+  ])('with terminal width %s and environment %j, is %d columns', (columns, env, width) => {
     expect(styleOf(columns, env).columns).toBe(width);
   });
 
   it.each([
     [['prices']],
     [['simulate', `${import.meta.dirname}/../../../examples/policies/budget.yaml`, '--runaway']],
-  ])('for %j matches the terminal width without dropping any words', async (words) => {
+  ])('fits the terminal without dropping any words in the output of %j', async (words) => {
     const [screen, pipe] = await Promise.all([startOnTerminal(words, {}).finished, flyball(words)]);
     const widthOf = (text: string) => Math.max(...text.split(/\r?\n/).map(({ length }) => length));
     expect([widthOf(screen.out) <= 80, widthOf(pipe.out) > 80]).toEqual([true, true]);

@@ -1,4 +1,4 @@
-// Messages and help cite pages of the manual by an address that opens from any folder.
+// Messages and help refer to manual pages by a path that works from any folder.
 
 import { existsSync } from 'node:fs';
 import { expect, it } from 'vitest';
@@ -15,7 +15,7 @@ it.each([
   expect(pages.filter((page) => !existsSync(URL.parse(page.replace(/^\(/, '')) ?? ''))).toEqual([]);
 });
 
-it("leaves the user's own paths alone, and those of pages that are not installed", () => {
+it("does not link the user's own paths or pages that are not installed", () => {
   const text = 'my/docs/guides/recipes.md and docs/guides/my-notes.md';
   expect(linkPages(text, new URL('../../../', import.meta.url))).toBe(text);
 });

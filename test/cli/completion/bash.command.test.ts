@@ -1,4 +1,4 @@
-// The script for bash without a terminal. completion.system.test.ts types into each shell.
+// Tests the bash completion script without a terminal. completion.system.test.ts tests each shell interactively.
 
 import { execFileSync } from 'node:child_process';
 import { expect, it } from 'vitest';

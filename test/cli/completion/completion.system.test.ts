@@ -29,7 +29,7 @@ const SHELLS = [
   ['fish', ['--no-config'], '', 'flyball completion fish | source'],
 ] as const;
 
-/** What is typed before the Tab key, and the words after it. */
+/** The text typed before Tab, and the expected words after completion. */
 const CASES = [
   ['sugg', 'suggest'],
   ['help simu', 'help simulate'],

@@ -26,7 +26,7 @@ it('accepts only the exact code, and not its hash', () => {
   expect(describeCode(confirmation)).toBe('');
 });
 
-it('lets the web UI of a service act with the code', async () => {
+it("authorizes actions in a service's web UI with the confirmation code", async () => {
   const access = createLoopbackAccess(confirmationOf(`sha256:${hash('sha256', CODE)}`), 'ann');
   const act = (code?: string) =>
     access.actor({ headers: { host: 'localhost', 'flyball-code': code } } as never);
@@ -40,9 +40,9 @@ it('lets the web UI of a service act with the code', async () => {
 
 it.each([
   ['spaces', 'two  spaces, and one', ''],
-  ['letters beyond ASCII', 'grüne Äpfel, 青い, voilà', ''],
-  ['the newline of `echo` in its hash', CODE, '\n'],
-])('a command confirms with a code that has %s', async (_, code, newline) => {
+  ['non-ASCII letters', 'grüne Äpfel, 青い, voilà', ''],
+  ['a trailing newline from `echo` in its hash', CODE, '\n'],
+])('the CLI can confirm with a code that has %s', async (_, code, newline) => {
   const access = createLoopbackAccess(confirmationOf(`sha256:${hash('sha256', code + newline)}`), 'ann');
   const server = createServer(async (request, response) => {
     const actor = await access.actor(request);

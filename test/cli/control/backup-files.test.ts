@@ -19,7 +19,7 @@ async function createStore(lineage: string): Promise<Store> {
   return store;
 }
 
-/** A folder with the backups of three days, and a file of the user. */
+/** Creates a folder with three daily backups and one unrelated user file. */
 async function createBackups(store: Store): Promise<Folder> {
   const folder = createFolder({ 'before-upgrade.backup': 'mine' });
   onTestFinished(folder.remove);
@@ -31,7 +31,7 @@ it.each([
   [1, []],
   [2, [3]],
   [9, [1, 2, 3]],
-])('with --keep %i the new backup stays, with the days %j and all other files', async (keep, days) => {
+])('--keep %i keeps the new backup, the backups from days %j, and all unrelated files', async (keep, days) => {
   const store = await createStore('first');
   const folder = await createBackups(store);
   await saveInFolder(store, folder.path, keep);
@@ -50,7 +50,7 @@ it('backups of an emptied etcd never replace older ones, even if the newest is c
   expect(readdirSync(folder.path)).toEqual(before);
 });
 
-it('a file with a date in the future does not displace the new backup', async () => {
+it('a future-dated file does not cause the new backup to be deleted', async () => {
   const store = await createStore('first');
   const folder = await createBackups(store);
   renameSync(folder.pathOf(nameOf(3)), folder.pathOf(nameOf(3).replace('2020', '2999')));
@@ -58,7 +58,7 @@ it('a file with a date in the future does not displace the new backup', async ()
   expect((await readBackup(saved)).entries).toHaveLength(1);
 });
 
-it('--keep needs a folder', async () => {
+it('--keep requires a folder', async () => {
   const store = await createStore('first');
   const folder = await createBackups(store);
   await expect(saveInFolder(store, folder.pathOf(nameOf(1)), 1)).rejects.toThrow('give an existing folder');

@@ -62,7 +62,7 @@ async function shares(replica: Replica): Promise<Record<string, number>> {
   );
 }
 
-describe('replicas of the control plane', () => {
+describe('control plane replicas', () => {
   it('never exceed a limit and keep serving when its owner is killed or a replica joins', {
     timeout: 240_000,
   }, async () => {
@@ -123,7 +123,7 @@ describe('replicas of the control plane', () => {
     expect((await replica.finished).code).toBe(0);
   });
 
-  it('stay within their key prefix, as audit and backup do', async () => {
+  it('use only their etcd key prefix, as do audit and backup', async () => {
     const below = (prefix: string): string[] => ['--etcd', etcd.url.origin, '--etcd-prefix', prefix];
     const audit = async (prefix: string) => (await flyball(['audit', 'list', ...below(prefix)])).out;
     const replica = await start('apart', [...words('apart'), '--etcd-prefix', '/apart/']);
@@ -208,7 +208,7 @@ it.each([
     ['control', '--policies', 'no-folder', '--etcd', 'http://127.0.0.1:1'],
     '--policies no-folder cannot be read',
   ],
-])('flyball %j says what is missing', async (given, text) => {
+])('flyball %j reports the missing setting', async (given, text) => {
   const { code, err } = await flyball(given);
   expect([code, err]).toEqual([2, expect.stringContaining(text)]);
 });

@@ -74,7 +74,7 @@ describe('flyball forget', () => {
     expect((await forget('default/twin', '--instance', 'run-2')).code).toBe(0);
   });
 
-  it('reports a sidecar that no replica knows', async () => {
+  it('reports an error for a sidecar that is unknown to every replica', async () => {
     const { code, out, err } = await forget('default/nobody');
     expect([code, out]).toEqual([1, '']);
     expect(err).toContain('no replica knows a sidecar default/nobody');

@@ -6,7 +6,7 @@ import { agentPod, HEALTHY, NOW_MS, replicaOf } from './healthy-cluster.ts';
 const OPENAI = { upstream: 'openai', address: '10.96.0.7:80' };
 const UNUSED = { unusedSinceMs: NOW_MS - 600_000 };
 
-/** With one replica for each report, the oldest report first. */
+/** Returns the findings with one replica per report. Reports are given oldest first. */
 function lines(...reports: readonly Partial<PodTraffic>[]): readonly string[] {
   const replicas = reports.map((report, at) =>
     replicaOf({ store: 'well', traffic: { changedAtMs: at, ...report } }),
@@ -33,7 +33,7 @@ it.each([
   [undefined, /flyball.dev\/capture of its pods to hooks .* or all/],
   ['hooks', /flyball.dev\/capture of its pods to all/],
   ['all', /OPENAI_BASE_URL: docs/],
-])('the fix for a pod that captures %s names the modes that are left', (value, fix) => {
+])('the fix for a pod with capture mode %s suggests only stronger modes', (value, fix) => {
   const pod = agentPod();
   const env = value === undefined ? [] : [{ name: 'FLYBALL_POD_CAPTURE', value }];
   const initContainers = (pod.spec.initContainers ?? []).map((sidecar) => ({ ...sidecar, env }));
@@ -43,11 +43,11 @@ it.each([
   expect(found?.fix).toMatch(fix);
 });
 
-it('a pod has ten minutes for its first call', () => {
+it('a pod is not reported until it has gone ten minutes without a first call', () => {
   expect(lines({ unusedSinceMs: NOW_MS - 599_999 })).toEqual([]);
 });
 
-it('the newest report of a pod counts, whichever replica has it', () => {
+it("a pod's most recent report is used, whichever replica received it", () => {
   expect(lines({ past: OPENAI }, {})).toEqual([]);
   expect(lines({}, { past: OPENAI })).toHaveLength(1);
 });

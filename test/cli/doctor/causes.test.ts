@@ -13,8 +13,8 @@ function sorted(...findings: readonly string[]): string[] {
   return causesFirst(found).map(({ check, cause }) => (cause === undefined ? check : `${check} < ${cause}`));
 }
 
-describe('findings of the doctor', () => {
-  it('are ordered by root cause, then warnings, then consequences', () => {
+describe('doctor findings', () => {
+  it('are ordered with root causes first, then warnings, then consequences', () => {
     expect(
       sorted(
         'operator-not-ready: deployment flyball/flyball',
@@ -47,12 +47,12 @@ describe('findings of the doctor', () => {
       'field-dropped: ratelimitpolicy a/p',
       'field-dropped: clusterratelimitpolicy p',
     ],
-  ])('are attributed to %s only where it applies', (cause, there, elsewhere) => {
+  ])('are attributed to the root cause "%s" only within its scope', (cause, there, elsewhere) => {
     expect(sorted(cause, there).join()).toContain(' < ');
     expect(sorted(cause, elsewhere).join()).not.toContain(' < ');
   });
 
-  it('about agents are not blamed on the operators of a second installation', () => {
+  it("do not attribute agent problems to a second installation's operators", () => {
     expect(
       sorted(
         'installed-twice: deployment b/f',

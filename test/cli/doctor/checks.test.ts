@@ -51,7 +51,7 @@ function confirmed(lastConfirmedTime: string): ClusterSnapshot['policies'][numbe
 
 const BOUNDS = { name: 'bounds', namespace: 'agents' };
 
-/** With a Deployment that has no pod yet. */
+/** Includes a Deployment that has no pods yet. */
 const WITH_PLANNED = [
   ...HEALTHY.deployments,
   {
@@ -447,7 +447,7 @@ describe('the doctor', () => {
     ['sidecar-not-ready', 'flyball', { pods: [OPERATOR, ETCD, agentPod({ sidecar: { ready: false } })] }],
     ['pods-not-restarted', 'flyball', { pods: [OPERATOR, ETCD, barePod()] }],
     ['etcd-unwell', 'flyball', { replicas: [replicaOf({ store: 'silent' })] }],
-  ])('suggests for %s that an existing NetworkPolicy in %s may be the cause', (check, namespace, change) => {
+  ])('for %s, suggests that a NetworkPolicy in namespace %s may be the cause', (check, namespace, change) => {
     const networkPolicies = [{ metadata: { name: 'deny', namespace } }];
     expect(lines({ ...HEALTHY, networkPolicies })).toEqual([]);
     expect(lines({ ...HEALTHY, ...change }).join()).not.toContain('NetworkPolicy');
@@ -464,7 +464,7 @@ describe('the doctor', () => {
   it.each<[string, AgentChange['sidecar'], object, string[]]>([
     ['is being created', waitingFor('PodInitializing'), { startTime: secondsAgo(60) }, []],
     [
-      'is stuck in its creation',
+      'is stuck being created',
       waitingFor('PodInitializing'),
       { startTime: secondsAgo(600) },
       ['sidecar-not-ready'],
@@ -484,8 +484,8 @@ describe('the doctor', () => {
       ['sidecar-not-ready'],
     ],
     ['has had time to connect', runningFor(60), {}, ['sidecar-not-connected']],
-    ['ends after its agent', runningFor(60), FINISHED, []],
-  ])('judges the unconnected sidecar of a Job that %s', (_what, sidecar = {}, status, checks) => {
+    ['exits after its agent', runningFor(60), FINISHED, []],
+  ])('reports the correct findings for a disconnected Job sidecar that %s', (_what, sidecar = {}, status, checks) => {
     const pod = agentPod({ sidecar });
     const job = {
       metadata: { ...pod.metadata, name: 'job' },
@@ -495,7 +495,7 @@ describe('the doctor', () => {
     expect(diagnose({ ...HEALTHY, pods: [...HEALTHY.pods, job] }).map(({ check }) => check)).toEqual(checks);
   });
 
-  it('reports what blocks a sandbox from the control plane and omits follow-on findings', () => {
+  it('reports why a sandbox cannot reach the control plane, and omits follow-on findings', () => {
     const pod = agentPod({ labels: SANDBOX_LABELS, sidecar: { ready: false } });
     const sandbox = {
       ...pod,
@@ -510,7 +510,7 @@ describe('the doctor', () => {
     ]);
   });
 
-  it('blames no NetworkPolicy for a sidecar that is connected: the network plugin may ignore it', () => {
+  it('does not blame a NetworkPolicy when the sidecar is connected, since the network plugin may ignore it', () => {
     const pods = [OPERATOR, ETCD, agentPod({ labels: SANDBOX_LABELS })];
     expect(lines({ ...HEALTHY, pods, networkPolicies: [SANDBOX] })).toEqual([]);
   });
@@ -526,7 +526,7 @@ describe('the doctor', () => {
     expect(lines({ ...HEALTHY, replicas })).toEqual([]);
   });
 
-  it('offers to uninstall the newer of two installations, whatever their names are', () => {
+  it('offers to uninstall the newer of two installations, regardless of their names', () => {
     const since = (namespace: string, creationTimestamp: string) => {
       const operator = operatorOf(namespace);
       return { ...operator, metadata: { ...operator.metadata, creationTimestamp } };
@@ -540,7 +540,7 @@ describe('the doctor', () => {
   it.each([
     ['cannot be pulled', { state: { waiting: { reason: 'ImagePullBackOff' } } }, ['image-not-pulled']],
     ['does not start', {}, []],
-  ])('offers no upgrade of sidecars to an image that %s in the operators', (_, status, checks) => {
+  ])('does not offer a sidecar upgrade when the new operator image %s', (_, status, checks) => {
     const image = 'flyball.dev/flyball:typo';
     const started = { name: 'operator', image, imageID: '', restartCount: 0, ready: false, ...status };
     const next: PodResource = {
@@ -602,16 +602,16 @@ describe('the doctor', () => {
     expect(lines({ ...HEALTHY, replicas: [missing(600_000), ...HEALTHY.replicas] })).toEqual([]);
   });
 
-  it("judges a confirmation by the cluster's clock, not by this machine's", () => {
+  it("measures the age of a status confirmation with the cluster's clock, not the local clock", () => {
     const recent = policies(confirmed('2025-12-31T23:59:00Z'));
     expect(lines({ ...HEALTHY, ...recent, wallMs: NOW_MS + 600_000 })).toEqual([]);
   });
 
-  it('has a row for every check', () => {
+  it('has a test case for every check', () => {
     const covered = new Set([
       ...MISTAKES.map(([check]) => check),
       ...['not-installed', 'label-misspelt', 'namespace-not-labelled', 'control-plane-hidden'],
-      // In bypass-checks.test.ts.
+      // These checks are covered in bypass-checks.test.ts.
       ...BYPASS_CHECKS.map(({ name }) => name),
     ]);
     expect(CHECKS.map(({ name }) => name).filter((name) => !covered.has(name))).toEqual([]);

@@ -22,7 +22,7 @@ const RUN_BY: Readonly<Record<string, string>> = {
 /** Checks that take their fix from another check, whose test runs it. */
 const SHARED_WITH: Readonly<Record<string, string>> = { 'labels-not-followed': 'sidecar-outdated' };
 
-/** Checks whose fix is a sentence, because no command does it from where the doctor runs. */
+/** Checks whose fix is prose, because no command can apply it from where the doctor runs. */
 const NO_COMMAND = [
   'clock-off',
   'hub-unreachable',
@@ -36,8 +36,8 @@ const NAMES = [...CHECKS, ...BEFORE_INSTALL_CHECKS].map(({ name }) => name);
 
 const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 
-describe('the fixes of the doctor', () => {
-  it('are each run by a test', () => {
+describe("the doctor's fixes", () => {
+  it('are each exercised by a test', () => {
     const tests = globSync(['e2e/**/*.ts', 'test/{operator/kube/api-server,chart}/**/*.test.ts'], {
       cwd: ROOT,
     }).map(read);
@@ -56,7 +56,7 @@ describe('the fixes of the doctor', () => {
     ).toEqual([]);
   });
 
-  it('let a full etcd take writes again', async () => {
+  it('make a full etcd writable again', async () => {
     const etcd = await startEtcd(['--quota-backend-bytes', String(2 ** 20)]);
     onTestFinished(() => etcd.stop());
     const env = {

@@ -1,4 +1,4 @@
-// `flyball doctor`. Each test has an environment of its own, whose only upstreams are servers of the test.
+// Tests `flyball doctor`. Each test has its own environment, whose only upstreams are test servers.
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
@@ -25,7 +25,7 @@ type Setup = {
   readonly flags?: string;
 };
 
-/** `~` in a flag or variable is the home of the test. */
+/** In a flag or variable, `~` expands to the test's home folder. */
 function laptop(files: Setup['files'] = {}) {
   const home = folderOf({ 'p.yaml': policyOf([CALLS]), 'prices.json': pricesOf('2999-01-01') });
   for (const [name, text] of Object.entries(files)) {
@@ -76,7 +76,11 @@ it.each<[string, number, Setup]>([
   ['join-fails', 1, { flags: '--join http://127.0.0.1:1' }],
   ['client-bypasses', 0, { files: { '.codex/config.toml': 'model_provider = "mine"' } }],
   ['client-bypasses', 0, { files: { '.claude/settings.json': '{"env": {"ANTHROPIC_BASE_URL": "SECRET"}}' } }],
-])('finds %s, with exit code %i, a fix and no secret: %j', async (check, code, { files, flags, env }) => {
+])('reports %s with exit code %i and a fix, without printing secrets: %j', async (check, code, {
+  files,
+  flags,
+  env,
+}) => {
   const end = await laptop(files).examine(flags, env);
   expect(end).toMatchObject({ code, checks: [check], found: [{ fix: expect.stringMatching(/\w/) }] });
   expect(end.out).not.toContain('SECRET');
@@ -85,7 +89,7 @@ it.each<[string, number, Setup]>([
   );
 });
 
-it('reads the directory that it is run in', async () => {
+it('inspects the working directory', async () => {
   const { home } = laptop({ '.env': 'export OPENAI_BASE_URL=https://$SECRET.example\n' });
   const script = `cd '${home.path}' && exec '${FLYBALL}' doctor --port 0 --health-port 0`;
   const { out } = await flyball(['-c', script], { file: 'sh' });
@@ -93,7 +97,7 @@ it('reads the directory that it is run in', async () => {
   expect(out).toMatch(/^warning base-url-in-file: \.env: .* Fix: export OPENAI_BASE_URL /m);
 });
 
-it('finds a stop, and a running server with its port and version', async () => {
+it('reports an active stop, and a running server with its port and version', async () => {
   const { home, examine } = laptop();
   const env = { XDG_STATE_HOME: home.path };
   const server = await startServe(['--policies', home.pathOf('p.yaml'), '--page-port', 'off'], env);
@@ -104,7 +108,7 @@ it('finds a stop, and a running server with its port and version', async () => {
   expect(end.found[0]?.fix).toContain(`--join ${server.url}`);
 });
 
-it('contacts an upstream only with --connect, sends no key, and names an untrusted CA', async () => {
+it('contacts an upstream only with --connect, sends no API key, and reports an untrusted CA', async () => {
   const { home, examine } = laptop();
   const { certFile, keyFile } = await createCertificate(home, 'upstream', 'IP:127.0.0.1');
   const seen: unknown[] = [];

@@ -26,44 +26,44 @@ function fixes(
   return QUOTA_CHECKS.flatMap(({ find }) => find(cluster)).map(({ fix }) => fix);
 }
 
-describe('a quota', () => {
+describe('the ResourceQuota check', () => {
   const job = { metadata: { name: 'once', namespace: 'agents' }, spec: { containers: CONTAINERS } };
 
   it.each<[string, string, Partial<ClusterSnapshot>, string]>([
-    ['with room for a rolling update keeps that', '1500m', {}, '3'],
-    ['without such room needs only that of the sidecars', '1', {}, '2'],
+    ['preserves existing room for a rolling update', '1500m', {}, '3'],
+    ['adds only the sidecars if there was no room for a rolling update', '1', {}, '2'],
     [
-      'needs none for a Deployment that ends its pods first',
+      'adds no surge room for a Deployment with the Recreate strategy',
       '1500m',
       deploying(review({ strategy: { type: 'Recreate' } })),
       '2',
     ],
     [
-      'needs none for a surge of 0',
+      'adds no surge room when maxSurge is 0',
       '1500m',
       deploying(review({ strategy: { rollingUpdate: { maxSurge: '0%' } } })),
       '2',
     ],
     [
-      'needs none for a StatefulSet',
+      'adds no surge room for a StatefulSet',
       '1500m',
       { deployments: HEALTHY.deployments, statefulSets: [review()] },
       '2',
     ],
     ['counts the pods of other workloads', '2', { pods: [job] }, '4'],
     [
-      'counts the CPU limit of the installation',
+      "uses the installation's sidecar CPU limit",
       '1500m',
       { deployments: [operatorOf('flyball', 2, { FLYBALL_SIDECAR_CPU_LIMIT: '1' }), review()] },
       '4500m',
     ],
     [
-      'counts the CPU limit of the annotation',
+      "uses the annotation's sidecar CPU limit",
       '1500m',
       deploying(review({}, { 'flyball.dev/sidecar-cpu-limit': '100m' })),
       '1800m',
     ],
-  ])('%s', (_, allowed, change, needed) => {
+  ])('suggests a CPU quota that %s', (_, allowed, change, needed) => {
     expect(fixes(allowed, change)).toEqual([
       `kubectl patch resourcequota compute -n agents --type merge -p '{"spec":{"hard":{"limits.cpu":"${needed}"}}}'`,
     ]);
@@ -73,12 +73,12 @@ describe('a quota', () => {
 
   it.each<[string, ...Parameters<typeof fixes>]>([
     ['has room', '3'],
-    ['is too small without sidecars too', '900m'],
-    ['is for pods that end', '1', {}, { scopes: ['NotBestEffort', 'Terminating'] }],
-    ['is for pods of another priority', '1', {}, { scopeSelector: { matchExpressions: [high] } }],
+    ['is too small even without sidecars', '900m'],
+    ['applies only to terminating pods', '1', {}, { scopes: ['NotBestEffort', 'Terminating'] }],
+    ['applies only to pods of another priority', '1', {}, { scopeSelector: { matchExpressions: [high] } }],
     ['is in a namespace without sidecars', '1', { namespaces: [{ metadata: { name: 'agents' } }] }],
-    ['is for pods that opted out', '1', deploying(review({}, { 'flyball.dev/inject': 'false' }))],
-  ])('is not reported if it %s', (_, ...given) => {
+    ['covers only pods that opted out', '1', deploying(review({}, { 'flyball.dev/inject': 'false' }))],
+  ])('does not report a quota that %s', (_, ...given) => {
     expect(fixes(...given)).toEqual([]);
   });
 });

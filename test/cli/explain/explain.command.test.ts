@@ -43,7 +43,7 @@ describe('flyball explain', () => {
     expect(end.out).toContain(`${inputTokens} input and ${outputTokens} output tokens`);
   });
 
-  it('without an id explains the last denial of a sidecar, or of a log', async () => {
+  it('explains the last denial in a sidecar or a log when no id is given', async () => {
     const log = folder.pathOf('decisions.jsonl');
     await until(
       () => readFileSync(log, 'utf8'),
@@ -63,7 +63,7 @@ describe('flyball explain', () => {
       expect(out).toMatch(new RegExp(`^${ids.refused} .*: denied`, 's'));
   });
 
-  it('as JSON has the decision, and its settlement or null', async () => {
+  it('prints the decision and its settlement (or null) as JSON', async () => {
     const [allowed, denied] = await Promise.all(
       [ids.admitted, ids.refused].map(async (id) =>
         JSON.parse((await flyball(['explain', id, '--url', governed.url, '--json'])).out),
@@ -92,7 +92,7 @@ describe('flyball explain', () => {
     expect(end.out).toContain('limit test/ever: 1 Requests in total (one bucket for all), left 0');
   });
 
-  it('resolves a denied call, and says that it was not executed', async () => {
+  it('explains a denied call and states that it was not executed', async () => {
     const end = await flyball(['explain', ids.refused, '--url', governed.url]);
     expect(end.out).toContain('denied (DEFERRED, REQUEST_RATE_EXCEEDED)\n');
     expect(end.out).toMatch(/retry after \d+ (s|min|h)\n/);
@@ -110,7 +110,7 @@ describe('flyball explain', () => {
     expect(end.out).toMatch(/^limit test\/money: .* USD per 3600 s \(one bucket for all\)$/m);
   });
 
-  it('reads the decision log when the sidecar is gone', async () => {
+  it('reads the decision log after the sidecar has exited', async () => {
     await governed.close();
     const end = await flyball(['explain', ids.refused, '--from', folder.pathOf('decisions.jsonl')]);
     expect([end.code, end.out.includes('denied (DEFERRED')]).toEqual([0, true]);

@@ -1,4 +1,4 @@
-// What a user without a policy file learns about the prompt cache, from `flyball run` and `flyball usage`.
+// Tests what `flyball run` and `flyball usage` report about prompt caching when there is no policy file.
 
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { toDollars } from '../../../cli/terminal/dollars.ts';
@@ -41,7 +41,7 @@ afterAll(async () => {
   folder.remove();
 });
 
-it('the summary and both tables of usage show the share of cached input, and the dollars lost', async () => {
+it('the summary and both usage tables show the cached input percentage and the cost of cache misses', async () => {
   for (const text of [summary, await usage(), await usage('--since', 'today')]) {
     expect(text).toMatch(/ cached\b.*\n.*\n.* 24 %/);
     expect(text).toContain('Repeated prompt cache misses cost about $0.16');
@@ -53,7 +53,7 @@ it('the summary and both tables of usage show the share of cached input, and the
   });
 });
 
-it('a run inside a run records each call and its loss once', async () => {
+it('nested runs record each call and its cache miss cost only once', async () => {
   const mock = await createProvider({ behaviour: { cacheReadTokens: 5_000 } });
   onTestFinished(() => mock.close());
   const own = { ...env, XDG_STATE_HOME: folder.pathOf('nested'), ANTHROPIC_BASE_URL: mock.anthropicBaseUrl };
@@ -67,7 +67,7 @@ it('a run inside a run records each call and its loss once', async () => {
   });
 });
 
-it('the table of budgets shows dollars and cents', async () => {
+it('the budget table shows dollars and cents', async () => {
   const [, used, limit] = / (\S+) +(\S+) +USD /.exec(await usage()) ?? [];
   expect([used, limit]).toEqual([toDollars(provider.meter.total().costMicros), '$5.00']);
 });

@@ -39,7 +39,7 @@ afterAll(async () => {
   folder.remove();
 });
 
-it('custom values are rendered as text in CSV, FOCUS and the table', async () => {
+it('custom key values are rendered as plain text in CSV, FOCUS and the table', async () => {
   const [csv, focus, table] = await Promise.all(
     ['--by label:example.com/Team,tag:job --csv', '--focus', '--by tag:job'].map(usage),
   );
@@ -48,13 +48,13 @@ it('custom values are rendered as text in CSV, FOCUS and the table', async () =>
   expect(table).toMatch(/^=cmd\|"a",b2J +2 /m);
 });
 
-it('explain shows the values, and the amount of the override', async () => {
+it('explain shows the custom key values and the override amount', async () => {
   const { out } = await flyball(['explain', deniedId, '--url', serve.url]);
   expect(out).toContain('\nwith label:example.com/Team sales, tag:job =cmd|"a",b2J\n');
   expect(out).toContain('jobs: 2 Requests');
 });
 
-it('budget --key names a value with a comma, and prints it for a shell', async () => {
+it('budget --key accepts a value that contains a comma, and prints it shell-quoted', async () => {
   const words = ['budget', 'add', 'test/jobs', '1', '--key', 'tag:job=a,b=c'];
   const { out, err } = await flyball(words, { env: { XDG_STATE_HOME: folder.path } });
   expect(out + err).toContain("--key 'label:example.com/Team=sales' --key 'tag:job=a,b=c' has 1 more");

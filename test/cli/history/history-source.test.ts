@@ -28,7 +28,7 @@ async function serve(query: HistoryReader['query']): Promise<URL> {
   return new URL(`http://127.0.0.1:${server.port}`);
 }
 
-it('an earlier version, which sends neither guessed spend nor cached input, is understood', async () => {
+it('accepts a response from an earlier version that omits guessed spend and cached input', async () => {
   const earlier = {
     agent: 'a',
     calls: 1,
@@ -45,7 +45,7 @@ it('an earlier version, which sends neither guessed spend nor cached input, is u
   ]);
 });
 
-it('a query for too many rows gets the hint to query less', async () => {
+it('a query for too many rows fails with a hint to narrow it', async () => {
   const url = await serve(() => Promise.reject(new Problem('TOO_LARGE', 'group by less')));
   await expect(controlHistory(url).query(QUERY)).rejects.toThrow(/group by less/);
 });
@@ -58,7 +58,7 @@ it.each([
   await expect(at(url, 20).query(QUERY)).rejects.toThrow(/has not answered within 0.02 s: group by less/);
 });
 
-it('an older version without custom key parts exports FOCUS, and other queries report its version', async () => {
+it('against an older version without custom key parts, FOCUS export works and other queries report the version', async () => {
   const names = {
     hourMs: 0,
     namespace: 'n',
@@ -68,7 +68,7 @@ it('an older version without custom key parts exports FOCUS, and other queries r
     model: 'm',
     tool: 'unknown',
   };
-  // This is its response to a query that it cannot parse.
+  // This is how an older version responds to a query that it cannot parse.
   const url = await serve(async ({ by }) =>
     by.includes('labels') ? ({ outcome: 'invalid' } as never) : [{ ...NO_AMOUNTS, ...names, calls: 1 }],
   );

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { withSpentToday } from '../../../cli/history/spent-today.ts';
 
-it('agents of the same name are told apart by their namespaces', () => {
+it('agents with the same name are distinguished by namespace', () => {
   const spent = { spendMicros: 1_000_000, guessedMicros: 0 };
   const agents = ['team-a', 'team-b', 'default'].map((namespace) => ({ namespace, agent: 'calm', ...spent }));
   const [line] = withSpentToday([''], { calls: 3, agents, spendMicros: 3_000_000, guessedMicros: 0 });

@@ -64,7 +64,7 @@ describe('after several runs, two of them concurrent', () => {
     expect(total.spendMicros).toBeLessThan(costMicros + 6);
   });
 
-  it('the table has a row for each agent, model and user, those that spent most first', async () => {
+  it('the table has a row for each agent, model and user, sorted by spend', async () => {
     const { code, out, err } = await usage('--since 7d --by agent,model,user');
     expect([code, err]).toEqual([0, '']);
     const [title, , head, , ...rows] = out.trimEnd().split('\n');
@@ -80,7 +80,7 @@ describe('after several runs, two of them concurrent', () => {
     ]);
   });
 
-  it('each run is a session, and the file has no prompt or key', async () => {
+  it('each run is recorded as a session, and the file contains no prompts or API keys', async () => {
     const { rows } = JSON.parse((await usage(`--by ${NAME_COLUMNS} --json`)).out);
     expect(new Set(rows.map(({ session }: { session: string }) => session)).size).toBe(3);
     expect(readFileSync(folder.pathOf('home/flyball/usage.db'), 'latin1')).not.toContain(CANARY);
@@ -122,7 +122,7 @@ describe('with totals from previous days', () => {
     });
   });
 
-  it('FOCUS has daily charges within their billing month, and none for denials', async () => {
+  it('FOCUS lists daily charges within their billing month and omits denials', async () => {
     const lines = (await past('--period 2025-Q2 --focus')).out.trimEnd().split('\r\n');
     const [head = [], ...rows] = lines.map((line) => line.replace(/"\{.*\}"/, 'TAGS').split(','));
     expect(rows.map((row) => Object.fromEntries(head.map((name, at) => [name, row[at]])))).toMatchObject([
@@ -211,7 +211,7 @@ it.each([
   expect([code, err]).toEqual([2, expect.stringContaining(sentence)]);
 });
 
-it('spend at a guessed price is marked in the table, and has a field in each export', async () => {
+it('spend at a guessed price is marked in the table and has its own field in each export', async () => {
   const history = openHistory(folder.pathOf('guessed/usage.db'));
   const hourMs = Date.now() - (Date.now() % 3_600_000);
   await history.add([

@@ -27,7 +27,7 @@ async function policiesOf(text: string) {
   return load.policies;
 }
 
-/** Calls under the imported policies. Each resolves to its status. */
+/** Returns functions that make calls under the imported policies and resolve to the HTTP status. */
 async function governedBy(text: string) {
   const governed = await startGoverned({
     policies: (await imported(text)).out,
@@ -61,7 +61,7 @@ async function governedBy(text: string) {
   };
 }
 
-it("OpenClaw's sessions keep their own tokens and tools, and `default` is for all others", async () => {
+it('OpenClaw sessions keep their own token limits and tool rules, and `default` applies to all others', async () => {
   const { chat, tool } = await governedBy(OPENCLAW);
   const long = { messages: [{ role: 'user', content: 'word '.repeat(1_500) }] };
   const twice = async (agent: string) => [await chat(agent, long), await chat(agent, long)];
@@ -80,7 +80,7 @@ it("OpenClaw's tool rates apply per agent, and its session limit applies to all 
   expect([await inSession('1'), await inSession('2'), await inSession('3')].at(-1)).toBe(429);
 });
 
-it("LiteLLM's deployments add up under both names, and a wildcard is for other models", async () => {
+it('the limits of LiteLLM deployments are summed and match both model names, and a wildcard covers other models', async () => {
   const { chat } = await governedBy(LITELLM);
   const statuses = [];
   for (const model of ['gpt-5-mini', 'gpt-5-mini', 'gpt-5-mini', 'gpt-5-mini', 'gpt-4o', 'gpt-4o'])
@@ -93,7 +93,7 @@ it("LiteLLM's deployments add up under both names, and a wildcard is for other m
   ]);
 });
 
-it("LiteLLM's budget for end users is for each user, and not for calls without one", async () => {
+it("LiteLLM's end-user budget applies per user, and not to calls without a user", async () => {
   const { chat } = await governedBy('litellm_settings: {max_end_user_budget: 0.001}');
   const spend = (body: object) =>
     chat('a', { max_completion_tokens: 450, ...body }, { 'x-provider-output-tokens': '450' });
@@ -128,7 +128,7 @@ it('warns that a rate too small to be strict is not a hard cap', async () => {
   expect((await imported(LITELLM)).out).not.toContain('no hard cap');
 });
 
-it('every imported rate is a hard cap, and an hour or a day is a budget', async () => {
+it('every imported rate is a hard cap, and hourly and daily limits become budgets', async () => {
   const limits = [...(await policiesOf(OPENCLAW)), ...(await policiesOf(LITELLM))].flatMap(
     (each) => each.limits,
   );
@@ -149,7 +149,7 @@ it('every imported rate is a hard cap, and an hour or a day is a budget', async 
   );
 });
 
-it("OpenClaw's denied tools are denied, by name, group and alias, and for one agent", async () => {
+it("OpenClaw's tool deny lists are imported by name, group and alias, including per-agent lists", async () => {
   const { tool } = await governedBy(GATEWAY);
   const statuses = (agent: string) =>
     Promise.all(['browser', 'x_search', 'exec', 'write', 'message'].map((name) => tool(agent, name)));
@@ -157,7 +157,7 @@ it("OpenClaw's denied tools are denied, by name, group and alias, and for one ag
   expect(await statuses('family')).toEqual([403, 403, 403, 403, 200]);
 });
 
-it('a deny list of all tools covers those inside the agent, and a long group stays valid', async () => {
+it("a wildcard deny list also covers the agent's built-in tools, and a large tool group yields a valid policy", async () => {
   const [policy] = await policiesOf(
     "{tools: {deny: ['*']}, agents: {list: [{id: 'a', tools: {deny: ['group:openclaw']}}]}}",
   );
@@ -169,7 +169,7 @@ it('a deny list of all tools covers those inside the agent, and a long group sta
 it.each([
   [GATEWAY, 3],
   ['{"agents": {"defaults": {"maxConcurrent": 4}}, "cron": {"maxConcurrentRuns": 2}}', 14],
-])("OpenClaw's kinds of runs share the sum of their slots (%#)", async (text, max) => {
+])("the concurrency limits of OpenClaw's run types are summed into one limit (%#)", async (text, max) => {
   expect(await policiesOf(text)).toMatchObject([{ limits: [{ unit: 'Concurrency', bound: { max } }] }]);
 });
 
@@ -186,7 +186,7 @@ it('reports skipped JSON5 settings by line, and other settings by name', async (
   expect(out + err).not.toContain('SECRET');
 });
 
-it('an alias with a space keeps its limit', async () => {
+it('imports the limit of an alias that contains a space', async () => {
   const { chat } = await governedBy(
     'model_list: [{model_name: Smart Model, litellm_params: {model: openai/gpt-4o, rpm: 2}}]',
   );
@@ -210,7 +210,7 @@ it.each([
     7e6,
     /general_settings.max_budget is not imported/,
   ],
-])('the general budget of %j is one budget', async (text, limit, said) => {
+])('imports the global max_budget in %j as a single budget', async (text, limit, said) => {
   expect(await policiesOf(text)).toMatchObject([
     { limits: [{ bound: { limit, calendar: { period: 'Day' } } }] },
   ]);
@@ -225,7 +225,7 @@ const PRICED = `model_list:
 - {model_name: vectors, litellm_params: {model: vectors, input_cost_per_token: 1e-7}, model_info: {mode: embedding}}
 `;
 
-it("LiteLLM's prices become a price table that adds to the built-in one, in a new file", async () => {
+it('LiteLLM prices are written to a new price file that extends the built-in table', async () => {
   const path = folderOf().pathOf('prices.json');
   expect((await imported(PRICED, ['--write-prices', path])).err).toContain(`run with --prices ${path}`);
   const text = readFileSync(path, 'utf8');
@@ -256,13 +256,13 @@ it.each([
   ['{model_name: a, input_cost_per_token: os.environ/IN, output_cost_per_token: 0}', /from the environment/],
   ['{model_name: a, base_model: azure/nothing}', /no price for nothing/],
   ['{model_name: a, input_cost_per_token_above_200k_tokens: 1}', /_above_200k_tokens is not imported/],
-])('the price of %s is reported, and no table is written', async (models, cause) => {
+])('reports why the prices in %s cannot be imported, and writes no table', async (models, cause) => {
   const path = folderOf().pathOf('prices.json');
   expect((await imported(`model_list: [${models}]`, ['--write-prices', path])).err).toMatch(cause);
   expect(existsSync(path)).toBe(false);
 });
 
-it('each setting without a counterpart is reported with its line, and no key is printed', async () => {
+it('each unsupported setting is reported with its line number, and no API key is printed', async () => {
   const { code, out, err } = await imported(LITELLM);
   expect(code).toBe(0);
   expect(err.match(/(?<=^config.yaml:)\d+/gm)).toEqual(['12', '18', '30', '38', '39', '40', '42']);

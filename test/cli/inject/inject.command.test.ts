@@ -36,8 +36,8 @@ describe('flyball inject', () => {
     expect(read(decodeText(save(clean)))).toEqual(read(clean));
   });
 
-  // The library's own check would take minutes.
-  it('finds the one repeated key among 60,000', () => {
+  // The YAML library's own duplicate key check would take minutes.
+  it('detects a single duplicate among 60,000 keys', () => {
     const keys = Array.from({ length: 60_000 }, (_, i) => `  k${i}: x\n`).join('');
     const read = injectYaml(`data:\n${keys}  k7: y\n`, (found) =>
       injectSidecar(found.pod, PLACE, injectionSettings()),
@@ -45,7 +45,7 @@ describe('flyball inject', () => {
     expect(read).toEqual({ kind: 'invalid', problems: ['Map keys must be unique at line 60002, column 3'] });
   });
 
-  it('reads UTF-16 and the lists of the API server, and names an invisible character', async () => {
+  it('accepts UTF-16 input and API server list objects, and warns about an invisible character', async () => {
     const list =
       'apiVersion: v1\nkind: PodList\nitems:\n- {metadata: {name: a\u200b}, spec: {containers: [{name: b}]}}\n';
     const { code, err } = await inject(
@@ -69,8 +69,8 @@ describe('flyball inject', () => {
       words: [...IMAGE, ...CONTROL],
       input: pod('flyball.dev/agent: "a b"'),
     },
-    { what: 'what is no YAML', ends: [1, 'at line 1'], words: [...IMAGE, ...CONTROL], input: '{' },
-    { what: 'no image', ends: [2, '`kubectl flyball inject`'], words: CONTROL, input: pod('') },
+    { what: 'invalid YAML', ends: [1, 'at line 1'], words: [...IMAGE, ...CONTROL], input: '{' },
+    { what: 'a missing image', ends: [2, '`kubectl flyball inject`'], words: CONTROL, input: pod('') },
     {
       what: 'a control plane that is not encrypted',
       ends: [2, 'https://'],

@@ -5,7 +5,7 @@ import { agentPod } from '../doctor/healthy-cluster.ts';
 const at = (version: string): string => `registry.example:5000/flyball:${version}`;
 const running = (image: string) => ({ pod: agentPod({ image }), image, status: undefined });
 
-it('upgrades the sidecars that are of another version', () => {
+it('upgrades sidecars whose version differs', () => {
   const governed = [at('0.9.0'), at('0.10.0')].map(running);
   const plan = planUpgrade({ image: at('0.10.0'), operatorImages: [at('0.10.0')], governed });
   expect(plan).toEqual({ kind: 'upgrade', image: at('0.10.0'), due: [governed[0]] });
@@ -14,7 +14,7 @@ it('upgrades the sidecars that are of another version', () => {
 it.each([
   ['an operator is older', at('0.10.0'), [at('0.10.0'), at('0.9.0')], at('0.9.0')],
   ['a sidecar is newer', at('0.9.0'), [at('0.9.0')], at('0.10.0')],
-])('is rejected while %s', (_, image, operatorImages, sidecar) => {
+])('rejects the upgrade when %s', (_, image, operatorImages, sidecar) => {
   const plan = planUpgrade({ image, operatorImages, governed: [running(sidecar)] });
   expect(plan).toMatchObject({
     kind: 'rejected',

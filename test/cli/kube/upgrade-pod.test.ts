@@ -41,7 +41,7 @@ function upgrade(
   return { images, ended: upgradePod({ run }, governed, 'new', 0) };
 }
 
-describe('the upgrade of one sidecar', () => {
+describe('upgrading one sidecar', () => {
   it('completes when the sidecar has restarted and is ready', async () => {
     const { images, ended } = upgrade({ new: [RUNNING, waiting('PodInitializing'), RESTARTED] });
     await ended;
@@ -52,7 +52,7 @@ describe('the upgrade of one sidecar', () => {
     ['ErrImagePull', 'new cannot be pulled (ErrImagePull) in agents/coder, which runs old again'],
     ['ErrImageNeverPull', 'new cannot be pulled (ErrImageNeverPull) in agents/coder, which runs old again'],
     ['CrashLoopBackOff', 'new does not become ready in agents/coder, which runs old again'],
-  ])('puts the old image back after %s', async (reason, message) => {
+  ])('rolls back to the old image after %s', async (reason, message) => {
     const { images, ended } = upgrade({ new: [RUNNING, waiting(reason)], old: [waiting(reason), RESTARTED] });
     await expect(ended).rejects.toThrow(message);
     expect(images).toEqual(['new', 'old']);
@@ -78,7 +78,7 @@ describe('the upgrade of one sidecar', () => {
     expect(images).toEqual(['new']);
   });
 
-  it('reports if the old image is rejected, or is not ready either', async () => {
+  it('reports an error if the rollback is rejected or the old image does not become ready', async () => {
     const unpulled = [waiting('ErrImagePull')];
     await expect(upgrade({ new: unpulled }).ended).rejects.toThrow(
       'old could not be put back (kubectl: denied)',

@@ -16,7 +16,7 @@ it.each([
   [{ command: 'npx -y', args: ['files'] }, 'move the arguments'],
   [{ command: ['npx', 'files'] }, 'command must be a string'],
   [{ command: 'npx', args: 'files' }, 'args must be a list'],
-])('leaves %j as it is, and says why', (server, reason) => {
+])('does not wrap %j, and explains why', (server, reason) => {
   expect(wrap(server)).toEqual({ isChanged: false, outcome: expect.stringContaining(reason) });
 });
 

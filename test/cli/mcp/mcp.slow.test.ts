@@ -30,7 +30,7 @@ describe('flyball mcp wrap', () => {
     expect(files.map(read)).toEqual(Object.values(CONFIGS));
   });
 
-  it('writes a command that governs the server, and keeps link and mode of the file', async () => {
+  it('writes a command that governs the server, and preserves symlinks and the file mode', async () => {
     const { pathOf } = folderOf({ 'p.yaml': MAIL_POLICY, real: '{"mcpServers":{"echo":{"command":"cat"}}}' });
     chmodSync(pathOf('real'), 0o640);
     symlinkSync(pathOf('real'), pathOf('link'));
@@ -64,7 +64,7 @@ describe('flyball mcp wrap', () => {
   it.each([
     ['--join', 'http://127.0.0.1:1'],
     ['--policies', fileURLToPath(new URL('../../../examples/policies/mail.yaml', import.meta.url))],
-  ])('writes only %s when the other setting comes from a variable', async (...flag) => {
+  ])('writes only %s when the other setting comes from an environment variable', async (...flag) => {
     const file = folderOf({ 'a.json': CAT }).pathOf('a.json');
     const env = { FLYBALL_JOIN: 'http://127.0.0.1:2', FLYBALL_POLICIES: '.' };
     const { err } = await flyball(['mcp', 'wrap', ...flag, file], { env });
@@ -72,7 +72,7 @@ describe('flyball mcp wrap', () => {
     expect(JSON.parse(read(file)).servers.a.args).toEqual(['mcp', '--name', 'a', ...flag, '--', 'cat']);
   });
 
-  it('keeps the encoding and the line ends of each file', async () => {
+  it("preserves each file's encoding and line endings", async () => {
     const saved = SAVED_FORMS.map(([, save]) => save(`// Grüße\n${CAT}\n`));
     const { pathOf } = folderOf(Object.fromEntries(saved.entries()));
     const files = saved.map((_, i) => pathOf(`${i}`));
@@ -83,12 +83,12 @@ describe('flyball mcp wrap', () => {
     expect(files.map((file) => readFileSync(file))).toEqual(saved);
   });
 
-  it('names the line of bytes that are not UTF-8', async () => {
+  it('reports the line number of invalid UTF-8 bytes', async () => {
     const file = folderOf({ 'a.json': Buffer.from(`${CAT}\n// Grüße`, 'latin1') }).pathOf('a.json');
     expect((await flyball(['mcp', 'wrap', file])).err).toContain('line 2 has bytes that are not UTF-8');
   });
 
-  it('passes on each --policies', async () => {
+  it('forwards every --policies flag', async () => {
     const { pathOf } = folderOf({
       'a,b.yaml': MAIL_POLICY,
       'c.yaml': policyOf([]).replace('test', 'c').replace('limits:', 'restrictedTools: [x]'),
@@ -113,7 +113,7 @@ describe('flyball mcp wrap', () => {
   });
 });
 
-describe('flyball mcp with policies of its own, under a run', () => {
+describe('flyball mcp with its own policies, inside a run', () => {
   const NO_DEPLOY = policyOf([], '  restrictedTools: [deploy]\n').replace('  limits:\n', '');
   const budget = (name: string, limit: number): string =>
     `{name: ${name}, unit: ToolCalls, budget: {limit: ${limit}, period: Total}}`;
@@ -129,7 +129,7 @@ describe('flyball mcp with policies of its own, under a run', () => {
     return flyball(runWords(pathOf('run.yaml'), [], agent));
   }
 
-  it('allows and lists only what both allow', async () => {
+  it('allows and lists only the tools that both sets of policies allow', async () => {
     const tools = ['deploy', 'delete_file', 'search'];
     const list = (names: readonly string[]): string =>
       rpcResult({ tools: names.map((name) => ({ name })) }, 9);
@@ -141,7 +141,7 @@ describe('flyball mcp with policies of its own, under a run', () => {
     expect(out.split('\n').sort()).toEqual(['', toolCall('search'), denied, denied, list(['search'])]);
   });
 
-  it('obeys the sidecar of --join too', async () => {
+  it('also enforces the policies of the --join sidecar', async () => {
     const joined = await startGoverned({ policies: MAIL_POLICY });
     onTestFinished(() => joined.close());
     const { out } = await runWith(NO_DEPLOY, '', [toolCall('delete_file')], `--join ${joined.url} -- cat`);
@@ -151,7 +151,7 @@ describe('flyball mcp with policies of its own, under a run', () => {
   it.each([
     '--policies "$1"',
     '--join "$(dirname "$FLYBALL_URL")"',
-  ])('counts a call once in the same budget: %s', async (words) => {
+  ])('charges a call to a shared budget only once: %s', async (words) => {
     const policy = policyOf([budget('calls', 2)]);
     const lines = [1, 2, 3].map((id) => toolCall('search', {}, id));
     const { out } = await runWith(policy, policy, lines, `${words} -- ${ANSWERING}`);
@@ -167,7 +167,7 @@ describe('flyball mcp with policies of its own, under a run', () => {
 });
 
 describe('flyball mcp', () => {
-  it('says that longRunning makes no tasks here, and needs no PATH', async () => {
+  it('warns that longRunning creates no tasks, and works without a usable PATH', async () => {
     const { path } = folderOf({ 'p.yaml': `${MAIL_POLICY}  longRunning: [{tools: [build]}]\n` });
     const end = await flyball(['mcp', '--policies', path, '--', '/bin/sh', '-c', ':'], {
       env: { PATH: path },
@@ -221,7 +221,7 @@ describe('flyball mcp', () => {
     expect((await running.finished).code).toBeNull();
   });
 
-  it("exits with a joined server even if the server's child keeps stdout open", async () => {
+  it("with --join, exits when the server does, even if the server's child keeps stdout open", async () => {
     const governed = await startGoverned({ policies: MAIL_POLICY });
     onTestFinished(() => governed.close());
     const server = ['sh', '-c', 'sleep 100 2>&- & echo $!; exit 3'];

@@ -13,7 +13,9 @@ import { CONFIGS } from './configs.ts';
 const WRAPPER = { command: '/bin/flyball', flags: [] };
 
 describe('a configuration', () => {
-  it.each(Object.entries(CONFIGS))('like %s is either rejected or round-trips unchanged', (file, sample) => {
+  it.each(
+    Object.entries(CONFIGS),
+  )('that is a mutation of %s is either rejected or round-trips unchanged', (file, sample) => {
     const format = file.endsWith('toml') ? 'toml' : 'json';
     fc.assert(
       fc.property(damaged(fc.constant(sample)), (text) => {

@@ -1,4 +1,4 @@
-// An interpreter's agent is named after its script, unless something has the old name.
+// An agent run by an interpreter is named after its script, unless existing state or policies use its legacy name.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { chooseAgentName } from '../../../cli/naming/agent-name.ts';
@@ -56,7 +56,7 @@ const PATIENT = { timeout: 50_000 };
 
 const kept = (cause: string) => ({ agent: 'python', note: expect.stringContaining(cause) });
 
-it('a script gets its own name, and keeps it when the old one is used later', async () => {
+it('a script is named after its file, even if the legacy agent name is used later', async () => {
   const { run } = await machine();
   const first = await run();
   expect(first.out).toBe('review 200\n');
@@ -66,9 +66,9 @@ it('a script gets its own name, and keeps it when the old one is used later', as
 });
 
 it.each([
-  ['the folder of all runs', false],
+  ['the default state folder', false],
   ['--state', true],
-])('usage in %s keeps the old name, and the printed command migrates it with its spending', async (_, isOwn) => {
+])('with saved usage in %s, the agent keeps its legacy name, and the printed command migrates its spending', async (_, isOwn) => {
   const { run, folder, env } = await machine();
   const flags = isOwn ? ['--state', folder.pathOf('own')] : [];
   await run(...flags, '--agent', 'node');
@@ -76,12 +76,12 @@ it.each([
   expect(second.out).toBe('node 200\n');
   const words =
     /^flyball: this agent stays "node".* run: flyball rename (.*)$/m.exec(second.err)?.[1]?.split(' ') ?? [];
-  // The second time must not charge it again.
+  // Running the command a second time must not charge the usage again.
   for (const _time of [1, 2]) expect((await invoke(rename, words, env)).code).toBe(0);
   expect([(await run(...flags)).out, (await run(...flags)).out]).toEqual(['review 200\n', 'review 429\n']);
 });
 
-it('existing usage history keeps the old name until the documented command is run', async () => {
+it('an agent with usage history keeps its legacy name until the documented command is run', async () => {
   const { run, choose, env } = await machine(policyOf(['{name: a, unit: Concurrency, max: 1}']));
   await run('--agent', 'python');
   expect(await choose()).toMatchObject(kept('its saved use'));
@@ -93,7 +93,7 @@ it('existing usage history keeps the old name until the documented command is ru
   expect(await choose()).toMatchObject({ agent: 'review', note: '' });
 });
 
-it('a stop, a policy and a control plane keep the old name', async () => {
+it('an agent keeps its legacy name if a stop or policy refers to it, or a control plane is used', async () => {
   const { choose, folder, env } = await machine();
   expect(await choose({ control: { addresses: [], isEncrypted: false } })).toMatchObject(
     kept('--agent review'),
@@ -104,7 +104,7 @@ it('a stop, a policy and a control plane keep the old name', async () => {
   expect(await choose()).toMatchObject(kept('the policy default/test'));
 });
 
-it('a stopped script cannot evade the stop under its old name, standalone or joined', async () => {
+it('a script cannot evade a stop issued under its legacy name, standalone or joined', async () => {
   const { choose, serve, folder, env } = await machine();
   await choose();
   folder.write('policy.yaml', policyOf([limit('{agents: [python]}')]));
@@ -115,7 +115,7 @@ it('a stopped script cannot evade the stop under its old name, standalone or joi
   await expect.poll(() => choose({ join }), PATIENT).toMatchObject({ agent: 'review' });
 });
 
-it('a joined server is asked for its usage, stops, policies and agents', async () => {
+it("the joined server's usage, stops, policies and agent list are checked for the legacy name", async () => {
   const { choose, serve, env } = await machine();
   const join = await serve();
   expect(await choose({ join })).toMatchObject({ agent: 'review' });
@@ -138,7 +138,7 @@ it.each([
   [limit(), `  requireApproval: [{tools: [a], when: 'call.agent == "python"'}]`, true],
   [limit('{agents: ["*", review]}'), '', false],
   [limit(`{tools: [python], when: 'call.user == "python"'}`), '', false],
-])('a policy with %s %s has the name python: %s', (written, rest, expected) => {
+])('detects whether a policy with %s %s refers to the agent "python": %s', (written, rest, expected) => {
   const load = parsePolicyFiles([{ name: 'p.yaml', text: policyOf([written], rest) }], 'new');
   expect(load.kind === 'loaded' ? load.policies.map((policy) => namesAgent(policy, 'python')) : load).toEqual(
     [expected],

@@ -44,7 +44,7 @@ async function createUser() {
   return { home, policies, env, meter: provider.meter, run, open };
 }
 
-it('shows the spending, the budget and the denied calls of a run that has ended, and changes nothing', async () => {
+it('shows the spending, budget and denied calls of a finished run without modifying any state', async () => {
   const { run, open, meter } = await createUser();
   await run('coder', 5);
   const page = await open();
@@ -72,7 +72,7 @@ it('shows the spending, the budget and the denied calls of a run that has ended,
   expect((await page.running.finished).code).toBe(0);
 });
 
-it('creates no file, and follows the runs and stops that come later', async () => {
+it('creates no files and picks up later runs and stops', async () => {
   const { run, open, home, env } = await createUser();
   const page = await open();
   expect(await page.overview()).toMatchObject({ agents: { count: 0 } });
@@ -87,7 +87,7 @@ it('creates no file, and follows the runs and stops that come later', async () =
   expect(blocked).toMatchObject([{ state: 'stopped', mayAct: false }]);
 });
 
-it('with --state, shows only that folder, and says when a serve has locked its budgets', async () => {
+it('with --state, shows only that folder and reports when flyball serve has locked its budgets', async () => {
   const { run, open, home, env, policies } = await createUser();
   const state = join(home, 'other');
   mkdirSync(state);
@@ -102,7 +102,7 @@ it('with --state, shows only that folder, and says when a serve has locked its b
   );
 });
 
-it('reports a damaged state file in the web UI, and rejects a folder that cannot have state', async () => {
+it('reports a corrupt state file in the web UI, and rejects an invalid state folder', async () => {
   const { open, home, env } = await createUser();
   writeFileSync(join(home, 'use.db'), 'not a database, '.repeat(100));
   expect((await (await open('--state', home)).overview()).savedNote).toContain('use.db is damaged');

@@ -56,7 +56,7 @@ describe('flyball check', () => {
     ]);
   });
 
-  it('warns of what a valid policy does not cover, and keeps code 0', async () => {
+  it('warns about gaps in a valid policy and still exits with 0', async () => {
     folder.write('tools.yaml', GOOD.replace('spec:', 'spec:\n  allowedTools: [search]'));
     const end = await flyball(['check', folder.pathOf('tools.yaml')]);
     expect(end.code).toBe(0);

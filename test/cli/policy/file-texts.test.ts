@@ -61,13 +61,13 @@ describe('polling a folder', () => {
     expect((await look(250)).texts).toEqual(['new']);
   });
 
-  it('sees an edit in place that keeps size and mtime, as after cp -p', async () => {
+  it('detects an in-place edit that preserves size and mtime, as after cp -p', async () => {
     const { folder, look, settle, write } = watch({ 'a.yaml': 'old' });
     const path = folder.pathOf('a.yaml');
     utimesSync(path, 1, 1);
     await settle();
     const { ctimeMs } = statSync(path);
-    // The test's clock is ahead of the kernel's, whose tick must be over too.
+    // The fake clock runs ahead of the kernel's, so also wait for the kernel's timestamp to advance.
     while (statSync(path).ctimeMs === ctimeMs) {
       write('a.yaml', 'new');
       utimesSync(path, 1, 1);
@@ -75,7 +75,7 @@ describe('polling a folder', () => {
     expect((await look(250)).texts).toEqual(['new']);
   });
 
-  it('follows the swap of ..data in a mounted ConfigMap, though the link of the file stays', async () => {
+  it("detects the ..data swap in a mounted ConfigMap, although the file's symlink is unchanged", async () => {
     const { folder, look, settle } = watch({});
     const publish = (version: string, text: string): void => {
       mkdirSync(folder.pathOf(version));

@@ -32,7 +32,10 @@ describe('reloaded files', () => {
     expect(await take(A, C)).toEqual({ load: parseGroup([A, C], 'stored').load, parsed: [] });
   });
 
-  it.each(['5', 'many'])('report a duplicate policy in an unchanged file, with max: %s', async (max) => {
+  it.each([
+    '5',
+    'many',
+  ])('are checked for policy names that duplicate one in an unchanged file (max: %s)', async (max) => {
     const take = follow();
     await take(A, B, C);
     const twin = fileOf('c', ['a2'], max);

@@ -48,7 +48,7 @@ describe('policy file validation', () => {
     '!has(call.args.x) && has(call.args.y)',
     '!has(call.args.x)',
     '!!has(call.args.x)',
-  ])('suggests quoting when: %s because YAML would drop the negation', async (when) => {
+  ])('suggests quoting `when: %s`, because YAML would drop the negation', async (when) => {
     const rest = `  restrictedCalls:\n  - tools: [send]\n    when: ${when}\n`;
     expect(await problemsOf({ 'tools.yaml': policyOf([LIMIT], rest) })).toEqual([
       expect.stringMatching(/^tools\.yaml:9 .*a text that begins with "!" must be quoted, as in '!/),
@@ -61,7 +61,7 @@ describe('policy file validation', () => {
       { warnings: [expect.stringMatching(/a\.yaml:7: .* must be quoted.* without the "!"/)] },
     ],
     ['!has(call.args.x)', { problems: [{ message: expect.stringContaining('must be quoted') }] }],
-  ])('only warns about when: %s in an active policy if an older version accepted it', async (when, expected) => {
+  ])('warns about `when: %s` in an active policy if an older version accepted it, and otherwise rejects it', async (when, expected) => {
     const rest = `  restrictedCalls: [{tools: [send], when: ${when} }]\n`;
     folder = createFolder({ 'a.yaml': policyOf([LIMIT], rest) });
     expect(await createPolicyDirectory(folder.path).load()).toMatchObject(expected);
@@ -72,7 +72,7 @@ describe('policy file validation', () => {
     expect(await problemsOf({ 'a.yaml': policy })).toEqual([]);
   });
 
-  it('names the file and line of the other policy of the same name', async () => {
+  it('reports the file and line of the other policy with the same name', async () => {
     const policy = policyOf([LIMIT]);
     expect(await problemsOf({ 'a.yaml': `# The first.\n${policy}`, 'b.yaml': policy })).toEqual([
       expect.stringMatching(/^b\.yaml:3 is the name of the policy at .*a\.yaml:4 too: give each policy/),

@@ -56,22 +56,22 @@ describe('a policy file parses to the same policies', () => {
     ['documents that have only comments', `# one\n---\n# two\n---\n${A}---\nnull\n---\n${B}...\n`],
     ['kind: List', `apiVersion: v1\nkind: List\nitems:\n${item(A)}${item(B)}`],
     [
-      'the list of the API server',
+      'an API server list object',
       `apiVersion: flyball.dev/v1alpha1\nkind: RateLimitPolicyList\nitems:\n${item(A.slice(A.indexOf('meta')))}${item(B)}`,
     ],
     ['JSON on two lines', `${JSON.stringify(json('a'))}\n${JSON.stringify(json('b'))}\n`],
     [
-      'JSON joined by cat',
+      'concatenated JSON documents',
       ['a', 'b'].map((name) => `\ufeff${JSON.stringify(json(name), null, '\t')}`).join(''),
     ],
     ['a merge key', `${policy('<<: {limit: 1, window: 1m}, limit: 8')}---\n${B}`],
-    ['numbers of YAML 1.1', `${policy('limit: 0b1_000, window: 1m')}---\n${B}`],
+    ['YAML 1.1 numbers', `${policy('limit: 0b1_000, window: 1m')}---\n${B}`],
     ['invisible characters in a comment', `# a\u00a0b\u200b\n${A}---\n${B}`],
   ])('with %s', async (_what, text) => {
     expect(await read(text)).toEqual({ checked: clean, loaded: clean });
   });
 
-  it('with yes for true', async () => {
+  it('with `yes` in place of `true`', async () => {
     const strict = (word: string) => read(policy(`limit: 8, window: 1m, strict: ${word}`));
     expect(await strict('yes')).toEqual(await strict('true'));
   });
@@ -109,32 +109,36 @@ describe('a valid file gets a warning', () => {
   });
 });
 
-describe('one line names the cause', () => {
+describe('a single-line error explains the cause', () => {
   const PNG = Buffer.from('89504e470d0a1a0a0000000d49484452', 'hex');
 
   it.each([
     ['a no-break space', A.replace('unit: ', 'unit:\u00a0'), /^a\.yaml:6: has .*U\+00A0 \(no-break space\)/],
-    ['indentation from a web page', A.replaceAll('  ', '\u00a0\u00a0'), /^a\.yaml:5: has .*U\+00A0.*3 more/],
-    ['a mark inside a line', `${A.trimEnd()}\ufeff---\n${B}`, /^a\.yaml:6: has .*byte order mark/],
     [
-      'UTF-16 behind UTF-8',
+      'indentation pasted from a web page',
+      A.replaceAll('  ', '\u00a0\u00a0'),
+      /^a\.yaml:5: has .*U\+00A0.*3 more/,
+    ],
+    ['a byte order mark inside a line', `${A.trimEnd()}\ufeff---\n${B}`, /^a\.yaml:6: has .*byte order mark/],
+    [
+      'UTF-16 appended to UTF-8',
       Buffer.concat([Buffer.from(A), Buffer.from('a: 1', 'utf16le')]),
       /:7: has zero bytes/,
     ],
-    ['cat without ---', A + B, /^a\.yaml:7: .*put a line --- before it/],
+    ['files concatenated without ---', A + B, /^a\.yaml:7: .*put a line --- before it/],
     [
-      'a word that is a boolean',
+      'a word that YAML reads as a boolean',
       policy('limit: 8, window: 1m, strict: no', 'on'),
       /:3: .*for the text write "on"/,
     ],
-    ['a merge of a number', policy('<<: 8'), /^a\.yaml:6: .*<< must be a map/],
+    ['a merge key whose value is a number', policy('<<: 8'), /^a\.yaml:6: .*<< must be a map/],
     [
-      'an item of a list',
+      'a list item',
       `kind: List\nitems:\n${item(A)}${item(policy('limit: 8, window: 1x', 'b'))}`,
       /^a\.yaml:14: /,
     ],
     [
-      'JSON that is cut off',
+      'truncated JSON',
       `${JSON.stringify(json('a'))}\n{"kind": "RateLimitPolicy"`,
       /^a\.yaml:2: is not valid/,
     ],
@@ -151,13 +155,17 @@ describe('one line names the cause', () => {
     ['an empty list', 'apiVersion: v1\nkind: List\nitems: []\n', /^a\.yaml: holds no policy/],
     ['a code fence', `\`\`\`yaml\n${A}\`\`\`\n`, /^a\.yaml:1: .*code fence of Markdown/],
     ['a merge conflict', `<<<<<<< HEAD\n${A}=======\n${B}>>>>>>> b\n`, /^a\.yaml:1: .*conflict of git/],
-    ['dashes of a word processor', 'kind: x\nl:\n  – a: 1\n    b: 2\n', /^a\.yaml:3: .*typographic dash/],
-    ['--- of a word processor', 'kind: x\n—\nspec: y\n', /^a\.yaml:2: .*typographic dash/],
-    ['a wide colon', 'kind: x\nunit： USD\nspec: y\n', /^a\.yaml:2: .*wide colon/],
-    ['a picture', PNG, /^a\.yaml:1: is no policy: it is not text/],
+    ['typographic dashes', 'kind: x\nl:\n  – a: 1\n    b: 2\n', /^a\.yaml:3: .*typographic dash/],
+    [
+      'a --- separator replaced by a typographic dash',
+      'kind: x\n—\nspec: y\n',
+      /^a\.yaml:2: .*typographic dash/,
+    ],
+    ['a full-width colon', 'kind: x\nunit： USD\nspec: y\n', /^a\.yaml:2: .*wide colon/],
+    ['an image file', PNG, /^a\.yaml:1: is no policy: it is not text/],
     ['a README', `# Flyball\n\n${'a: b: c\n'.repeat(20)}`, /^a\.yaml:3: is not valid YAML/],
     ['100,000 tags', `kind: RateLimitPolicy\nx: [${'!a ,'.repeat(100_000)}]`, /^a\.yaml:2: .*must be quoted/],
-  ])('of %s', async (_what, text, problem) => {
+  ])('for %s', async (_what, text, problem) => {
     expect((await readPolicyFilesOf(text)).problems).toEqual([expect.stringMatching(problem)]);
   });
 

@@ -22,12 +22,12 @@ it.each([
   ['10,000', '10000'],
   ['1,000,000', '1000000'],
   ['1,5M', '1500000'],
-])('the comma of %s inside {...} is named as the cause', (written, fix) => {
+])('explains that the comma in %s ends the value inside {...}', (written, fix) => {
   const message = `the comma of ${written} ends the value inside {...}: write ${fix}`;
   expect(check(withAmount(written))).toMatchObject({ problems: [{ where: 'a.yaml:6', message }] });
 });
 
-it('the number 10.000 is ten, with a warning', () => {
+it('parses 10.000 as ten, with a warning', () => {
   expect(check(withAmount('10.000'))).toMatchObject({
     policies: [{ limits: [{ bound: { rates: [{ limit: 10 }] } }] }],
     warnings: ['a.yaml:6: 10.000 counts as 10, because the dot begins decimals: for thousands write 10000'],
@@ -42,13 +42,13 @@ it.each<[string, string | undefined, SettingParser<unknown>]>([
   ['2d', undefined, duration()],
   ['10K', '10000', count(1, 1e6)],
   ['256MB', '256Mi', quantity()],
-])('the flag value %s gets the suggestion %s', (text, fix, parser) => {
+])('for the flag value %s, suggests %s', (text, fix, parser) => {
   const source = { flag: new Map([['--it', text]]), env: new Map(), spell: spellSetting };
   const read = readSettings({ it: { flag: '--it', parser, doc: '' } }, source);
   expect(read.kind === 'invalid' && read.problems[0]?.split('; here write ')[1]).toBe(fix);
 });
 
-it('an edit may keep text that never matches, but not add any', async () => {
+it('an edit may keep an existing pattern that can never match, but may not add a new one', async () => {
   const file = join(temporaryFolder(), 'a.yaml');
   writeFileSync(file, withAmount('1', '  restrictedTools: [“old”]\n'));
   const source = withCheckedEdits(createPolicyDirectory(file));

@@ -32,7 +32,7 @@ describe('flyball prices', () => {
     expect(out).toMatch(/^claude-sonnet-4-5 /m);
   });
 
-  it('as JSON is a price file with the same prices', async () => {
+  it('prints JSON that is a valid price file with the same prices', async () => {
     const { out } = await flyball(['prices', '--json']);
     const again = await flyball(['prices', '--json', '--prices', fileOf('copy.json', out)]);
     expect(JSON.parse(again.out)).toEqual(JSON.parse(out));
@@ -49,7 +49,7 @@ describe('flyball prices', () => {
     });
   });
 
-  it('keeps every price from a file that 0.2 accepted', async () => {
+  it('preserves every price in a file that version 0.2 accepted', async () => {
     const file = join(import.meta.dirname, 'released-prices.json');
     const { models } = JSON.parse((await flyball(['prices', '--json', '--prices', file])).out);
     const parse = (text: string) => JSON.parse(text, (_key, value) => Number(value) || value);

@@ -41,7 +41,7 @@ function startUser() {
 const WAIT = { timeout: 50_000, interval: 200 };
 
 describe('flyball prices update', () => {
-  it("changes the prices of running sidecars, but not the user's own, until the saved file is removed", async () => {
+  it('updates prices in running sidecars until the saved file is removed, without overriding custom prices', async () => {
     const { prices, pathOf, saved, startSidecar } = startUser();
     const logged: string[] = [];
     const [plain, own] = [
@@ -58,7 +58,7 @@ describe('flyball prices update', () => {
     expect(logged.filter((message) => message === 'other list prices are in use')).toHaveLength(2);
   });
 
-  it('takes a URL, and changes nothing for a damaged file', async () => {
+  it('accepts a URL, and changes nothing if the file is corrupt', async () => {
     const { prices, pathOf, saved } = startUser();
     const { out } = await prices('update', (await startPriceServer(miniAt(2))).url.href, '--json');
     expect(JSON.parse(out).changes).toContainEqual(
@@ -87,7 +87,7 @@ describe('saved prices', () => {
     expect(await dollarsAt(sidecar)).toBe(2);
   });
 
-  it('that are older than the built-in ones are ignored, however often they were read again', async () => {
+  it('are ignored if older than the built-in prices, even when they were fetched recently', async () => {
     const { prices, pathOf, saved } = startUser();
     await prices('update', pathOf('two.json'));
     const [openai] = JSON.parse(miniAt(2));

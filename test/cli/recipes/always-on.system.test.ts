@@ -106,7 +106,7 @@ words = plistlib.load(open(sys.argv[1], "rb"))["ProgramArguments"]
 os.execv(words[0], words)' "$3" &
 }`;
 
-it('the command of the launchd agent starts the same service', async () => {
+it("the launchd agent's command starts the same service", async () => {
   const { stdout } = await runOnLaptop([
     CONFIGURE,
     LAUNCHCTL,

@@ -30,7 +30,7 @@ const response = await fetch(process.env.OPENAI_BASE_URL + '/chat/completions', 
 console.log('agent', response.status, process.env.OPENAI_API_KEY);
 `;
 
-/** The mock is a third container, in the place of the provider. */
+/** The mock provider runs as a third container. */
 const OVERRIDE = `services:
   flyball:
     environment: {OPENAI_BASE_URL: 'http://provider:9000/v1'}
@@ -43,7 +43,7 @@ const OVERRIDE = `services:
     stop_signal: SIGKILL
 `;
 
-it("an agent's container is governed, and its budget outlasts the containers", async () => {
+it("an agent's container is governed, and its budget persists after the containers are removed", async () => {
   const { stdout } = await runOnLaptop(
     [
       START_DOCKER,

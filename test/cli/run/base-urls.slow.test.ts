@@ -1,4 +1,5 @@
-// Where the calls and keys of a command go. The sidecar and the command reach all hosts through a mock proxy.
+// Tests where a command's calls and API keys are sent. The sidecar and the command reach all hosts through a mock
+// proxy.
 
 import { chmodSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
@@ -41,11 +42,11 @@ it('a known agent gets no base URL, and its call is counted', async () => {
   });
 });
 
-it('any other command gets the base URLs', async () => {
+it('an unrecognized command gets the base URL variables', async () => {
   expect(await run('-- ./agent')).toMatchObject({ variables: ALL_SET, isCounted: true });
 });
 
-it('a known agent gets the base URL of a provider that is named, or that NO_PROXY exempts', async () => {
+it('a known agent gets a base URL for a provider that is set with --upstream or listed in NO_PROXY', async () => {
   const ended = await run(
     '--upstream anthropic=https://gateway.test -- ./claude',
     {},
@@ -57,21 +58,21 @@ it('a known agent gets the base URL of a provider that is named, or that NO_PROX
   });
 });
 
-it('the key of an agent that reads .env goes to the gateway there, and is counted', async () => {
+it('an agent that reads .env sends its key to the gateway set there, and its call is counted', async () => {
   expect(await run('-- ./agent .env', { '.env': GATEWAY })).toMatchObject({
     hosts: ['gateway.test'],
     isCounted: true,
   });
 });
 
-it('the key of an agent that does not read .env never goes to the gateway there', async () => {
+it('an agent that does not read .env never has its key sent to the gateway set there', async () => {
   expect(await run('-- ./agent', { '.env': GATEWAY })).toMatchObject({
     hosts: ['api.anthropic.com'],
     isCounted: true,
   });
 });
 
-it('an address in a file that cannot be captured is reported, without its secret', async () => {
+it('warns about an env file URL that cannot be captured, without printing its password', async () => {
   const files = { 'prod.env': 'export OPENAI_API_BASE="https://me:SECRET@gateway.test"\r\n' };
   const { variables, err } = await run('-- ./agent "" --env-file prod.env', files);
   expect(variables).not.toContain('OPENAI');
@@ -99,7 +100,7 @@ it('--base-urls keep is rejected without capture', async () => {
   });
 });
 
-it('a command that cannot start gets one line, and the exit code of a shell', async () => {
+it("a command that fails to start produces a one-line error and the shell's exit code", async () => {
   expect(await run('--summary none -- ./agent/below')).toMatchObject({
     code: 126,
     err: 'flyball run: ./agent/below: cannot be started (ENOTDIR): not a directory\n',

@@ -9,14 +9,14 @@ import { FLYBALL, flyball, nodeCommand, runWords } from '../flyball.ts';
 
 const POLICY = policyOf(['{name: calls, unit: Requests, budget: {limit: 1000, period: Total}}']);
 
-it('says that a state folder cannot be made below /proc', async () => {
+it('reports that a state folder cannot be created under /proc', async () => {
   const { pathOf } = folderOf({ 'p.yaml': POLICY });
   const end = await flyball(runWords(pathOf('p.yaml'), ['--state', '/proc/none/state'], ['true']));
   expect(end.code).toBe(125);
   expect(end.err).toMatch(/^flyball run: the state file \/proc\/none\/state\/use.db cannot be used: .*\n$/);
 });
 
-it('runs without saving if the folder of the user is below /proc', async () => {
+it("runs without saving state if the user's state folder is under /proc", async () => {
   const { pathOf } = folderOf({ 'p.yaml': POLICY });
   const end = await flyball(runWords(pathOf('p.yaml'), [], ['true']), {
     env: { XDG_STATE_HOME: '/proc/none' },
@@ -31,7 +31,7 @@ it('reports a state file that is a named pipe', async () => {
   expect(end).toMatchObject({ code: 125, err: expect.stringMatching(/^[^\n]*learned.json is a pipe.*\n$/) });
 });
 
-it('reports the effects of a full disk once and still exits with its command', async () => {
+it('reports the effects of a full disk once, and still exits when its command does', async () => {
   const provider = await createProvider();
   onTestFinished(() => provider.close());
   const policy = folderOf({ 'p.yaml': POLICY }).pathOf('p.yaml');

@@ -85,11 +85,11 @@ describe('Codex, which reads its base URL only from its own configuration', () =
     expect(own.meter.total({ path: '/v1/responses' }).calls).toBe(1);
   });
 
-  it('is given the address by default too, because its own has no TLS and cannot be captured', async () => {
+  it('is pointed at the sidecar by default when its base URL is plain HTTP and cannot be captured', async () => {
     expect((await run(['codex', 'exec'], { FLYBALL_BASE_URLS: undefined })).out).toBe('200 true exec\n');
   });
 
-  it('uses the address in its own arguments, with a warning that nothing was governed', async () => {
+  it('uses a base URL given in its own arguments, with a warning that nothing was governed', async () => {
     const end = await run(['codex', '-c', `openai_base_url=${own.openaiBaseUrl}`]);
     expect(end.out).toBe('200 false \n');
     expect(end.err).toContain('nothing was governed: Codex reads its address from its own configuration');
@@ -98,7 +98,7 @@ describe('Codex, which reads its base URL only from its own configuration', () =
   it.each([
     ['by name', () => ['codex', 'exec']],
     ['by its path', () => [folder.pathOf('codex'), 'exec']],
-  ])('is left alone with a ChatGPT account, whose calls the API does not accept: %s', async (_, words) => {
+  ])('is not redirected when started %s with a ChatGPT account, whose calls the API rejects', async (_, words) => {
     const end = await run(words(), { LOGIN: 'Logged in using ChatGPT' });
     expect(end.out).toBe('200 false exec\n');
     expect(end.err).toContain('signed in with ChatGPT');
@@ -129,7 +129,7 @@ describe('a package runner', () => {
 });
 
 describe('a command that makes no governed call', () => {
-  it('gets a hint on where agents find the address', async () => {
+  it('gets a hint on how agents find the sidecar address', async () => {
     expect((await run(['true'])).err).toContain('a native program needs --capture all');
     const end = await run(['true'], { FLYBALL_CAPTURE: 'off' });
     expect(end.err).toContain(

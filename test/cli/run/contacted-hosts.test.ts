@@ -22,7 +22,7 @@ it.each([
   ['https://acme.test/s3cr3t/v1/embeddings', 'acme=openai+https://acme.test/PATH'],
   ['https://api.openai.test/v1/chat/completions', 'openai-host=openai+https://api.openai.test/v1'],
   ['http://127.0.0.1:1234/v1/chat/completions', 'server=openai+http://127.0.0.1:1234/v1'],
-])('a POST to %s is a bypass, which --upstream %s governs', (url, flag) => {
+])('reports a POST to %s as a bypass and suggests --upstream %s', (url, flag) => {
   const { bypasses, otherHosts } = read(
     `connect ${new URL(url).hostname} ${new URL(url).port || 443}`,
     `post ${url}`,
@@ -30,7 +30,7 @@ it.each([
   expect([bypasses.map(({ hint }) => hint.replace(/.*--upstream /, '')), otherHosts]).toEqual([[flag], []]);
 });
 
-it('a connection to a provider whose API Flyball cannot read is a bypass', () => {
+it('a connection to a provider with an unsupported API is reported as a bypass', () => {
   const { name, urls } = CATALOG.find(({ protocol, isShared }) => protocol === 'other' && !isShared) ?? {};
   const host = urls?.[0]?.replace(/\/.*/, '');
   expect(read(`connect ${host} 443`).bypasses).toEqual([
@@ -57,7 +57,7 @@ it('ordinary hosts are only listed, and the sidecar, loopback and invalid report
   ]);
 });
 
-it('a flood of hosts is truncated, and hides no bypass', () => {
+it('a very long host list is truncated without omitting any bypass', () => {
   const hosts = new ContactedHosts();
   for (let at = 0; at < 150; at++) hosts.seen({ host: `site${at}.test`, port: 443 });
   hosts.seen({ host: 'llm.test', port: 443, posted: new URL('https://llm.test/v1/chat/completions') });

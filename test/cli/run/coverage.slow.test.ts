@@ -32,7 +32,7 @@ async function run(steps: readonly string[], flags: readonly string[], policies:
   );
 }
 
-it('a model call to an unknown host fails the run despite a governed call, and the printed flag governs it', async () => {
+it('a model call to an unknown host fails the run even if other calls were governed, and the suggested flag fixes it', async () => {
   const steps = [GOVERNED, 'proxied https://gateway.test/api/v1/chat/completions'];
   const bypassed = await run(steps, []);
   expect([bypassed.code, bypassed.err]).toEqual([
@@ -57,7 +57,7 @@ it('an ordinary host is listed, and does not fail the run', async () => {
   ]);
 });
 
-it('policies that matched no call are reported, and a denied call is a governed call', async () => {
+it('policies that matched no call are reported, and a denied call counts as governed', async () => {
   const { err } = await run([GOVERNED], ['--summary', 'json'], {
     denies: policyOf([limit('{}', 0)]),
     fits: policyOf([limit('{models: ["gpt-4o*"]}')]),
@@ -78,7 +78,7 @@ it.each([
   [['--require-governed', '--summary', 'none'], 0, 1],
   [['--require-governed'], 7, 7],
   [[], 0, 0],
-])('without a governed call, a run with %j whose command exits with %i exits with %i', async (flags, own, expected) => {
+])('with no governed call, flags %j and command exit code %i, the run exits with %i', async (flags, own, expected) => {
   const { code, err } = await flyball([...ANY_PORTS, ...flags, '--', 'sh', '-c', `exit ${own}`]);
   expect([code, err.includes('--require-governed: no call was governed')]).toEqual([
     expected,
@@ -86,7 +86,7 @@ it.each([
   ]);
 });
 
-it('a request of node:http to a local model server is reported, even if the agent is killed', async () => {
+it('a node:http request to a local model server is reported, even if the agent is killed', async () => {
   const server = createServer((_, response) => response.end());
   onTestFinished(() => void server.close());
   const url = `http://127.0.0.1:${await listen(server, '127.0.0.1', 0)}`;

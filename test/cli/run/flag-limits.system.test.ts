@@ -40,7 +40,7 @@ const wordsOf = (flags: string, script: string) => [
 const run = (flags: string, script = THRICE) => flyball(wordsOf(flags, script), { env });
 const type = (line: string, input = '') => flyball(line.split(' '), { env, input });
 
-it('--budget caps each run, is explained, and leaves no record', async () => {
+it('--budget caps each run separately, appears in flyball explain, and saves no usage', async () => {
   const first = await run(`--budget ${TWO_CALLS}`);
   expect(first.out).toBe('200 200 429\n');
   expect(first.err).not.toMatch(/no policy|warning|to allow more/);
@@ -50,7 +50,7 @@ it('--budget caps each run, is explained, and leaves no record', async () => {
   expect((await run(`--budget ${TWO_CALLS}`)).out).toBe('200 200 429\n');
 });
 
-it('a daily --budget carries over to later runs of that agent, and takes a top-up', async () => {
+it('a daily --budget carries over to later runs of the same agent and can be topped up', async () => {
   const daily = `--budget ${TWO_CALLS}/day --agent`;
   expect((await run(`${daily} a`)).out).toBe('200 200 429\n');
   const [again, other] = await Promise.all([run(`${daily} a`), run(`${daily} b`)]);
@@ -61,7 +61,7 @@ it('a daily --budget carries over to later runs of that agent, and takes a top-u
   expect((await run(`${daily} a`)).out).toBe('200 200 200\n');
 });
 
-it('the top-up that a run without state suggests never reaches a saved budget', async () => {
+it('the top-up command suggested by a stateless run never changes a saved budget', async () => {
   const daily = `--budget ${TWO_CALLS}/day`;
   await run(daily);
   const [, add = ''] = /to allow more: flyball (.*)/.exec((await run(`${daily} --state none`)).err) ?? [];
@@ -69,7 +69,7 @@ it('the top-up that a run without state suggests never reaches a saved budget', 
   expect((await run(daily)).out).toBe('429 429 429\n');
 });
 
-it('the name of a limit is not enough if two policies have it', async () => {
+it('a limit name is rejected as ambiguous if two policies use it', async () => {
   folder.write('p.yaml', policyOf(['{name: daily-budget, unit: USD, budget: {limit: 9, period: Day}}']));
   await run(`--budget 1/day --policies ${folder.pathOf('p.yaml')}`);
   for (const line of ['budget add daily-budget 1', 'usage --reset daily-budget'])
@@ -102,7 +102,7 @@ it('--calls-per-minute and --deny-tools deny calls', async () => {
   expect(err).toContain('was denied the tool delete_all by command-line');
 });
 
-it('a top-up goes to the chosen one of two runs, and a killed run is not listed', async () => {
+it('a top-up applies only to the selected run, and a killed run is not listed', async () => {
   // Calls again after SIGUSR2. Exits at the next poll if its parent is gone.
   const script = `${ASK}
     const parent = process.ppid;

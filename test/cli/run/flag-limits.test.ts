@@ -32,7 +32,7 @@ it('prints a valid policy with every limit', async () => {
   });
 });
 
-it('accepts a dollar sign, and any case of /day', async () => {
+it('accepts a dollar sign, and /day in any letter case', async () => {
   expect((await specOf('--budget', '$5/Day')).limits).toMatchObject([{ budget: { limit: '5' } }]);
 });
 

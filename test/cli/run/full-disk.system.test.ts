@@ -7,7 +7,9 @@ import { policyOf } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { FLYBALL, flyball } from '../flyball.ts';
 
-/** Prints the reason of a denial for each `call`. Any other argument is run as a shell command. */
+/**
+ * For each `call` argument, makes a call and prints the denial reason. Any other argument is run as a shell command.
+ */
 const AGENT = `import { execSync } from 'node:child_process';
 for (const step of process.argv.slice(2)) {
   if (step !== 'call') execSync(step, { stdio: ['ignore', 'ignore', 'inherit'] });
@@ -58,7 +60,7 @@ it('a stop applies to later runs and is persisted once disk space is free', asyn
   expect(err.match(/^warning: the disk of .*stops.jsonl is full/gm)).toHaveLength(1);
 });
 
-it('a used-up quota counts as a full disk', async () => {
+it('an exhausted disk quota is treated as a full disk', async () => {
   const library = folderOf({}).pathOf('quota.so');
   const { reasons, err } =
     await onSmallDisk(`gcc -shared -fPIC -o '${library}' '${import.meta.dirname}/quota.c'

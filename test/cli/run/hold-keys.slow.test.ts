@@ -25,7 +25,7 @@ function run(script: string, env: object, ...flags: string[]) {
   return flyball([...words, '--', ...nodeCommand(PRELUDE + script)], { env: { ...KEYS, ...env } });
 }
 
-it('each key reaches only its own provider, by base URL and by capture, and none is in the environment', async () => {
+it("each key is sent only to its own provider, by base URL or capture, and none is in the command's environment", async () => {
   const internet = await startInternet();
   onTestFinished(internet.close);
   const { out, err } = await run(

@@ -21,13 +21,13 @@ function hold(env: NodeJS.ProcessEnv, named?: NamedUpstreams, words = ['agent'])
   return held;
 }
 
-it('the key variable of every provider gets a placeholder', () => {
+it("every provider's API key variable is replaced with a placeholder", () => {
   const variables = PROVIDERS.flatMap(({ keyVariable, catalog }) => catalog?.keys ?? keyVariable ?? []);
   const { env } = hold(Object.fromEntries(variables.map((name) => [name, `key-of-${name}`])));
   expect(variables.filter((name) => !env[name]?.endsWith(KEY_PLACEHOLDER))).toEqual([]);
 });
 
-it('copies of a key are replaced too, unless it is as short as a word', () => {
+it('copies of a key in other variables are also replaced, unless the key is very short', () => {
   const { env } = hold({
     OPENAI_API_KEY: `${KEY}\n`,
     COPY: KEY,
@@ -45,13 +45,13 @@ it('copies of a key are replaced too, unless it is as short as a word', () => {
   });
 });
 
-it('each run has placeholders of its own, and leaves those of an outer run unchanged', () => {
+it('each run has unique placeholders and leaves those of an outer run unchanged', () => {
   const [outer, other] = [hold({ OPENAI_API_KEY: KEY }).env, hold({ OPENAI_API_KEY: KEY }).env];
   expect(outer).not.toEqual(other);
   expect(hold(outer)).toMatchObject({ env: outer, keys: [] });
 });
 
-it('a value that cannot be sent in a header is rejected without being quoted', () => {
+it('a value that cannot be sent in a header is rejected without being printed', () => {
   expect(holdKeys(['agent'], { GROQ_API_KEY: `${KEY}\r\nx: y` }, undefined)).toEqual({
     kind: 'invalid',
     problem: expect.stringMatching(/^GROQ_API_KEY must contain only the API key(?!.*sk-)/),
@@ -73,7 +73,7 @@ it.each([
     'hooks',
     /does not cover ACME_API_KEY:/,
   ],
-] as const)('with %j and capture %s, it warns: %s', (env, capture, warning) => {
+] as const)('with environment %j and capture mode %s, warns: %s', (env, capture, warning) => {
   expect(hold(env).describe(capture).warnings).toEqual([expect.stringMatching(warning)]);
 });
 
@@ -121,7 +121,7 @@ it.each([
   ],
   [{ AWS_BEARER_TOKEN_BEDROCK: KEY }, ['https://bedrock-runtime.']],
   [{ OLLAMA_API_KEY: KEY }, ['https://ollama.com/']],
-])('with %j, only captured calls to %j get the key', (env, expected) => {
+])('with environment %j, adds the key only to captured calls to %j', (env, expected) => {
   const upstreams = new Map([
     ['theirs', Object.assign(new URL('https://gateway.test/theirs/v1'), { api: 'openai' })],
   ]);

@@ -42,7 +42,7 @@ it.each([
   ['http://localhost:11434/v1', '--upstream openai=ollama+http://localhost:11434/v1 (or llamacpp+, vllm+)'],
   ['http://[::1]:8080/', '--upstream openai=llamacpp+http://[::1]:8080 (or ollama+, vllm+)'],
   ['https://gateway.example/v1', 'no --upstream names a tool server'],
-])('names the fix for ComputeSeconds that count nothing at %s', async (url, fix) => {
+])('suggests a fix when a ComputeSeconds limit counts nothing for %s', async (url, fix) => {
   const policy = policyOf(['{name: a, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}']);
   const warnings = await warningsOf(policy, {}, { OPENAI_BASE_URL: url });
   expect(warnings.trimEnd().split('\n')).toEqual([expect.stringContaining(fix)]);
@@ -52,7 +52,7 @@ it.each([
   ['{upstreams: [ollama]}', /openai=ollama\+.*, and add openai to match\.upstreams;/],
   ['{upstreams: [mail]}', /^$/],
   ['{}', /^$/],
-])('with a tool server, treats ComputeSeconds with %s as a model limit only if explicit', async (match, said) => {
+])('with a tool server, treats a ComputeSeconds limit as a model limit only if its match says so: %s', async (match, said) => {
   const policy = policyOf([
     `{name: a, match: ${match}, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}`,
   ]);
@@ -69,7 +69,7 @@ it.each([
   ],
   ['ollama, openai', /^$/],
   ['vllm', /^$/],
-])('warns if ComputeSeconds match [%s] and miss a server that has another name', async (names, said) => {
+])('warns only if a ComputeSeconds limit on [%s] misses a model server with a different upstream name', async (names, said) => {
   const limit = `{name: a, match: {upstreams: [${names}]}, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}`;
   const upstreams = new Map([['openai', Object.assign(new URL(DEAD_UPSTREAM), { api: 'ollama' })]]);
   expect(await warningsOf(policyOf([limit]), { upstreams })).toMatch(said);

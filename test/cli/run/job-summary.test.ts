@@ -20,7 +20,7 @@ const ROW = {
   spendMicros: 1_500_000,
 };
 
-it('writes the names that an agent chose as code, which cannot end a cell or add a link', () => {
+it('renders agent-supplied names as code spans, so that they cannot break the table or add links', () => {
   const usage = [{ ...ROW, subject: '`|[a](http://b)\n<img>' }];
   const lines = renderJobSummary({ usage, remarks: 'bypass at ```\u001b<b>\n' }).split('\n');
   expect(lines.find((line) => line.includes('coder'))).toMatch(
@@ -29,7 +29,7 @@ it('writes the names that an agent chose as code, which cannot end a cell or add
   expect(lines.at(-2)).toMatch(/^ {4}bypass at ```[ -~]*<b>$/);
 });
 
-it('has the total of all rows in its heading, even if the table omits some', () => {
+it('shows the total of all rows in the heading, even if the table omits some', () => {
   const usage = Array.from({ length: 1_000 }, (_, at) => ({ ...ROW, subject: `model-${at}` }));
   const text = renderJobSummary({ usage, remarks: '' });
   expect(text).toMatch(
@@ -42,7 +42,7 @@ it('does not report zero if the usage is unknown', () => {
   expect(renderJobSummary({ usage: undefined, remarks: '' })).toBe('\n### Flyball: the usage is unknown\n');
 });
 
-it('appends to the summary, and only warns if it cannot', () => {
+it('appends to the summary file, and only warns if the write fails', () => {
   const folder = folderOf({ 'summary.md': 'Before' });
   const warnings: string[] = [];
   for (const file of [folder.pathOf('summary.md'), folder.path, undefined])

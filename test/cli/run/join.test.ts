@@ -54,7 +54,7 @@ describe('joining', () => {
     }
   });
 
-  it('leaves an optional provider alone, with a warning, if its calls would go elsewhere', async () => {
+  it('skips an optional provider with a warning if joining would change its upstream', async () => {
     const result = await joinAs('coder', {
       env: { XAI_API_KEY: 'k', GROQ_BASE_URL: 'https://gateway.example' },
     });
@@ -63,7 +63,7 @@ describe('joining', () => {
     expect(joined?.warnings).toMatch(/^[^\n]*--upstream groq=groq\+https:..gateway.example\n$/);
   });
 
-  it('reads two ways of writing the same upstream as the same', async () => {
+  it('treats equivalent spellings of an upstream URL as equal', async () => {
     const env = {
       OPENAI_BASE_URL: `${governed.provider.openaiBaseUrl}/`,
       ANTHROPIC_BASE_URL: `${governed.provider.anthropicBaseUrl}/v1/`,
@@ -86,14 +86,14 @@ describe('joining', () => {
     );
     onTestFinished(() => void earlier.close());
     await once(earlier.listen(0, '127.0.0.1'), 'listening');
-    const { port } = earlier.address() as AddressInfo; // It listens on a port.
+    const { port } = earlier.address() as AddressInfo; // A TCP server always has a port.
     expect(await join(new URL(`http://127.0.0.1:${port}`), 'coder', { env: {}, version: VERSION })).toEqual({
       kind: 'rejected',
       problems: [expect.stringMatching(/is an earlier build .* restart it/)],
     });
   });
 
-  it('does not count as an unlisted agent: only a call does', async () => {
+  it('does not count towards the cap on unlisted agents', async () => {
     for (let i = 0; i < 300; i++) await joinAs(`agent-${i}`);
     expect((await joinAs('one-more')).kind).toBe('joined');
   });
@@ -131,11 +131,11 @@ describe('the usage of a joined run', () => {
   });
 });
 
-describe('the address to join', () => {
+describe('the --join address', () => {
   it.each([
     ['http://127.0.0.1:15580', 'http://127.0.0.1:15580'],
     ['http://localhost:15580/', 'http://127.0.0.1:15580'],
-  ])('%s is %s, which no other program can listen on', (text, origin) => {
+  ])('%s is normalized to %s, so that no other program can listen on it', (text, origin) => {
     const parsed = loopbackUrl().parse(text);
     expect(parsed.kind === 'valid' && parsed.value.origin).toBe(origin);
   });
@@ -152,7 +152,7 @@ describe('the address to join', () => {
     'http://user:word@127.0.0.1',
     'ftp://127.0.0.1',
     '127.0.0.1:15580',
-  ])('cannot be %s', (text) => {
+  ])('%s is rejected', (text) => {
     expect(loopbackUrl().parse(text).kind).toBe('invalid');
   });
 });

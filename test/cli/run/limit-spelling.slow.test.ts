@@ -1,4 +1,4 @@
-// Each command that names a limit spells it as its denials do.
+// Every command formats limit names the same way as denials do.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';

@@ -29,17 +29,17 @@ async function errOfRun(...flags: readonly string[]): Promise<string> {
   return (await flyball(runWords(policies, flags, nodeCommand(call)), { env })).err;
 }
 
-it.each(['text', 'none'])('run --summary %s logs sentences, and no JSON', async (form) => {
+it.each(['text', 'none'])('run --summary %s logs plain text, not JSON', async (form) => {
   const err = await errOfRun('--summary', form);
   expect(err).toMatch(/^flyball: warning: a model has no price .*name: gpt-99/m);
   expect(err).not.toContain('{');
 });
 
-it('run --summary json logs JSON, for the program that reads it', async () => {
+it('run --summary json logs JSON', async () => {
   expect(await errOfRun('--summary', 'json')).toMatch(JSON_LINE);
 });
 
-it('serve logs JSON into a pipe', async () => {
+it('serve logs JSON when its output is piped', async () => {
   const { policies, env } = await createWorld();
   const serving = await startServe(['--policies', policies], env);
   onTestFinished(() => void serving.process.kill());

@@ -1,4 +1,4 @@
-// Policies that act on a call without matching its own model, or without deciding it.
+// Tests policies that affect a call without matching its requested model, or without producing a decision.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';
@@ -17,8 +17,8 @@ const ASKS = policyOf([ONE_CALL], '  requireApproval: [{tools: [pay]}]\n');
 it.each([
   ['denied a call for its fallback model', onOpus(0), '/openai/v1/chat/completions'],
   ['reserved for a fallback model', onOpus(9), '/openai/v1/chat/completions'],
-  ['held a call until the client left', ASKS, '/upstream/shop/pay'],
-])('the summary does not call a policy unmatched that %s', async (_, policy, path) => {
+  ['held a call until the client disconnected', ASKS, '/upstream/shop/pay'],
+])('the summary does not report a policy as unmatched if it %s', async (_, policy, path) => {
   const provider = await createProvider({});
   onTestFinished(() => provider.close());
   const script = `await fetch(process.env.FLYBALL_URL + '${path}', {

@@ -56,7 +56,7 @@ async function onTerminal(script: string): Promise<string> {
 
 const LINE = /^flyball: coder was denied by test\/calls for \d+ min; flyball explain [0-9A-Z]{26}$/m;
 
-it('a command is notified that it gets a cheaper model, for what an earlier run has spent', async () => {
+it("a command is notified when an earlier run's spending switches it to a cheaper model", async () => {
   const run = async (): Promise<string> =>
     (
       await flyball(runWords(folder.pathOf('cheaper.yaml'), ['--agent', 'coder'], nodeCommand(call(1))), {
@@ -70,7 +70,7 @@ it('a command is notified that it gets a cheaper model, for what an earlier run 
 });
 
 describe('a command whose call is denied', () => {
-  it('immediately gets one message per limit per minute, with the reason and id in the table', async () => {
+  it('gets an immediate message at most once per limit per minute, and the summary shows the reason and id', async () => {
     const words = runWords(folder.pathOf('policy.yaml'), ['--agent', 'coder'], nodeCommand(call(4)));
     const { err } = await flyball(words, { env });
     expect(err.match(new RegExp(LINE, 'gm'))).toHaveLength(1);
@@ -86,7 +86,7 @@ describe('a command whose call is denied', () => {
     expect(JSON.parse(err)).toMatchObject({ usage: [{ refused: 1, wouldRefuse: 0, lastRefusal }] });
   });
 
-  it('can be explained when the run has ended, without a flag', async () => {
+  it('has its denial shown by flyball explain after the run ends, with no extra flags', async () => {
     const words = runWords(folder.pathOf('policy.yaml'), ['--agent', 'coder'], nodeCommand(call(2)));
     const { err } = await flyball(words, { env });
     const id = /flyball explain ([0-9A-Z]{26})/.exec(err)?.[1] ?? '';
@@ -117,7 +117,7 @@ it('the message for a held call names the limit that it waited for, not the full
   expect(err).toMatch(/^flyball: coder waited \d s for test\/calls; flyball explain/m);
 });
 
-it('calls that a Shadow policy would deny have a column, and no line', async () => {
+it('Shadow denials appear in a summary column but print no message', async () => {
   const words = runWords(folder.pathOf('shadow.yaml'), ['--agent', 'coder'], nodeCommand(call(3)));
   const { err }: Finished = await flyball(words, { env });
   expect(err).not.toContain('flyball explain 0');
@@ -127,13 +127,13 @@ it('calls that a Shadow policy would deny have a column, and no line', async () 
 
 describe('a rule that applies only to tool servers', () => {
   it.each([
-    ['is said to apply to nothing without one', [], true],
+    ['triggers a warning when there is no tool server', [], true],
     [
-      'is said to apply to nothing beside a provider alone',
+      'triggers a warning when the only upstream is a model provider',
       ['--upstream', 'openai=http://127.0.0.1:1/v1'],
       true,
     ],
-    ['is not said to apply to nothing beside one', ['--upstream', 'mail=http://127.0.0.1:1'], false],
+    ['triggers no warning when there is a tool server', ['--upstream', 'mail=http://127.0.0.1:1'], false],
   ])('%s', async (_name, settings, isSaid) => {
     const { err } = await flyball(runWords(folder.pathOf('tools.yaml'), settings, nodeCommand('')), { env });
     expect(err.includes('spec.restrictedTools applies to nothing here')).toBe(isSaid);

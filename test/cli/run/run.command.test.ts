@@ -6,7 +6,7 @@ import { ASK, provider, run, useProvider } from './run-script.ts';
 useProvider();
 
 describe('the command', () => {
-  it('runs unchanged: its calls reach the upstream that its environment named before', async () => {
+  it('runs unchanged, and its calls reach the upstream originally set in its environment', async () => {
     const end = await run(ASK).finished;
     expect(end.out).toBe('status 200 26\n');
     expect(provider.meter.total({ path: '/v1/chat/completions' }).calls).toBe(1);
@@ -14,14 +14,14 @@ describe('the command', () => {
 });
 
 describe('the summary', () => {
-  it('is a table on standard error, so that the output of the command stays its own', async () => {
+  it("is a table on standard error, separate from the command's output", async () => {
     const end = await run(ASK, ['--agent', 'tester']).finished;
     expect(end.out).toBe('status 200 26\n');
     const [row] = end.err.split('\n').filter((line) => line.startsWith('tester'));
     expect(row?.split(/\s{2,}/).slice(0, 6)).toEqual(['tester', 'openai', 'gpt-5-mini', '1', '0', '0']);
   });
 
-  it('as JSON agrees with the provider', async () => {
+  it("matches the provider's usage when printed as JSON", async () => {
     const end = await run(
       `${ASK}${ASK.replace('const response', 'const second').replaceAll('response.', 'second.')}`,
       ['--agent', 'tester', '--summary', 'json'],

@@ -21,7 +21,7 @@ describe('the command', () => {
     expect(end.err).toMatch(/gemini +gemini-4-hydrogen +1 +0 +0 +9 +24 /);
   });
 
-  it('has its calls to Gemini governed, unless it is started without the variable', async () => {
+  it('has its Gemini calls governed, unless it is started without the base URL variable', async () => {
     const script = nodeCommand(`console.log(process.env.GOOGLE_GEMINI_BASE_URL ?? 'Google itself')`);
     const now = await flyball(runWords(policies(), [], script));
     const before = await flyball(
@@ -31,7 +31,7 @@ describe('the command', () => {
     expect(before.out).toBe('Google itself\n');
   });
 
-  it('runs unchanged with a hint under --base-urls override if it is Gemini CLI without a sign-in', async () => {
+  it('is not redirected under --base-urls override, and gets a hint, if it is a signed-out Gemini CLI', async () => {
     const script = '#!/bin/sh\nprintenv GOOGLE_GEMINI_BASE_URL || echo Google itself\n';
     const home = createFolder({ gemini: script });
     chmodSync(home.pathOf('gemini'), 0o755);
@@ -62,7 +62,7 @@ describe('the command', () => {
       expect.stringMatching(/^Google itself\nhttp:\S+\/gemini\n$/),
       'gemini; printenv GOOGLE_GEMINI_BASE_URL',
     ],
-  ])('may start Gemini CLI without a sign-in by %s; other programs stay governed', async (command, out, ...script) => {
+  ])('can start a signed-out Gemini CLI through %s, while other programs stay governed', async (command, out, ...script) => {
     const gemini = '#!/bin/sh\nprintenv GOOGLE_GEMINI_BASE_URL || echo Google itself\n';
     const home = createFolder({ gemini, npx: '#!/bin/sh\nexec gemini\n' });
     for (const program of ['gemini', 'npx']) chmodSync(home.pathOf(program), 0o755);
@@ -76,7 +76,7 @@ describe('the command', () => {
     expect(end.err).toMatch(/Gemini CLI is not governed.*settings\.json/);
   });
 
-  it('still runs under a policy with a time zone that only earlier versions accepted, and is warned', async () => {
+  it('still runs, with a warning, under a policy whose time zone only earlier versions accepted', async () => {
     const budget = 'budget: {limit: 100, period: Day, timeZone: PST}';
     const stored = createFolder({ 'p.yaml': policyOf([`{name: day, unit: Requests, ${budget}}`]) });
     const end = await flyball(runWords(stored.pathOf('p.yaml'), [], nodeCommand(ASK)), {
@@ -89,7 +89,7 @@ describe('the command', () => {
     expect([checked.code, checked.out]).toEqual([1, expect.stringContaining('America/Los_Angeles')]);
   });
 
-  it.each([0, 1, 7, 255])('passes its exit code %d through', async (code) => {
+  it.each([0, 1, 7, 255])('has its exit code %d propagated', async (code) => {
     const end = await run(`process.exit(${code})`, ['--summary', 'none']).finished;
     expect([end.code, end.err]).toEqual([code, '']);
   });
@@ -99,7 +99,7 @@ describe('the command', () => {
     'SIGHUP',
     'SIGUSR2',
     'SIGINT',
-  ] as const)('gets %s that is sent to flyball', async (signal) => {
+  ] as const)('receives a %s sent to flyball', async (signal) => {
     const running = run(
       `process.on('${signal}', () => { console.log('got it'); process.exit(3); }); setInterval(() => {}, 1000); console.log('ready');`,
     );
@@ -109,19 +109,19 @@ describe('the command', () => {
     expect([end.code, end.out]).toEqual([3, 'ready\ngot it\n']);
   });
 
-  it('that a signal kills makes flyball report 128 + the signal, as a shell does', async () => {
+  it('makes flyball exit with 128 + the signal number when killed by a signal, as a shell does', async () => {
     const running = run(`setInterval(() => {}, 1000); console.log('ready');`);
     await running.printed('ready');
     running.process.kill('SIGTERM');
     expect((await running.finished).code).toBe(143);
   });
 
-  it('keeps the PATH of its user', async () => {
+  it("inherits the user's PATH", async () => {
     const end = await run('console.log(process.env.PATH)', [], { PATH: '/usr/bin:/bin' }).finished;
     expect(end.out).toBe('/usr/bin:/bin\n');
   });
 
-  it('sees loopback excluded from every proxy, without losing what was excluded before', async () => {
+  it('has loopback added to its proxy exclusions, with existing entries preserved', async () => {
     const end = await run('console.log(process.env.NO_PROXY, process.env.no_proxy)', [], {
       NO_PROXY: 'corp.example',
     }).finished;
@@ -131,7 +131,7 @@ describe('the command', () => {
   it.each([
     ['/does/not/exist', 127, 'command not found'],
     ['/etc', 126, 'cannot be started'],
-  ])("that cannot be started (%s) produces an error and the shell's exit code %d", async (file, code, text) => {
+  ])("produces an error when it cannot be started (%s), with the shell's exit code %d", async (file, code, text) => {
     const end = await flyball(runWords(policies(), [], [file]));
     expect([end.code, end.err.includes(text)]).toEqual([code, true]);
   });
@@ -140,14 +140,14 @@ describe('the command', () => {
 describe('a run without policies', () => {
   const words = ['run', '--port', '0', '--health-port', '0', '--agent', 'a-long-name-for-an-agent', '--'];
 
-  it('does not start if the variable for policies is empty', async () => {
+  it('does not start if the policies environment variable is set but empty', async () => {
     const { code, err } = await flyball([...words, 'true'], { env: { FLYBALL_POLICIES: '' } });
     expect([code, err]).toEqual([2, expect.stringContaining('missing policies')]);
   });
 });
 
 describe('two concurrent runs', () => {
-  it('both govern: the second takes free ports when the usual ones are taken', async () => {
+  it('both govern their commands, and the second falls back to free ports', async () => {
     const script = `process.on('SIGTERM', async () => {${ASK} process.exit(0)}); setInterval(() => {}, 1000); console.log('ready');`;
     const start = (): Running =>
       startFlyball(['run', '--policies', policies(), '--', ...nodeCommand(script)], {
@@ -205,19 +205,19 @@ describe('the agents of a run', () => {
   const ASK_AS = (name: string): string =>
     ASK.replace('process.env.OPENAI_BASE_URL', `process.env.OPENAI_BASE_URL.replace(/@[^/]*/, '@${name}')`);
 
-  it('are the one that --agent names and those that --agents adds', async () => {
+  it('are those given by --agent and --agents', async () => {
     const end = await run(ASK_AS('helper'), ['--agent', 'main', '--agents', 'helper,other']).finished;
     expect(end.out).toBe('status 200 26\n');
   });
 
-  it('cannot be made up by the command: each name has buckets of its own', async () => {
+  it('exclude names invented by the command, which would get fresh buckets', async () => {
     const end = await run(ASK_AS('made-up'), ['--agent', 'main']).finished;
     expect(end.out).toBe('status 401 26\n');
     expect(provider.meter.total().calls).toBe(0);
   });
 });
 
-describe('a policy that selects nothing here', () => {
+describe('a policy whose selector matches nothing locally', () => {
   it.each([
     ['limits', 'limits: [{name: r, unit: Requests, rates: [{limit: 1, window: 1h}]}]'],
     ['tools only', 'restrictedTools: [delete]'],
@@ -236,7 +236,7 @@ describe('a policy that selects nothing here', () => {
   });
 });
 
-describe('an error on the command line', () => {
+describe('a command-line error', () => {
   it.each([
     [['run'], 2, 'missing argument COMMAND'],
     [['run', '--polices', 'x', '--', 'true'], 2, 'did you mean --policies?'],
@@ -261,7 +261,7 @@ describe('an error on the command line', () => {
     expect(end.err).toContain(text);
   });
 
-  it('two base URLs that differ are rejected: prompts must not go to a host that was not meant', async () => {
+  it('conflicting base URLs are rejected, so that prompts cannot go to an unintended host', async () => {
     const end = await flyball(['run', '--policies', policies(), '--', 'true'], {
       env: { OPENAI_BASE_URL: 'http://a.example/v1', OPENAI_API_BASE: 'http://b.example/v1' },
     });

@@ -46,7 +46,7 @@ describe('with --control', () => {
     expect(first.err).toContain('flyball: revision 1 is active: 1 of 1 policies are for this sidecar\n');
   });
 
-  it('a sidecar says why a call waited, and for how long, once the control plane is gone', async () => {
+  it('a sidecar reports why and how long a call waited while the control plane is unavailable', async () => {
     const serving = await startServe([], env);
     await replica.close();
     const { status, headers } = await fetch(`${serving.url}/openai/v1/models`);

@@ -3,7 +3,7 @@ import { governedEnvironment } from '../../../cli/serve/environment.ts';
 
 const LOOPBACK = '127.0.0.1,localhost,::1';
 
-// Programs read one spelling or the other.
+// Some programs read NO_PROXY and others read no_proxy.
 it.each([
   [{}, LOOPBACK, LOOPBACK],
   [{ NO_PROXY: '.corp' }, `.corp,${LOOPBACK}`, `.corp,${LOOPBACK}`],

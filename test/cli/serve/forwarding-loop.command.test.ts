@@ -7,7 +7,7 @@ import { flyball, startServe } from '../flyball.ts';
 
 const POLICY = { 'p.yaml': policyOf(['{name: calls, unit: Requests, budget: {limit: 9, period: Day}}']) };
 
-it('run joins a sidecar that its base URL already names, and serve does not start as its own upstream', async () => {
+it('run can join a sidecar that its base URL already points to, and serve refuses to be its own upstream', async () => {
   const policies = ['--policies', folderOf(POLICY).path];
   const serve = await startServe(policies);
   onTestFinished(() => void serve.process.kill());

@@ -12,7 +12,7 @@ const DENIED = {
   heldMs: 0,
 } as const;
 
-/** The lines for the tools that are denied in each minute. */
+/** Returns the lines printed when the given tools are denied in each minute. */
 function linesOf(...minutes: readonly string[][]): string[] {
   const lines: string[] = [];
   const notes = new LimitNotes((line) => lines.push(line), new SavedDecisions(undefined, () => undefined));
@@ -29,7 +29,7 @@ it('each restricted tool is reported once a minute', () => {
   );
 });
 
-it('each cheaper model of a budget is reported once', () => {
+it("each of a budget's fallback models is reported once", () => {
   const lines: string[] = [];
   const notes = new LimitNotes((line) => lines.push(line), new SavedDecisions(undefined, () => undefined));
   const allowed = { ...DENIED, outcome: 'allow', reason: undefined, tool: '' } as const;

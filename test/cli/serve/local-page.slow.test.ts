@@ -45,7 +45,7 @@ it('falls back to a free port when the default port is in use', async () => {
   expect(await servePage(sidecar)).toBe('http://127.0.0.1:7/');
 });
 
-it('run --open gives the browser a page that is served while the command runs', async () => {
+it('run --open opens the web UI in a browser and serves it while the command runs', async () => {
   const folder = createFiles();
   const script = `
     import { existsSync, readFileSync } from 'node:fs';
@@ -59,7 +59,7 @@ it('run --open gives the browser a page that is served while the command runs', 
   });
 });
 
-it('the command runs without a browser, and serves no web UI when using a control plane', async () => {
+it('the command still runs if no browser can be started, and no web UI is served with --control', async () => {
   const folder = createFiles();
   const [run, controlled] = await Promise.all([
     flyball(runWords(folder.pathOf('p.yaml'), ['--open'], ['true']), {

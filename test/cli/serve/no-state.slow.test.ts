@@ -1,4 +1,5 @@
-// `--state none`: what a process leaves in the working directory and the state home, and what a person can still do.
+// Tests `--state none`: which files a process leaves in the working directory and state home, and which commands still
+// work.
 
 import { readdirSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -61,7 +62,7 @@ describe.each([
     expect((await poll(sidecar, 17)).status).toBe(200);
   });
 
-  it('saves no budget, extra amount, usage or decision', async () => {
+  it('saves no budgets, top-ups, usage or decisions', async () => {
     const user = await createUser(BUDGET, variables);
     const sidecar = await user.govern(command, [...flags, ...OPEN]);
     expect((await loop(sidecar, 2)).map(({ status }) => status)).toEqual([200, 429]);
@@ -87,7 +88,7 @@ it('a stateless process obeys manual stops issued before and after it starts', a
   expect((await user.type('stops')).out).toMatch(/agent early.*\n.*agent late/);
 });
 
-it('a quarantine that is not saved needs the code like any other', async () => {
+it('lifting an unsaved quarantine still requires the confirmation code', async () => {
   const user = await createUser(watching('Quarantine'));
   const sidecar = await user.govern('serve', NONE);
   await loop(sidecar, 17);
@@ -96,7 +97,7 @@ it('a quarantine that is not saved needs the code like any other', async () => {
   expect((await poll(sidecar, 17)).status).toBe(403);
 });
 
-it('flyball mcp saves nothing under the variable of a run', async () => {
+it('flyball mcp saves nothing when it inherits FLYBALL_STATE=none from a run', async () => {
   const user = await createUser(BUDGET, { FLYBALL_STATE: 'none' });
   const other = folderOf({ 'p.yaml': BUDGET.replace('name: test', 'name: other') });
   const server = [FLYBALL, 'mcp', '--policies', other.path, '--', 'true'];
@@ -110,7 +111,7 @@ it.each([
   ['usage --reset all'],
   ['budget add test/calls 1'],
   ['rename a b'],
-])('flyball %s says that --state none has nothing to read', async (line) => {
+])('flyball %s rejects --state none, which has no state to read', async (line) => {
   const user = await createUser(BUDGET);
   const { code, err } = await user.type(...line.split(' '), ...NONE);
   expect([code, err, user.left()]).toEqual([2, expect.stringContaining('--state ./none'), []]);

@@ -100,7 +100,7 @@ describe('flyball serve', () => {
     ]);
   });
 
-  it('says where it listens and how an agent is pointed at it', async () => {
+  it('prints its address and how to point an agent at it', async () => {
     const { url, stop } = await serve(['--grpc-port', '0']);
     const port = new URL(url).port;
     const { err } = await stop();
@@ -184,7 +184,7 @@ describe('flyball serve', () => {
 });
 
 describe('flyball run --join', () => {
-  it('gives the command its agent name, and passes its exit code and its signals', async () => {
+  it('gives the command its agent name, forwards signals, and propagates the exit code', async () => {
     const { url } = await serve();
     const script = `process.on('SIGTERM', () => process.exit(7)); setInterval(() => {}, 1000); console.log(process.env.FLYBALL_URL, process.env.NO_PROXY);`;
     const run = joinedRun(url, 'coder', nodeCommand(script));
@@ -194,7 +194,7 @@ describe('flyball run --join', () => {
     expect((await run.finished).code).toBe(7);
   });
 
-  it('gives each command a session of its own, which `flyball mcp` finds without variables', async () => {
+  it('gives each command its own session, which `flyball mcp` finds without environment variables', async () => {
     folder.write(
       'sessions.yaml',
       policyOf(['{name: two, per: [session], unit: Requests, budget: {limit: 2, period: Total}}']),
@@ -211,7 +211,7 @@ describe('flyball run --join', () => {
     expect(provider.meter.total().calls).toBe(4);
   });
 
-  it('prints what its agent spent since it began, and nothing of others', async () => {
+  it("prints only its own agent's spending since the run began", async () => {
     const { url } = await serve();
     await joinedRun(url, 'coder', calls(1)).finished;
     await joinedRun(url, 'other', calls(1)).finished;
@@ -222,7 +222,7 @@ describe('flyball run --join', () => {
     expect(JSON.parse(idle.err)).toMatchObject({ exitCode: 0, usage: [], governedCalls: 0 });
   });
 
-  it('counts a call that its command left open when it ended', async () => {
+  it('counts a call that was still in flight when the command exited', async () => {
     const { url } = await serve();
     const script = `process.on('SIGTERM', () => process.exit(0)); ${CALL.replace('hello', 'slow')}.catch(() => {});`;
     const run = joinedRun(url, 'coder', nodeCommand(script));
@@ -241,7 +241,7 @@ describe('flyball run --join', () => {
     expect(tokens).toMatch(/^~[1-9]\d*$/);
   });
 
-  it('propagates the exit code and warns when the sidecar is gone', async () => {
+  it('propagates the exit code and warns if the sidecar has exited', async () => {
     const { url, stop } = await serve();
     const script = `process.on('SIGTERM', () => process.exit(4)); setInterval(() => {}, 1000); console.log('ready');`;
     const run = joinedRun(url, 'coder', nodeCommand(script));
@@ -263,13 +263,13 @@ describe('flyball run --join', () => {
     'http://127.0.0.1.example.com',
     'http://127.0.0.1:15580/@coder',
     'http://user:word@127.0.0.1:15580',
-  ])('rejects %s: prompts and keys stay on this machine', async (url) => {
+  ])('rejects %s, so that prompts and keys stay on this machine', async (url) => {
     const { code, out, err } = await joinedRun(url, 'coder', ['echo', 'ran']).finished;
     expect([code, out]).toEqual([2, '']);
     expect(err).toContain('--join: the value');
   });
 
-  it('rejects a setting of the joined sidecar, whether it was given as flag or as variable', async () => {
+  it('rejects settings that belong to the joined sidecar, whether given as flags or environment variables', async () => {
     const flags = ['--policies', 'p.yaml', '--user', 'ann'];
     const more = { FLYBALL_NAMESPACE: 'team' };
     const { code, err } = await joinedRun('http://127.0.0.1:1', 'coder', ['true'], { flags, more }).finished;
@@ -279,7 +279,7 @@ describe('flyball run --join', () => {
     );
   });
 
-  it('does not start its command if nothing listens', async () => {
+  it('does not start the command if nothing is listening at the address', async () => {
     const { code, out, err } = await joinedRun('http://127.0.0.1:1', 'coder', ['echo', 'ran']).finished;
     expect([code, out]).toEqual([125, '']);
     expect(err).toContain('no flyball answers at http://127.0.0.1:1; start one with flyball serve');
@@ -312,14 +312,14 @@ describe('flyball run --join', () => {
 
     it.each([
       ['a web server', 200, '{"hello":"world"}', 'no flyball answers at'],
-      ['one that answers no JSON', 200, 'hello', 'no flyball answers at'],
-      ['one that knows no such path', 404, '', 'no flyball answers at'],
+      ['a server that does not return JSON', 200, 'hello', 'no flyball answers at'],
+      ['a server that does not have the route', 404, '', 'no flyball answers at'],
       ['another version', 200, '{"flyball":"9.9.9","upstreams":{}}', 'is flyball 9.9.9, this is'],
-    ])('(%s) is detected, and the command is not started', async (_name, status, body, text) => {
+    ])('is detected, and the command is not started (%s)', async (_name, status, body, text) => {
       const stranger = createServer((_request, response) => response.writeHead(status).end(body));
       server = stranger;
       await new Promise<void>((resolve) => stranger.listen(0, '127.0.0.1', resolve));
-      const { port } = stranger.address() as AddressInfo; // It listens on a port.
+      const { port } = stranger.address() as AddressInfo; // A TCP server always has a port.
       const end = await joinedRun(`http://127.0.0.1:${port}`, 'coder', ['echo', 'ran']).finished;
       expect([end.code, end.out, end.err.includes(text)]).toEqual([125, '', true]);
     });

@@ -16,11 +16,11 @@ describe('incompatible settings', () => {
     ],
     [['control', 'controlCert'], '--control-cert and --control-key belong together'],
     [['policies', 'userIssuer', 'userClaim'], '--userIssuer, --userClaim: users are verified only with'],
-  ])('%j are rejected with the fix', (names, problem) => {
+  ])('are rejected with a suggested fix: %j', (names, problem) => {
     expect(settingsProblem(given(...names))).toContain(problem);
   });
 
-  it('are reported by the flag or variable that set them', () => {
+  it('are reported using the name of the flag or variable that set them', () => {
     const settings = new Map([...given('control'), ['policies', 'FLYBALL_POLICIES']]);
     expect(settingsProblem(settings)).toMatch(/^FLYBALL_POLICIES: /);
   });
@@ -33,7 +33,7 @@ describe('compatible settings', () => {
     [['policies', 'userKeys']],
     [['policies', 'userKeys', 'userTokenHeader', 'userClaim', 'userIssuer', 'userAudience']],
     [['control', 'controlCa', 'controlCert', 'controlKey', 'controlToken', 'pod']],
-  ])('%j', (names) => {
+  ])('are accepted: %j', (names) => {
     expect(settingsProblem(given(...names))).toBeUndefined();
   });
 });

@@ -54,7 +54,7 @@ function runTwoCalls() {
 
 const usage = (...flags: string[]) => flyball(['usage', ...flags], { env });
 
-it('with --shared-state, serve and run spend one budget, and usage shows both', async () => {
+it('with --shared-state, serve and run share one budget, and usage shows both', async () => {
   const serving = await serve('--shared-state');
   expect([await serving.ask(), await serving.ask()]).toEqual([200, 200]);
   const run = await runTwoCalls();
@@ -82,7 +82,7 @@ it('with --shared-state, an agent has one budget, whether it calls through serve
   expect((await usage()).out.match(/^test\/own +coder +\d+/gm)).toEqual([expect.stringMatching(/ 4$/)]);
 });
 
-it('without --shared-state, serve, run and usage each say that the usage is separate', async () => {
+it('without --shared-state, serve, run and usage each point out that their usage is tracked separately', async () => {
   const serving = await serve();
   const name = `flyball serve (pid ${serving.process.pid})`;
   const [run, ...shown] = await Promise.all([runTwoCalls(), usage(), usage('--json')]);

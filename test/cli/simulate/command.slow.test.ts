@@ -30,7 +30,7 @@ describe('flyball simulate', () => {
     expect([await deniedOf('?*'), await deniedOf('nobody')]).toEqual([TRAFFIC.length - 10, 0]);
   });
 
-  it('marks every cost of a runaway whose model has no price', async () => {
+  it("marks every cost as an estimate when the runaway agent's model has no price", async () => {
     const words = ['simulate', fileOf(POLICY, 'p.yaml'), '--runaway', '--model', 'gpt-99'];
     const [{ out }, json] = await Promise.all([flyball(words), flyball([...words, '--json'])]);
     expect(out).toMatch(/has cost ~\$.*The price of .?gpt-99.? is a guess/s);
@@ -38,7 +38,7 @@ describe('flyball simulate', () => {
     expect(JSON.parse(json.out).agent.priceGuessed).toBe(true);
   });
 
-  it('says that a runaway has no custom keys if a policy names some', async () => {
+  it('notes that the simulated runaway has no custom keys when a policy matches on them', async () => {
     const policy = POLICY.replace('unit:', 'match: {keys: {"label:team": [sales]}}, unit:');
     const { out } = await flyball(['simulate', fileOf(policy, 'p.yaml'), '--runaway', '--call-time', '1h']);
     expect(out).toContain('It has no labels, claims or tags');

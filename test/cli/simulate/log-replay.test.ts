@@ -60,7 +60,7 @@ async function deniedBy(yaml: string, ...logs: string[]): Promise<Record<string,
   );
 }
 
-describe('a replay', () => {
+describe('a log replay', () => {
   it('reports holds and denials by agent and limit, when they began, and what it could not evaluate', async () => {
     const policy = policyOf(
       [
@@ -148,7 +148,7 @@ describe('a replay', () => {
     expect(await deniedBy(policy, calls(5, { model }))).toEqual({ 'default/reviewer': 2 });
   });
 
-  it('reads the log of the released version', async () => {
+  it('reads a log written by the released version', async () => {
     const { sums } = await replayOf(THREE, [
       fileURLToPath(new URL('../../upgrade/released/decisions.jsonl', import.meta.url)),
     ]);
@@ -190,7 +190,7 @@ describe('a replay', () => {
   });
 });
 
-describe('a comment for a pull request', () => {
+describe('the pull request comment', () => {
   it('puts untrusted names in code spans that they cannot escape', async () => {
     const name = '@all `<b>`[x](//e) #1 \\| ';
     const markdown = await textOf(THREE, lines(0, { agent: name, tenant: name }), toMarkdown);
@@ -198,7 +198,7 @@ describe('a comment for a pull request', () => {
     expect(markdown.replaceAll(/`[^`\n]*`/g, '')).not.toMatch(/[@<`[]|#1/);
   });
 
-  it('stays short and has the right sum, however many agents there are', async () => {
+  it('stays short and shows the correct total for any number of agents', async () => {
     const many = Array.from({ length: MAX_AGENTS + 9 }, (_, at) =>
       lines(at, { agent: `${at}`.padEnd(128, 'x') }),
     );
@@ -210,14 +210,14 @@ describe('a comment for a pull request', () => {
   });
 });
 
-it('a replay says how many calls were logged at a guessed price', async () => {
+it('a replay reports how many calls were logged at a guessed price', async () => {
   const guessed = lines(9_000).replace(/}\n$/, ',"priceGuessed":true}\n');
   const replay = await replayOf(THREE, [fileOf(calls(1) + guessed)]);
   expect(replay.counts.priceGuessed).toBe(1);
   expect(toText(toReplayReport(replay, replay.options))).toMatch(/~\$0\.02 .*\b1 call .*guessed/s);
 });
 
-it('counts calls by their logged custom values, and those without any as one key', async () => {
+it('groups calls by their logged custom key values, and calls without a value share one key', async () => {
   const ofTeam = (agent: string, fromMs: number) =>
     calls(4, { agent, keys: { 'label:team': agent } }, fromMs);
   const log =
@@ -233,7 +233,7 @@ it('counts calls by their logged custom values, and those without any as one key
   });
 });
 
-it('a replay under a policy that names a claim says that a list counts as one value', async () => {
+it('a replay of a policy keyed on a claim notes that a list claim counts as one value', async () => {
   const log = calls(2, { keys: { 'claim:groups': 'team-a,team-b' } });
   expect(await textOf(policyOf([three('["claim:groups"]')]), log)).toContain('claim that is a list');
   expect(await textOf(THREE, log)).not.toContain('claim');

@@ -1,8 +1,8 @@
-// What `simulate --from` predicts, against what a real sidecar does. The same generated calls go through two sidecars:
+// Compares the predictions of `simulate --from` with a real sidecar. The same generated calls go through two sidecars:
 // one that denies nothing and writes the log to replay, and one that enforces the generated policy.
 //
-// Where a log lacks something, the calls are what a simulation assumes: none is a retry, each prompt has four bytes for
-// a token, and tools are called over MCP.
+// The calls match the assumptions that a simulation makes about data missing from the log: no call is a retry, prompts
+// have four bytes per token, and tools are called over MCP.
 
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
@@ -22,7 +22,7 @@ const IN_SHADOW = policyOf(['{name: few, unit: Requests, rates: [{limit: 3, wind
 
 type Scenario = {
   readonly trafficSeed: number;
-  /** Whether the model clients announce the timeout of the SDKs. */
+  /** Whether the model clients send the SDK timeout. */
   readonly hasTimeout: boolean;
   /** Limit definitions without their names. */
   readonly limits: readonly string[];
@@ -96,7 +96,7 @@ const SAME_MILLISECOND: Scenario = {
   rest: [],
 };
 
-/** A minute of two agents with three users, whose calls overlap, and of their tools. */
+/** Generates one minute of overlapping model and tool calls from two agents with three users. */
 function createCalls({ trafficSeed, hasTimeout }: Scenario): (Sent & { atMs: number })[] {
   const { between, pick } = createChoices(trafficSeed);
   const timeout = hasTimeout ? { 'x-stainless-timeout': String(SDK_TIMEOUT_MS / 1_000) } : {};

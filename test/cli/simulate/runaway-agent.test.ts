@@ -69,7 +69,7 @@ describe('a runaway agent', () => {
     ],
     [budget('limit: "90000.00", period: Year'), 'is never slowed or stopped: it costs $4,320.00 in 30 days'],
     [budget('limit: "0.00", period: Day'), 'is stopped for good at its first call, and has cost $0.00'],
-  ])('under %s %s', async (limit, verdict) => {
+  ])('under the limit %s: %s', async (limit, verdict) => {
     expect((await reportOf(limit)).headline).toBe(`A runaway agent ${verdict}`);
   });
 

@@ -1,4 +1,4 @@
-// What `simulate --runaway` predicts, against what a real sidecar does with such an agent.
+// Compares the predictions of `simulate --runaway` with how a real sidecar treats such an agent.
 
 import { describe, expect, it } from 'vitest';
 import { playRunaway } from '../../../cli/simulate/runaway-agent.ts';
@@ -27,7 +27,7 @@ describe('a simulated runaway', () => {
       '  anomaly: {action: Quarantine}\n',
       ['{name: r, unit: Requests, rates: [{limit: 1k, window: 1m}]}'],
     ],
-  ])('is held, denied and charged in its first hour as by a sidecar under %s', async (_, rest, limits) => {
+  ])('matches the holds, denials and charges of a real sidecar in its first hour under %s', async (_, rest, limits) => {
     const policies = policyOf(limits, rest);
     const runaway = {
       model: 'gpt-4o',

@@ -54,7 +54,7 @@ export function chat(
   return { path: `/@${agent}/openai/v1/chat/completions`, body, inputTokens };
 }
 
-/** The decisions of a log, and the end of each allowed call by its id. */
+/** Returns the decisions in a log, and the settlement of each allowed call by id. */
 export async function readLog(
   path: string,
 ): Promise<{ decisions: DecisionLine[]; ends: Map<string, SettleLine> }> {

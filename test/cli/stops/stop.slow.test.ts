@@ -81,7 +81,7 @@ it("a stop on a key affects only that key's calls, even if no policy uses the ke
   expect(await statusOf('eval-1')).toBe(200);
 });
 
-it('a quarantine is listed with its end, and the printed command lifts it', async () => {
+it('a quarantine is listed with its expiry time, and the printed command lifts it', async () => {
   const provider = await createProvider({});
   onTestFinished(() => provider.close());
   folder.write('p.yaml', watching('Quarantine'));
@@ -148,7 +148,7 @@ it.each([
   [['--everything', '--agent', 'a'], 'does not go with --agent'],
   [['--everything', '--until', '18:00'], 'not a time with a time zone'],
   [['--everything', '--until', '2020-01-01T00:00:00Z'], 'in the past'],
-])('stop %j names the fix, and stops nothing', async (words, says) => {
+])('stop %j fails with a suggested fix and stops nothing', async (words, says) => {
   expect(await type('stop', ...words)).toMatchObject({ code: 2, err: expect.stringContaining(says) });
   expect(statSync(folder.pathOf('flyball'), { throwIfNoEntry: false })).toBeUndefined();
 });

@@ -87,7 +87,7 @@ function replay(
 describe('the suggested policy', () => {
   it.each([
     1, 2, 3,
-  ])('passes `check` and denies the same traffic in at most one minute in a hundred (seed %d)', async (seed) => {
+  ])('passes `check` and denies the source traffic in at most 1 % of minutes (seed %d)', async (seed) => {
     const traffic = createTraffic(seed, 9);
     const { code, out } = await suggest(logOf(traffic));
     expect(code).toBe(0);
@@ -103,7 +103,7 @@ describe('the suggested policy', () => {
     }
   });
 
-  it('as JSON has the policy of the YAML, the usage behind it, and the prediction of simulate', async () => {
+  it('includes the same policy, its source usage and the simulation result when printed as JSON', async () => {
     const log = logOf(createTraffic(1, 1));
     const [yaml, json] = await Promise.all([suggest(log), suggest(log, ['--json'])]);
     const { policies, observed, prediction, warnings } = JSON.parse(json.out);
@@ -122,11 +122,11 @@ describe('the suggested policy', () => {
     expect(prediction).toEqual(JSON.parse((await flyball(words)).out));
   });
 
-  it('is not printed as JSON and Markdown at once', async () => {
+  it('cannot be printed as both JSON and Markdown', async () => {
     expect(await suggest('', ['--json', '--markdown'])).toMatchObject({ code: 2, out: '' });
   });
 
-  it("denies every busy agent's peak minutes when traffic triples", async () => {
+  it("denies calls in every busy agent's peak minutes when traffic triples", async () => {
     const traffic = createTraffic(4, 9);
     const { out } = await suggest(logOf(traffic));
     const thrice = traffic.flatMap((call) => [call, call, call]);
@@ -137,7 +137,7 @@ describe('the suggested policy', () => {
     }
   });
 
-  it('says where each number comes from', async () => {
+  it('explains how each number was derived', async () => {
     const { out, err } = await suggest(logOf(createTraffic(1, 9)));
     expect(out).toMatch(
       /^# Suggested by flyball from \d+ calls between 2026-11-02T07:30:\d\d and 2026-11-02T16:\d\d:\d\d UTC\.\n/,
@@ -145,7 +145,7 @@ describe('the suggested policy', () => {
     expect(out).toMatch(
       /\n {4}# 1m: p50 \d+k, p99 \d+k, max \d+ in \d+ windows of 5 keys, agent coder\n {4}- \{limit: \d+k, window: 1m, burst: \d+k\}\n/,
     );
-    // Nine hours is a small sample.
+    // Nine hours of traffic triggers the small-sample note.
     expect(out).toMatch(/# 1h: .* in 10 windows of 1 key, agent coder \(thin\)/);
     expect(out).not.toContain('window: 24h');
     expect(err).toMatch(
@@ -164,7 +164,7 @@ describe('the suggested policy', () => {
     expect(policies.map(({ namespace }) => namespace).sort()).toEqual(['agents', 'default']);
   });
 
-  it('is the same for the parts of a log in any order, with other output and broken lines between', async () => {
+  it('is unaffected by the order of log files, unrelated output or truncated lines', async () => {
     const lines = logOf(createTraffic(1, 2)).trimEnd().split('\n');
     const whole = await suggest(`${lines.join('\n')}\n`);
     const third = Math.floor(lines.length / 3);
@@ -183,7 +183,7 @@ describe('the suggested policy', () => {
     expect([merged.code, merged.out.replace(damaged, ''), merged.err]).toEqual([0, whole.out, whole.err]);
   });
 
-  it('can be generated from a run under a Sgeneratedow policy', async () => {
+  it('can be generated from a run under a Shadow policy', async () => {
     const provider = await createProvider();
     const shadow = policyOf(['{name: r, unit: Requests, rates: [{limit: 1, window: 1h}], mode: Shadow}']);
     folder.write('shadow.yaml', shadow);
@@ -213,7 +213,7 @@ describe('the suggested policy', () => {
   });
 });
 
-describe('a log with too little data', () => {
+describe('with an incomplete log, suggest', () => {
   it('warns about calls without a settlement and counts them as requests', async () => {
     const lines = logOf(createTraffic(1, 1)).split('\n');
     const { code, out, err } = await suggest(lines.filter((line) => !line.includes('"settle"')).join('\n'));
@@ -225,7 +225,7 @@ describe('a log with too little data', () => {
     expect(err).toMatch(/the log does not record what \d+ calls used; they count as requests only\n/);
   });
 
-  it('gives a warning if limits have denied calls', async () => {
+  it('warns if limits denied some calls', async () => {
     const log = logOf(createTraffic(1, 1));
     let at = 0;
     const enforced = log.replaceAll('"outcome":"allow"', (outcome) =>
@@ -262,7 +262,7 @@ describe('a log with too little data', () => {
     expect(err).toContain('limits in tokens and dollars are left out: they deny calls to paid routes');
   });
 
-  it('is reported if it contains no allowed calls', async () => {
+  it('reports a log that contains no allowed calls', async () => {
     const end = await suggest('no log at all\n');
     expect([end.code, end.out]).toEqual([1, '']);
     expect(end.err).toContain('there is no allowed call in');

@@ -1,4 +1,4 @@
-// Who may call a team server, as whom, and what stays local.
+// Tests team server authentication, user identity, and which routes are local only.
 
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { copyFileSync, readFileSync } from 'node:fs';
@@ -27,7 +27,7 @@ afterAll(() => team.close());
 
 const relayOf = async (user: string) => team.relay({ token: await team.tokenFile(user) });
 
-/** A request without a relay. */
+/** Sends a request directly to the server, without a relay. */
 function direct(options: RequestOptions): Promise<IncomingMessage> {
   const ca = readFileSync(team.authority.certFile);
   return new Promise((resolve, reject) => {
@@ -37,8 +37,8 @@ function direct(options: RequestOptions): Promise<IncomingMessage> {
   });
 }
 
-describe('a member', () => {
-  it("has the claims of its token, which the provider's URL verifies, and its own tags", async () => {
+describe('a team member', () => {
+  it("is limited by its own tags and by its token's claims, verified against the identity provider's keys", async () => {
     const issuer = createIssuer('one');
     const keys = await serve((_request, response) => response.end(JSON.stringify({ keys: [issuer.jwk] })));
     const limit =
@@ -54,7 +54,7 @@ describe('a member', () => {
     expect([await ask('ann', 'búsqueda', 'b'), await ask('ann', 'sales', 'a')]).toEqual([200, 200]);
   });
 
-  it("needs the required claim, which ends the warning about Google's issuer, and may have 200 groups", async () => {
+  it('must have the required claim and may have 200 groups, and requiring a claim silences the Google issuer warning', async () => {
     const [issuer, iss] = [createIssuer('one'), 'https://accounts.google.com'];
     const keys = await serve((_request, response) => response.end(JSON.stringify({ keys: [issuer.jwk] })));
     const limit = '{name: own, per: ["claim:groups"], unit: Requests, budget: {limit: 1, period: Total}}';
@@ -91,7 +91,7 @@ describe('a member', () => {
   it.each([
     'utf8',
     'latin1',
-  ] as const)('keeps its name and its session if it sends them in %s', async (encoding) => {
+  ] as const)('can send its user name and session encoded as %s', async (encoding) => {
     const { base } = await relayOf('José');
     const [user = '', session = ''] = ['José', 'voilà'].map((name) =>
       Buffer.from(name, encoding).toString('latin1'),
@@ -109,7 +109,7 @@ describe('a member', () => {
     expect(await (await fetch(`${base}/v1/decisions/${id}`)).json()).toMatchObject({
       decision: { user: 'cleo', userVerified: true },
     });
-    // As `openssl x509 -noout -serial` prints it.
+    // Use the format printed by `openssl x509 -noout -serial`.
     team.folder.write('revoked', `serial=${new X509Certificate(readFileSync(certFile)).serialNumber}\n`);
     await until(
       // The revocation may abort an in-flight request.
@@ -146,7 +146,7 @@ describe('a member', () => {
     expect([await reasonAt(origin), await reasonAt(team.server.url)]).toEqual(['UNKNOWN_ROUTE', null]);
   });
 
-  it('cannot use the forward proxy, or reach a local route by a path with dots', async () => {
+  it('cannot use the forward proxy or reach a local route through path traversal', async () => {
     const token = readFileSync(await team.tokenFile('gus'), 'utf8');
     const headers = { host: '127.0.0.1', 'flyball-user-token': token };
     const status = async (path: string) => (await direct({ path, headers, servername: '' })).statusCode;
@@ -174,7 +174,7 @@ describe('the server rejects', () => {
     await expect(fetch(`http://${team.url.host}/v1/about`)).rejects.toThrow();
   });
 
-  it('an expired token, a token of another key, and a certificate of another CA', async () => {
+  it('an expired token, a token signed with another key, and a certificate from another CA', async () => {
     const other = await createAuthority();
     onTestFinished(other.remove);
     const { certFile: cert, keyFile: key } = await other.issue('ida');
@@ -188,7 +188,7 @@ describe('the server rejects', () => {
     await expect(team.relay({ token, ca: token })).rejects.toThrow('holds no certificate');
   });
 
-  it('a certificate or key in a binary form, and says how to convert it', async () => {
+  it('a certificate or key in a binary format, and explains how to convert it', async () => {
     const der = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'der' });
     team.folder.write('binary', der);
     const [token, binary] = [await team.tokenFile('ida'), team.folder.pathOf('binary')];
@@ -269,7 +269,7 @@ it.each([
   ['token alice', 'give one USER and --key FILE'],
   ['run --join https://127.0.0.1:1 -- true', 'give --token FILE'],
   ['run --join https://127.0.0.1:1 --token t --forward-proxy -- true', 'no proxy for other machines'],
-])('flyball %s does not start', async (line, sentence) => {
+])('refuses to start with unsafe or incomplete settings: flyball %s', async (line, sentence) => {
   expect(await flyball(line.split(' '))).toMatchObject({ code: 2, err: expect.stringContaining(sentence) });
 });
 
@@ -302,7 +302,7 @@ describe('a team server with an identity provider behind a private CA', () => {
     return { own, join, readiness: () => fetch(`${health}/readyz`) };
   }
 
-  it('tells its owner and its members that it does not trust the CA', async () => {
+  it('reports an untrusted CA to both its administrator and its members', async () => {
     const { own, join, readiness } = await startWith('keyFile');
     await expect(join('ann')).rejects.toThrow("The fault is the server's, not the token's");
     const log = await own.server.said('user keys cannot be fetched');
@@ -314,7 +314,7 @@ describe('a team server with an identity provider behind a private CA', () => {
     expect(await response.text()).toMatch(/"name":"user keys","ok":false,"advisory":true.*--upstream-ca/);
   });
 
-  it('names the team in each warning, and revokes a numeric user by email address', async () => {
+  it('names the team in each warning, and revokes a user with a numeric id by email address', async () => {
     const { own, join, readiness } = await startWith('certFile');
     const bob = await join('1042', { email: 'Bob@example.com', groups: ['team-a', 'team-b'] });
     const ann = await join('1043', { email: 'ann@example.com', groups: ['team-c'] });

@@ -82,7 +82,7 @@ function containerScript(): string {
   `;
 }
 
-it('the guide leads to a server that loses no call and no line, as a service and as a container', async () => {
+it('a server set up by following the guide loses no calls or log lines, as a service or as a container', async () => {
   const folder = createFolder({ 'agent.py': AGENT });
   onTestFinished(folder.remove);
   const script = [

@@ -72,7 +72,7 @@ it('a held MCP call is sent again', async () => {
   expect((await held).status).toBe(202);
 });
 
-it('a call that a crash interrupts is not sent again, and the next one waits for the server', async () => {
+it('a call interrupted by a crash is not resent, and the next call waits for the server', async () => {
   const { team, arrived, base } = await startWithRelay();
   const interrupted = chat(base, { 'x-call': 'first', 'x-provider-think-ms': '600000' }).catch(
     () => 'broken',

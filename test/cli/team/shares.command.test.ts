@@ -73,7 +73,7 @@ it('one member cannot exhaust the agent name capacity', async () => {
   ]);
 });
 
-it('the bytes of a header pass the relay and the gate unchanged, in both directions', async () => {
+it('header bytes pass through the relay and the server unchanged in both directions', async () => {
   const headers = { 'x-name': Buffer.from('José').toString('latin1') };
   const answer = await callerAt(await originOf('emil')).get('/@coder-0/upstream/bank/balance', headers);
   expect(answer.headers.get('x-name')).toBe(headers['x-name']);

@@ -42,7 +42,7 @@ it('a sidecar logs startup and shutdown without usage hints', async () => {
   ]);
 });
 
-it('what Node and libraries print is JSON too, and a crash quotes no input', async () => {
+it('output from Node and libraries is also logged as JSON, and a crash report includes no input', async () => {
   const env = { ...IN_POD, NODE_OPTIONS: `--import=${pathToFileURL(folder.pathOf('faults.mjs'))}` };
   const running = startFlyball([...SERVE, '--port', '0'], { env });
   await running.said('listening on');
@@ -73,7 +73,7 @@ it('reports a port conflict with a pod-specific fix', async () => {
 it.each([
   ['sidecar', 'serve', { ...IN_POD, FLYBALL_PORT: 'many' }, 'FLYBALL_PORT'],
   ['operator', 'operator', { KUBERNETES_SERVICE_HOST: '127.0.0.1' }, 'missing address of etcd'],
-])('a %s that cannot start says why in an error', async (process, command, env, cause) => {
+])('the %s logs the cause as an error when it fails to start', async (process, command, env, cause) => {
   const [first] = logLines((await flyball([command], { env })).err);
   expect(first).toMatchObject({ level: 'error', process, msg: expect.stringContaining(cause) });
 });

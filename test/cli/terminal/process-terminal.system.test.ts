@@ -54,13 +54,13 @@ it('run keeps governing after all output pipes are closed', async () => {
   expect((await running.finished).code).toBe(7);
 });
 
-it('top exits when its terminal is gone', async () => {
+it('top exits when its terminal is closed', async () => {
   const { url } = await startSidecar();
   const words = ['-c', ON_A_CLOSING_TERMINAL, FLYBALL, 'top', '--url', url];
   expect(await startFlyball(words, { file: 'python3' }).finished).toEqual({ code: 0, out: '', err: '' });
 });
 
-it.runIf(existsSync('/dev/full'))('a result that does not fit on the disk is a failure', () => {
+it.runIf(existsSync('/dev/full'))('a command fails if its output does not fit on the disk', () => {
   const { status, stderr } = spawnSync('sh', ['-c', '"$0" --help > /dev/full', FLYBALL], {
     encoding: 'utf8',
   });

@@ -21,7 +21,7 @@ describe('a table that is too wide', () => {
     ]);
   });
 
-  it('then moves text below its row, and keeps the figures in their columns', () => {
+  it('moves text below its row if wrapping the header is not enough, and keeps numbers in their columns', () => {
     expect(tableLines(SHAPE, ROWS, { ...PLAIN, columns: 30 })).toEqual([
       'agent  input tokens   USD',
       '-----  ------------  ----',
@@ -32,7 +32,7 @@ describe('a table that is too wide', () => {
     ]);
   });
 
-  it('gives a long first cell a line of its own', () => {
+  it('puts a long first cell on its own line', () => {
     const rows = [
       ['m'.repeat(29), '1.00'],
       ['short', '2.00'],

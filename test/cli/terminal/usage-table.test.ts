@@ -17,14 +17,14 @@ const ROW = {
 } as const;
 
 describe('the usage table', () => {
-  it('marks the dollars of a subscription as a list-price equivalent', () => {
+  it('marks subscription costs as list-price equivalents', () => {
     expect(renderUsageTable([ROW, { ...ROW, upstream: 'chatgpt' }])).toContain(
       '$0.421 at chatgpt is a list-price equivalent',
     );
     expect(renderUsageTable([ROW])).not.toContain('list-price');
   });
 
-  it('shows the share of cached input once a cache was read, and as unknown for estimates', () => {
+  it('shows the cached input percentage after a cache hit, and "unknown" for estimates', () => {
     const rows = [
       { ...ROW, cacheReadTokens: 1_233 },
       { ...ROW, cacheUnknownTokens: ROW.inputTokens },

@@ -62,7 +62,7 @@ const IDENTITY = {
 };
 
 describe('the control plane view of top', () => {
-  it('shows the spend of each cluster at a hub, and the clusters that it waits for', () => {
+  it("shows each cluster's spend at a hub, and the clusters that the hub is waiting for", () => {
     const bound = { unit: 'USD', windowSeconds: 0, period: 'Month' } as const;
     const eu = { cluster: 'eu', ...NAMED, bound, key: {}, spent: 1_500_000, held: 250_000, silentMs: 60_000 };
     const views = [
@@ -191,7 +191,7 @@ describe('the control plane view of top', () => {
       ]);
     });
 
-    it('lists those replicas if others own the limits', () => {
+    it('lists the affected replicas if other replicas own the limits', () => {
       const shards = answer('b', {}).control.shards.map(
         (shard) => ({ ...shard, owner: 'b', state: 'serving' }) as const,
       );
@@ -211,7 +211,7 @@ describe('the control plane view of top', () => {
     });
   });
 
-  it('says how to free the shares of a sidecar that was last seen a minute ago', () => {
+  it('explains how to release the shares of a sidecar that was last seen a minute ago', () => {
     const linesOf = (name: string, silentMs: number, running = 1) => {
       const missing = [{ ...IDENTITY, name, missingMs: silentMs }];
       const shares = [{ sidecar: `default/${name}`, ...NAMED, running, waiting: 1, silentMs }];
@@ -226,7 +226,7 @@ describe('the control plane view of top', () => {
     expect(linesOf("$(x)'", 60_000)[0]).toContain("flyball forget 'default/$(x)'\\''' --control");
   });
 
-  it('shows that hint first, even if a new owner has never seen the sidecar', () => {
+  it('shows the hint about a disconnected sidecar first, even if a new owner has never seen it', () => {
     const missing = [1_000, 60_000].map((missingMs) => ({ ...IDENTITY, name: `s${missingMs}`, missingMs }));
     const view = toControlPlaneView([answer('a', { missing }), answer('b', { missing })]);
     expect(controlPlanePage(view, new URL('http://127.0.0.1:15592/'))[1]).toContain(

@@ -105,7 +105,7 @@ const LINES: Readonly<Record<RestrictedAction, readonly string[]>> = {
 describe('restrictedActions', () => {
   it.each(
     ACTIONS.flatMap((action) => LINES[action].map((line) => [line, action])),
-  )('denies %j only as %s', (command, action) => {
+  )('denies %j as %s and no other action', (command, action) => {
     expect(deniedAs(fromModel('Bash', { command }))).toEqual([action]);
   });
 
@@ -170,7 +170,7 @@ describe('restrictedActions', () => {
     ['list_payments', {}, []],
     ['git_push', { force: true }, ['ForcePush']],
     ['git_push', { force: false }, []],
-  ])('classifies %s with %j as %j', (tool, args, actions) => {
+  ])('classifies the tool %s with arguments %j as %j', (tool, args, actions) => {
     expect(deniedAs(fromModel(tool, args))).toEqual(actions);
   });
 
@@ -179,8 +179,8 @@ describe('restrictedActions', () => {
     ['unreadable', UNREADABLE_ARGS],
     ['too long', { command: 'a'.repeat(MAX_SHELL_LENGTH + 1) }],
     ['nested too deeply', { command: '$('.repeat(50_000) }],
-    ['started by too many others', { command: `${'eval '.repeat(20)}ls` }],
-  ])('denies a shell whose command is %s', (_name, args) => {
+    ['wrapped in too many other commands', { command: `${'eval '.repeat(20)}ls` }],
+  ])('denies a shell call whose command is %s', (_name, args) => {
     expect(deniedAs({ ...fromModel('Bash'), args })).toEqual(ACTIONS);
   });
 });

@@ -50,7 +50,7 @@ it.each<Row>([
   ['Delete', object({ path: TEXT }), { path: 'a' }],
   ['delete_path', object({ path: TEXT }), { path: 'a' }],
   ['workspace_trash', object({ file_paths: TEXTS }), { file_paths: ['a'] }],
-])('%s deletes a file: %#', (...row) => {
+])('a call to the tool %s is classified as DeleteFiles (case %#)', (...row) => {
   expect(actionsOf(...row)).toEqual(['DeleteFiles']);
 });
 
@@ -82,17 +82,17 @@ it.each<Row>([
     { action: 'remove', folder: 'INBOX', label: 'x' },
   ],
   ['api_delete', object({ path: TEXT }), { path: '/users/1' }],
-])('%s performs no action: %#', (...row) => {
+])('a call to the tool %s is classified as no action (case %#)', (...row) => {
   expect(actionsOf(...row)).toEqual([]);
 });
 
-it('finds the other actions too', () => {
+it('detects actions other than DeleteFiles', () => {
   expect(actionsOf('go', object({ cmd: TEXT }), { cmd: 'git push -f' })).toEqual(['ForcePush']);
   const mail = object({ operation: choice('list', 'sendEmail') });
   expect(actionsOf('outlook', mail, { operation: 'sendEmail' })).toEqual(['SendMail']);
 });
 
-it('reads the top level of a schema that refers to itself from many parameters', () => {
+it('reads the top-level parameters of a schema with many self-references', () => {
   const many = Array.from({ length: 200 }, (_, at) => [`p${at}`, { $ref: '#/$defs/Node' }]);
   const node = {
     ...object({ ...Object.fromEntries(many), command: TEXT }),

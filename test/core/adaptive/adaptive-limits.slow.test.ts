@@ -28,14 +28,14 @@ function latePerS({ visits }: Target): number {
 
 describe('a target that loses 60 % of its capacity for 120 s', () => {
   it.each([
-    ['a rate, by its usual latency', specOf()],
-    ['a rate, by an objective', specOf(RATE, OBJECTIVE)],
+    ['a rate limit with a learned latency baseline', specOf()],
+    ['a rate limit with a latency objective', specOf(RATE, OBJECTIVE)],
     [
-      'a rate of tokens that is three times the use',
+      'a token rate limit of three times the usage',
       specOf('unit: TotalTokens, rates: [{limit: 16M, window: 1m}]'),
     ],
-    ['a max', specOf('unit: Concurrency, max: 50')],
-  ])('serves a steady 94 percent of capacity, is slow for at most 4 s and recovers in 15 s under %s', (_, spec) => {
+    ['a concurrency limit', specOf('unit: Concurrency, max: 50')],
+  ])('serves 94 percent of its capacity, is slow for at most 4 s and recovers within 15 s under %s', (_, spec) => {
     const { targets } = runServers({ seed, spec }, [DROPS]);
     const figures = figuresOf(targets[0], DROPS);
     expect(figures.servedPercent).toBeGreaterThanOrEqual(94);
@@ -83,7 +83,7 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
     expect(figuresOf(targets[0], DROPS).slowS).toBeLessThanOrEqual(5);
   });
 
-  it('gets every call in Shadow, and those that would have been denied are counted', () => {
+  it('receives every call in Shadow mode, and would-be denials are counted', () => {
     const { denied, processes } = runServers(
       { seed, spec: specOf(RATE, OBJECTIVE, 'mode: Shadow'), ms: 40_000 },
       [DROPS],
@@ -102,8 +102,8 @@ it('a flapping target is slow for at most four seconds at a time and serves most
 
 describe('a healthy target', () => {
   it.each([
-    ['is always slow, and some of its answers much slower', { ...ROOMY, workMs: () => 5_000, sigma: 1 }],
-    ['fails less often than is acceptable', { ...ROOMY, failing: 0.02 }],
+    ['is always slow, with some much slower responses', { ...ROOMY, workMs: () => 5_000, sigma: 1 }],
+    ['fails less often than the objective tolerates', { ...ROOMY, failing: 0.02 }],
   ])('keeps its limit when it %s', (_, server) => {
     expect(runServers({ seed }, [server]).processes[0].news).toEqual([]);
   });
@@ -146,9 +146,9 @@ describe('a healthy target', () => {
 
 describe('a burst of a thousand calls', () => {
   it.each([
-    ['fail, and sooner than the others are answered', { status: 500, ms: 10 }],
-    ['are slow, and come last', { status: 200, ms: 450 }],
-  ])('does not count as degradation when 3 percent %s', (_, odd) => {
+    ['fail faster than the others succeed', { status: 500, ms: 10 }],
+    ['are slow and finish last', { status: 200, ms: 450 }],
+  ])('does not count as degradation when 3 percent of the calls %s', (_, odd) => {
     const world = createWorld(seed);
     const process = new AdaptiveProcess(world, planOf(specOf(RATE.replace('100', '1000'), OBJECTIVE)));
     for (let at = 0; at < 1_000; at++) {
@@ -163,12 +163,12 @@ describe('a burst of a thousand calls', () => {
 describe('minPercent', () => {
   it.each([
     ['a rate', RATE],
-    ['a rate of tokens', 'unit: TotalTokens, rates: [{limit: 6M, window: 1m}]'],
+    ['a token rate', 'unit: TotalTokens, rates: [{limit: 6M, window: 1m}]'],
     [
-      'the fastest of two rates',
+      'the faster of two rates',
       'unit: Requests, rates: [{limit: 100k, window: 1h}, {limit: 100, window: 1s}]',
     ],
-    ['a max', 'unit: Concurrency, max: 60'],
+    ['a concurrency limit', 'unit: Concurrency, max: 60'],
   ])('is the floor for %s while the objective is missed', (_, limit) => {
     const { targets } = runServers({ seed, spec: specOf(limit, OBJECTIVE, 'minPercent: 20'), ms: 61_000 }, [
       SLOWER,
@@ -205,7 +205,7 @@ it('a sidecar that calls every twenty seconds shrinks its limit and restores it 
   expect([news[0]?.cause, news.at(-1)?.cause]).toEqual(['slow', undefined]);
 });
 
-it('errors.objective sets how many calls may fail', () => {
+it('errors.objective sets the tolerated failure rate', () => {
   const causes = (percent: number) =>
     runServers({ seed, spec: specOf(RATE, `errors: {objective: ${percent}}`), ms: 20_000 }, [
       { ...ROOMY, failing: 0.15 },
@@ -218,7 +218,7 @@ describe('a provider that halves its limit', () => {
 
   it.each([
     1, 10,
-  ])('and reports it returns 99 percent fewer 429s behind %d sidecars, at similar throughput', (sidecars) => {
+  ])('returns 99 percent fewer 429s at similar throughput if it reports the new limit (%d sidecars)', (sidecars) => {
     const { got429, served } = runHalvedProvider({ seed, sidecars, reportsLimits: true, isGoverned: true });
     expect(got429).toBeLessThanOrEqual(without.got429 / 100);
     expect(served / without.served).toBeGreaterThan(0.97);
@@ -245,7 +245,8 @@ it('two models with equal provider limits cause no throttling while neither is r
 
 describe('API keys that are low on quota', () => {
   /**
-   * The reasons why the limit shrinks when these users call alongside one whose calls succeed. Each has their own key.
+   * Returns the causes of a limit reduction when these users call alongside one whose calls succeed. Each user has a
+   * separate API key.
    */
   function causesBeside(users: readonly string[], status: number) {
     const world = createWorld(seed);
@@ -268,8 +269,8 @@ describe('API keys that are low on quota', () => {
 
   it.each([
     ['get 429', 429, 'failing'],
-    ['have little left', 200, 'ceiling'],
-  ])('shrink the limit for all callers when two %s, but not when only one does', (_, status, cause) => {
+    ['have little quota left', 200, 'ceiling'],
+  ])('shrink the limit for all callers when two keys %s, but not when only one does', (_, status, cause) => {
     expect(causesBeside(['one'], status)).toEqual([]);
     expect(causesBeside(['one', 'two'], status)).toContain(cause);
   });

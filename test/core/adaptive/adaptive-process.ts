@@ -14,7 +14,7 @@ import { createDecider } from '../decide/obedient-callers.ts';
 import { amounts, costOf, createCall } from '../sample-rules.ts';
 import type { Surroundings, Target } from './targets.ts';
 
-/** What a caller gets: the status of the target, or 429 with a denial. */
+/** The result that a caller sees: the target's status, or 429 with a denial. */
 export type Outcome = { readonly status: number; readonly waitMs: number; readonly denial?: Denial };
 
 /** The usage of every call. */
@@ -39,7 +39,7 @@ export class AdaptiveProcess {
   readonly decider = createDecider([]);
   readonly adaptive = new AdaptiveLimits(this.decider);
   readonly news: Adaptation[] = [];
-  /** Calls that were allowed, and that a limit in Shadow would have denied. */
+  /** The number of allowed calls that a Shadow limit would have denied. */
   shadowed = 0;
   readonly #world: Surroundings;
   readonly #held = new Map<HeldCall, (decision: Decision) => void>();

@@ -33,7 +33,7 @@ it('an added rule counts all calls to one upstream in this process only', () => 
   });
 });
 
-it('a shrunk rule rounds up, and allows one call at least', () => {
+it('a shrunk rule rounds up and allows at least one call', () => {
   expect([0, 0.11].map((calls) => toShrunkRule(RATE, 'u', calls).quota)).toEqual([1, 2]);
   expect([0, 2.1].map((calls) => toShrunkRule(MAX, 'u', calls))).toMatchObject(
     [1, 3].map((quota) => ({ unit: 'Concurrency', quota, shape: { capacity: quota, windowMs: 0 } })),

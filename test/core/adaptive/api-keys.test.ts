@@ -4,7 +4,7 @@ import { ApiKeys } from '../../../core/adaptive/target-watch.ts';
 /** An API key and the time of its response. */
 type Answer = readonly [key: number, atMs: number];
 
-/** Evaluated for key 1. */
+/** Returns whether key 1 is the only key that is low on quota. */
 function isShortAlone(nowMs: number, roomy: readonly Answer[], short?: Answer): boolean {
   const keys = new ApiKeys();
   for (const answer of roomy) keys.hasRoom(...answer);
@@ -27,7 +27,7 @@ describe('a quota shortage is attributed to a single key', () => {
     expect([300_999, 301_000].map((nowMs) => isShortAlone(nowMs, [[2, 1_000]]))).toEqual([true, false]);
   });
 
-  it('even if that key ran low before', () => {
+  it('even if the other key ran low earlier', () => {
     expect(isShortAlone(1_000, [[2, 0]], [1, 500])).toBe(true);
   });
 

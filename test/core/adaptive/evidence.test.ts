@@ -22,7 +22,7 @@ it.each([
   [0, 4],
   [0.05, 5],
   [0.5, 20],
-])('with an acceptable bad fraction of %d, %i consecutive bad calls are significant', (share, calls) => {
+])('with a tolerated bad-call fraction of %d, %i consecutive bad calls are statistically significant', (share, calls) => {
   expect(certainAfter('x', share)).toBe(calls);
 });
 
@@ -34,7 +34,7 @@ it('detects a small sustained excess, but never flags the acceptable fraction', 
   expect([certainAfter('x.........', 0.05), certainAfter('x...', 0.25)]).toEqual([251, undefined]);
 });
 
-it('calls that are still open count as good ones', () => {
+it('in-flight calls count as good calls', () => {
   expect(certainAfter('x', 0.05, 100)).toBe(16);
 });
 

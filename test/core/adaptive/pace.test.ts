@@ -38,18 +38,18 @@ function growthAt(steps: readonly Step[], bounds?: Partial<PaceBounds>): number 
 
 describe('the adaptive pace during degradation', () => {
   it.each<[string, Step, number]>([
-    ['what was served, by the gradient', { gradient: 0.5, served: 80 }, 40],
-    ['what was served, by its share of what was sent', { served: 60 }, 36],
-    ['nine tenths of what was served at most', {}, 90],
-    ['three tenths of what was served at least', { gradient: 0.1 }, 30],
-    ['a fifth of what was sent at least', { served: 0 }, 20],
-    ['late answers where nothing was sent', { sent: 0, served: 10 }, 9],
-    ['a call in ten seconds where nothing happened', { sent: 0, served: 0 }, 0.1],
+    ['the served throughput times the gradient', { gradient: 0.5, served: 80 }, 40],
+    ['the served throughput times the fraction of calls served', { served: 60 }, 36],
+    ['at most 90 percent of the served throughput', {}, 90],
+    ['at least 30 percent of the served throughput', { gradient: 0.1 }, 30],
+    ['at least a fifth of the calls sent', { served: 0 }, 20],
+    ['a pace based on late responses when no calls were sent', { sent: 0, served: 10 }, 9],
+    ['one call per ten seconds when there was no traffic', { sent: 0, served: 0 }, 0.1],
   ])('falls to %s', (_, step, calls) => {
     expect(callsAfter([{ verdict: 'slow', ...step }])).toBeCloseTo(calls);
   });
 
-  it('does not rise while a queue drains, and falls if it limits concurrency', () => {
+  it('does not rise while a queue drains, and falls under a concurrency limit', () => {
     const steps = [HALVING, { ...HALVING, served: 400 }];
     expect([callsAfter(steps), callsAfter(steps, AT_ONCE)]).toEqual([50, 25]);
   });
@@ -68,7 +68,7 @@ describe('the adaptive pace during degradation', () => {
     ['key', 80, 120],
     ['key', 1_000, 1_000],
     ['shared', 1_000, 120],
-  ] as const)('under a limit for %s of %i calls allows %i in total, given prior usage of 120', (scope, written, whole) => {
+  ] as const)('with scope "%s", a configured limit of %i and prior usage of 120, allows %i calls in total', (scope, written, whole) => {
     const steps = [{ sent: 500 }, { sent: 120 }, HALVING, { ...HALVING, sent: 300 }];
     expect(paceAfter(steps).wholeOf({ ...BOUNDS, scope, written })).toBe(whole);
   });
@@ -90,10 +90,10 @@ describe('the adaptive pace after recovery', () => {
   const served = (calls: number, ms = 1_000): Step => ({ ...HALVING, served: calls, ms });
 
   it.each([
-    ['in its only step', [served(80)], 80],
+    ['in the only degraded step', [served(80)], 80],
     ['after the first step', [served(80), served(60)], 60],
-    ['in the time of all later steps', [served(80), served(60), served(40, 3_000)], 45],
-    ['in the last trouble', [served(80), served(80), {}, served(60)], 60],
+    ['on average over all later steps', [served(80), served(60), served(40, 3_000)], 45],
+    ['during the most recent degradation', [served(80), served(80), {}, served(60)], 60],
   ])('resumes at 95 percent of the throughput served %s', (_, steps, calls) => {
     expect(callsAfter([...steps, {}])).toBeCloseTo(0.95 * calls);
   });
@@ -105,12 +105,12 @@ describe('the adaptive pace after recovery', () => {
   it.each<[string, Step[], number]>([
     ['by half a percent at first', [{}], 0.005],
     ['by 1.5 percent more with each round', times(3), 0.035],
-    ['by the part of a second that has passed', [{}, { ms: 500 }], 0.02 / 2],
-    ['by the part of a longer answer that has passed', [{}, { latencyMs: 4_000 }], 0.02 / 4],
-    ['by a quarter more at most', [{ ms: 20_000 }, {}], 0.255],
-    ['slowly again after new trouble', [...times(3), HALVING, {}], 0.005],
-    ['back by two rounds where calls queue', [...times(2), { isQueueing: true }], 0.005 - 2 * 0.03],
-    ['slowly again after a queue', [...times(2), { isQueueing: true }, {}], 0.005],
+    ['in proportion to the elapsed fraction of a second', [{}, { ms: 500 }], 0.02 / 2],
+    ['in proportion to the elapsed fraction of a longer response time', [{}, { latencyMs: 4_000 }], 0.02 / 4],
+    ['by at most a quarter more per step', [{ ms: 20_000 }, {}], 0.255],
+    ['slowly again after a new degradation', [...times(3), HALVING, {}], 0.005],
+    ['negatively, by two rounds, when calls queue', [...times(2), { isQueueing: true }], 0.005 - 2 * 0.03],
+    ['slowly again after queueing', [...times(2), { isQueueing: true }, {}], 0.005],
   ])('grows %s', (_, steps, growth) => {
     expect(growthAt([HALVING, ...steps])).toBeCloseTo(growth, 6);
   });
@@ -118,13 +118,13 @@ describe('the adaptive pace after recovery', () => {
   it.each([
     [118_999, 0.005],
     [119_000, 0.02],
-  ])('treats slower responses as queueing for only two minutes: after %i ms and a second', (ms, growth) => {
+  ])('attributes slower responses to queueing for only two minutes (%i ms plus one second elapsed)', (ms, growth) => {
     const queueing = { isQueueing: true };
     const steps = [HALVING, {}, HALVING, { ...queueing, ms }, queueing, {}];
     expect(growthAt(steps)).toBeCloseTo(growth, 6);
   });
 
-  it('starts the two-minute period when pacing begins', () => {
+  it('starts the two-minute queueing period when pacing begins', () => {
     const steps = [{ ms: 120_000 }, { room: 0.5 }, {}].map((step) => ({ ...step, isQueueing: true }));
     expect(growthAt([...steps, {}])).toBeCloseTo(0.005, 6);
   });
@@ -138,16 +138,16 @@ describe('adaptive pacing', () => {
   /** Sets the pace to 100 after a usage of 100. */
   const WHOLE = { written: 100, minPercent: 100 };
 
-  it('ends at the configured limit, and for a rate only once a tenth is unused', () => {
+  it('ends on reaching the configured limit, and for a rate only once 10 percent of it is unused', () => {
     expect(callsAfter([HALVING], { ...WHOLE, ...AT_ONCE })).toBeUndefined();
     expect([90, 89].map((sent) => callsAfter([{ ...HALVING, sent }], WHOLE))).toEqual([100, undefined]);
   });
 
-  it('ends only at the prior usage if that exceeded the configured limit', () => {
+  it('continues until the prior usage is reached if that exceeded the configured limit', () => {
     expect(callsAfter([HALVING], { ...AT_ONCE, written: 40 })).toBe(50);
   });
 
-  it('does not end at a per-key limit', () => {
+  it('does not end on reaching a per-key limit', () => {
     expect(callsAfter([HALVING], { ...WHOLE, ...AT_ONCE, scope: 'key' })).toBe(100);
   });
 
@@ -160,7 +160,7 @@ describe('adaptive pacing', () => {
     [{}, { sent: 101 }, 200],
     [{ sent: 101 }, {}, 200],
     [{}, { verdict: 'unsure' }, 200],
-  ])('ends at twice the prior (%o) and current (%o) usage when healthy: %s is left', (before, now, calls) => {
+  ])('ends when a healthy pace is twice the prior (%o) and current (%o) usage: resulting pace %s', (before, now, calls) => {
     expect(callsAfter([before, HALVING, now], { minPercent: 20 })).toBe(calls);
   });
 
@@ -178,7 +178,7 @@ describe('provider headroom', () => {
     [1, undefined],
     [0.5, 50],
     [-1, 30],
-  ])('of %d times the usage sets the pace to %s', (room, calls) => {
+  ])('at %d times the usage, sets the pace to %s', (room, calls) => {
     expect(callsAfter([{ room }])).toBe(calls);
   });
 
@@ -187,7 +187,7 @@ describe('provider headroom', () => {
     [{ sent: 20, room: 2 }, 50, 'slow'],
     [{ sent: 40, room: 1.25 }, 50, 'slow'],
     [{ sent: 40, room: 1.5 }, 50, 'slow'],
-  ])('only lowers a pace, and only below twice the usage: %o', (step, calls, trouble) => {
+  ])('can only lower the pace, and only when it is below twice the usage: %o', (step, calls, trouble) => {
     const pace = paceAfter([HALVING, { verdict: 'unsure', ...step }]);
     expect([pace.calls, pace.trouble]).toEqual([calls, trouble]);
   });

@@ -9,8 +9,8 @@ const seed = 1;
 describe('when a shared target loses 60 % of its capacity', () => {
   it.each([
     ['an objective', undefined],
-    ['its usual latency', ''],
-  ])('Critical keeps 95 percent of its calls and Background is not starved, by %s', (_, target) => {
+    ['its baseline latency', ''],
+  ])('Critical keeps 95 percent of its calls and Background is not starved, with slowness measured against %s', (_, target) => {
     const { got, slowS } = runClasses(
       seed,
       [
@@ -32,7 +32,7 @@ describe('when a shared target loses 60 % of its capacity', () => {
     expect(normal).toBeGreaterThan(2 * background);
   });
 
-  it('Critical shrinks too when no other priority can yield', () => {
+  it('Critical is also throttled when no other priority can yield', () => {
     const { slowS, servedPercent } = runClasses(seed, [['Critical', 90]]);
     expect(slowS).toBeLessThanOrEqual(20);
     expect(servedPercent).toBeGreaterThanOrEqual(94);

@@ -43,7 +43,7 @@ export function keepCalling({ agenda, choices }: Surroundings, perS: number, cal
   next(agenda.nowMs);
 }
 
-/** Calls that a target has served in this time. */
+/** Returns the number of calls that a target served in this interval. */
 export function servedIn({ visits }: Target, fromMs: number, untilMs: number): number {
   return visits.filter(({ leftMs, status }) => status === 200 && leftMs >= fromMs && leftMs < untilMs).length;
 }

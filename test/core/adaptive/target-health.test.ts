@@ -72,10 +72,14 @@ class Watched {
 
 describe('a measurement step', () => {
   it.each([
-    ['400 ms with six answers', 400, (target: Watched) => target.answer(6, 0)],
-    ['400 ms with six answers and failures', 400, (target: Watched) => target.answer(5, 0).failCalls(1)],
-    ['400 ms with trouble', 400, (target: Watched) => target.failCalls(5)],
-    ['5 s with five answers', 5_000, (target: Watched) => target.answer(5, 0)],
+    ['400 ms with six responses', 400, (target: Watched) => target.answer(6, 0)],
+    [
+      '400 ms with a total of six responses and failures',
+      400,
+      (target: Watched) => target.answer(5, 0).failCalls(1),
+    ],
+    ['400 ms if the target is degraded', 400, (target: Watched) => target.failCalls(5)],
+    ['5 s with five responses', 5_000, (target: Watched) => target.answer(5, 0)],
   ])('is due after %s', (_, dueMs, play) => {
     expect([dueMs - 1, dueMs].map((ms) => play(new Watched()).step(ms)?.ms)).toEqual([undefined, dueMs]);
   });
@@ -83,7 +87,7 @@ describe('a measurement step', () => {
   it.each([
     [false, 500],
     [true, 2_500],
-  ])('begins with its first call, unless the limit is shrunk: %s', (isUnusual, ms) => {
+  ])('begins with its first call unless the limit is shrunk (shrunk: %s)', (isUnusual, ms) => {
     const target = new Watched();
     target.health.isUnusual = isUnusual;
     target.nowMs += 2_000;
@@ -112,7 +116,7 @@ describe('a measurement step', () => {
     [0, 215, true],
     [30, 223, false],
     [30, 225, true],
-  ])('detects queueing at 7 percent plus noise above a 200 ± %i ms baseline: nine of %i ms, %s', (spreadMs, ms, isQueueing) => {
+  ])('flags queueing at 7 percent plus noise above a 200 ± %i ms baseline (nine responses of %i ms: %s)', (spreadMs, ms, isQueueing) => {
     expect(new Watched().learn('find', spreadMs).answer(9, ms).step()?.isQueueing).toBe(isQueueing);
   });
 });
@@ -235,8 +239,8 @@ describe('slowness detection', () => {
   });
 
   it.each([
-    ['its limit is shrunk', (target: Watched) => Object.assign(target.health, { isUnusual: true })],
-    ['it is found slow', (target: Watched) => target.answer(5, 301).step(0)],
+    ['its limit was shrunk', (target: Watched) => Object.assign(target.health, { isUnusual: true })],
+    ['it was detected as slow', (target: Watched) => target.answer(5, 301).step(0)],
   ])('uses the baseline from before %s', (_, trouble) => {
     const target = new Watched().learn();
     trouble(target);
@@ -254,12 +258,12 @@ describe('a degradation', () => {
 
   it.each([
     ['a tenth of new calls fail', 'well', (target: Watched) => target.answer(9, 0).failCalls(1)],
-    ['more fail', 'unsure', (target: Watched) => target.answer(8, 0).failCalls(1)],
+    ['more than a tenth fail', 'unsure', (target: Watched) => target.answer(8, 0).failCalls(1)],
     ['a tenth are slow', 'well', (target: Watched) => target.answer(9, 0).answer(1, 201)],
-    ['more are slow', 'unsure', (target: Watched) => target.answer(8, 0).answer(1, 201)],
+    ['more than a tenth are slow', 'unsure', (target: Watched) => target.answer(8, 0).answer(1, 201)],
     ['no call has ended', 'unsure', (target: Watched) => target.health.sent(target.nowMs)],
-    ['nobody calls', 'well', () => undefined],
-  ])('after which %s leaves the target %s', (_, verdict, play) => {
+    ['there are no calls', 'well', () => undefined],
+  ])('when %s, the target is rated "%s"', (_, verdict, play) => {
     const target = troubled();
     play(target);
     expect(target.verdict(5_000)).toBe(verdict);
@@ -283,7 +287,7 @@ describe('a degradation', () => {
     ['fail', (target: Watched, calls: SentCall[]) => target.fail(calls)],
     ['are slow', (target: Watched, calls: SentCall[]) => target.serve(calls, 900)],
     ['are served', (target: Watched, calls: SentCall[]) => target.serve(calls, 0)],
-  ])('is neither extended nor ended by calls that were sent before its detection and %s', (_, end) => {
+  ])('is neither extended nor ended when calls sent before its detection %s', (_, end) => {
     const target = new Watched(OBJECTIVE).answer(5, 400);
     const old = target.send(20);
     expect(target.verdict(0)).toBe('slow');
@@ -291,7 +295,7 @@ describe('a degradation', () => {
   });
 });
 
-describe('a slower latency is accepted', () => {
+describe('a higher latency is accepted as the baseline', () => {
   type Step = readonly [afterMs: number, latencyMs: number, verdict: TargetSample['verdict']];
 
   /** Returns one letter per step, with A for accepted. */
@@ -310,14 +314,18 @@ describe('a slower latency is accepted', () => {
   ];
 
   it.each([
-    ['after 5 s, and then counts again', [at(0), at(4_999), at(5_000), at(5_001)], '..A.'],
-    ['after the time of four answers', [at(0, 2_000), at(7_999, 2_000), at(8_000, 2_000)], '..A'],
-    ['within a factor of 1.5', [at(0), at(1, 401), at(5_000, 900)], '..A'],
-    ['5 s after it rose by more', [at(0), at(5_000, 901), at(10_000, 901)], '..A'],
-    ['not while it falls by more', [at(0), at(5_000, 399)], '..'],
-    ['not across a good step', [at(0), at(1, 600, 'well'), at(5_000)], '...'],
-    ['not across failures', [at(0), at(1, 600, 'failing'), at(5_000)], '...'],
-    ['across steps without evidence', [at(0), at(1, 0), at(5_000, 600, 'unsure'), at(5_001)], '...A'],
+    ['after 5 s, and the timer then restarts', [at(0), at(4_999), at(5_000), at(5_001)], '..A.'],
+    ['after four response times', [at(0, 2_000), at(7_999, 2_000), at(8_000, 2_000)], '..A'],
+    ['if it varies by at most a factor of 1.5', [at(0), at(1, 401), at(5_000, 900)], '..A'],
+    ['5 s after it rose by more than a factor of 1.5', [at(0), at(5_000, 901), at(10_000, 901)], '..A'],
+    ['but not while it falls by more than a factor of 1.5', [at(0), at(5_000, 399)], '..'],
+    ['but not if a healthy step intervenes', [at(0), at(1, 600, 'well'), at(5_000)], '...'],
+    ['but not if failures intervene', [at(0), at(1, 600, 'failing'), at(5_000)], '...'],
+    [
+      'even if steps without evidence intervene',
+      [at(0), at(1, 0), at(5_000, 600, 'unsure'), at(5_001)],
+      '...A',
+    ],
   ])('%s', (_, steps, letters) => {
     expect(accepts(steps)).toBe(letters);
   });
@@ -326,7 +334,7 @@ describe('a slower latency is accepted', () => {
     expect(accepts([at(0), at(5_000)], new Watched(OBJECTIVE))).toBe('..');
   });
 
-  it('as the new baseline, which ends the degradation', () => {
+  it('and the degradation then ends', () => {
     const target = new Watched().learn();
     expect(target.answer(10, 600).verdict()).toBe('slow');
     accepts([at(0), at(5_000)], target);

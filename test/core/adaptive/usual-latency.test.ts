@@ -29,7 +29,7 @@ describe('the baseline latency', () => {
     expect(learned(2, 10).slowMs).toBe(60);
   });
 
-  it('is the 95th percentile, which lies above the mean by the spread', () => {
+  it('uses the 95th percentile, and defines the spread as its distance above the mean', () => {
     const usual = new UsualLatency();
     for (let i = 0; i < 100; i++) usual.add(10 * (1 + ((7 * i) % 50)), true, 1_000 * i);
     expect([usual.slowMs, usual.meanMs, usual.spreadMs]).toEqual([1.5 * 480, 255, 480 - 255]);
@@ -45,7 +45,7 @@ describe('the baseline latency', () => {
   it.each([
     [1_799, UNKNOWN],
     [1_800, 300],
-  ])('is learned only after observing calls for four times that latency: from 1000 to %i', (nowMs, slowMs) => {
+  ])('is learned only after calls are observed for four times the latency (from 1000 ms to %i ms)', (nowMs, slowMs) => {
     const usual = new UsualLatency();
     answer(usual, 1, 200, 1_200);
     answer(usual, 99, 200, nowMs);
@@ -59,11 +59,11 @@ describe('the baseline latency', () => {
   });
 
   it.each([
-    ['by its part among the first ten', 3, 10_000, 1 / 4],
-    ['by its part as the tenth', 9, 10_000, 1 / 10],
-    ['by its part of five minutes later on', 10, 13_000, 1 / 100],
-    ['by a tenth at most, however late it comes', 10, 900_000, 1 / 10],
-  ])('follows a batch of 50 responses %s', (_, batches, nowMs, weight) => {
+    ['equally with earlier batches among the first ten', 3, 10_000, 1 / 4],
+    ['by a tenth if it is the tenth batch', 9, 10_000, 1 / 10],
+    ['by its fraction of five minutes after the tenth batch', 10, 13_000, 1 / 100],
+    ['by at most a tenth, however late it arrives', 10, 900_000, 1 / 10],
+  ])('weights a new batch of 50 responses %s', (_, batches, nowMs, weight) => {
     const usual = learned(batches, 200);
     answer(usual, 50, 1_200, nowMs);
     expect(usual.meanMs).toBeCloseTo(200 + weight * 1_000);
@@ -75,7 +75,7 @@ describe('a newly accepted baseline', () => {
   it.each([
     [900, 900],
     [100, 200],
-  ])('comes from the latest responses, unless they are faster: %i ms', (latencyMs, usualMs) => {
+  ])('comes from the latest responses, unless they are faster than the old baseline (%i ms)', (latencyMs, usualMs) => {
     const usual = learned(20, 200);
     for (let i = 0; i < 50; i++) usual.add(latencyMs, false, 10_000);
     usual.accept();

@@ -50,7 +50,7 @@ describe('a watched call', () => {
     [429, 'failing', 10],
     [499, undefined, 0],
     [500, 'failing', 10],
-  ])('with a late %i marks its target %s, and its Retry-After is honoured %i times in 10', (status, cause, pauses) => {
+  ])('on a slow response with status %i, marks its target as %s and honours Retry-After %i times out of 10', (status, cause, pauses) => {
     const play = answered(answerOf(status, { retryAfterMs: 7 }), 900);
     expect(causeAfter(play)).toBe(cause);
     expect(call(createWatch(), play)).toEqual(Array(pauses).fill(7));
@@ -64,11 +64,11 @@ describe('a watched call', () => {
     ['served', 'slow'],
     ['failed', 'failing'],
     ['left', undefined],
-  ] as const)('that ends late as %s makes its target %s', (ending, cause) => {
+  ] as const)('that is slow and ends as "%s" marks its target as %s', (ending, cause) => {
     expect(causeAfter((call) => call.end(ending, undefined, 900))).toBe(cause);
   });
 
-  it('to a model is timed only if it streams, up to its first token', () => {
+  it('measures model latency only for streams, as the time to first token', () => {
     const streaming = (firstMs: number) => (call: WatchedCall) => {
       call.time();
       call.served(firstMs);
@@ -78,7 +78,7 @@ describe('a watched call', () => {
     expect(plays.map((play) => causeAfter(play, { kind: 'LLM' }))).toEqual([undefined, undefined, 'slow']);
   });
 
-  it('to a model reports no latency if untimed, even alongside a timed call', () => {
+  it('reports no latency for an untimed model call, even alongside a timed call', () => {
     const watch = createWatch();
     call(watch, answered(answerOf(200), 900), { kind: 'LLM' });
     call(watch, answered(answerOf(200), 100));
@@ -103,7 +103,7 @@ describe('a watched call', () => {
     [200, 429, undefined],
     [400, 429, 'failing'],
     [200, 500, 'failing'],
-  ])('after another key got %i, with status %i marks its target %s', (other, status, cause) => {
+  ])('when another API key got status %i and this one gets %i, marks its target as %s', (other, status, cause) => {
     const watch = createWatch();
     call(watch, (call) => {
       call.answered(answerOf(other), 2, 0);
@@ -115,7 +115,7 @@ describe('a watched call', () => {
 
   it.each([
     ['alone', false, 'ceiling'],
-    ['beside a key with room', true, undefined],
+    ['while another key has quota left', true, undefined],
   ])('reports when a provider limit is nearly exhausted: %s', (_, hasOther, cause) => {
     const watch = createWatch();
     if (hasOther) watch.keys.hasRoom(2, 0);
@@ -147,11 +147,11 @@ describe('an upstream watcher', () => {
 
   it.each<[string, Partial<LimitRule>, number, number]>([
     ['a rate', {}, 100, 0.1],
-    ['a rate for each upstream and pod', { per: ['upstream', 'pod'], quota: 10 }, 20, 2 / 5],
-    ['a rate for each user, by the use before', { per: ['upstream', 'user'], quota: 10 }, 20, 2 / 10],
-    ['a shared rate, by the use before', { shared: true }, 20, 2 / 10],
-    ['a max', { unit: 'Concurrency', shape: { capacity: 50, limit: 0, windowMs: 0 } }, 5, 0.1],
-  ])('reports what is left of %s', (_, rule, quota, share) => {
+    ['a rate per upstream and pod', { per: ['upstream', 'pod'], quota: 10 }, 20, 2 / 5],
+    ['a per-user rate, relative to prior usage', { per: ['upstream', 'user'], quota: 10 }, 20, 2 / 10],
+    ['a shared rate, relative to prior usage', { shared: true }, 20, 2 / 10],
+    ['a concurrency limit', { unit: 'Concurrency', shape: { capacity: 50, limit: 0, windowMs: 0 } }, 5, 0.1],
+  ])('reports the remaining fraction of %s', (_, rule, quota, share) => {
     const watch = failed(createWatch(rule));
     expect(quotasOf(watch)).toEqual([`limit:shrunk ${quota}`]);
     expect([watch.adaptation.share, watch.health.isUnusual]).toEqual([share, true]);
@@ -159,7 +159,7 @@ describe('an upstream watcher', () => {
 
   it.each<[string, [number, boolean][], number]>([
     [
-      'the last guess, while no cost is known',
+      'the latest estimate while no actual cost is known',
       [
         [4, true],
         [2, true],
@@ -168,7 +168,7 @@ describe('an upstream watcher', () => {
       50,
     ],
     [
-      'the mean of true costs',
+      'the mean of the actual costs',
       [
         [9, true],
         [1, false],
@@ -178,8 +178,8 @@ describe('an upstream watcher', () => {
       ],
       50,
     ],
-    ['a fiftieth of a new cost, after many', [...Array(100).fill([1, false]), [51, false]], 50],
-  ])('turns a limit into calls by %s', (_, costs, quota) => {
+    ['a moving average that weights a new cost by 1/50', [...Array(100).fill([1, false]), [51, false]], 50],
+  ])('converts a limit to a number of calls using %s', (_, costs, quota) => {
     const watch = createWatch();
     for (const [units, isGuess] of costs) watch.cost(units, isGuess);
     expect(quotasOf(failed(watch))).toEqual([`limit:shrunk ${quota}`]);
@@ -219,7 +219,7 @@ describe('an upstream watcher', () => {
     expect(watch.step(NORMAL, 1_000)).toBe(true);
   });
 
-  it('counts concurrent calls, not calls per second, under a max', () => {
+  it('counts concurrent calls, not calls per second, under a concurrency limit', () => {
     const watch = createWatch({ unit: 'Concurrency', shape: { capacity: 5, limit: 0, windowMs: 0 } });
     expect(quotasOf(failed(watch))).toEqual(['limit:shrunk 1']);
   });

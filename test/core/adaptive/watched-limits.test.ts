@@ -77,9 +77,9 @@ describe('a call is watched', () => {
   });
 
   it.each<[string, Partial<Call>]>([
-    ['no target has its upstream', { upstream: 'openrouter' }],
+    ['no target matches its upstream', { upstream: 'openrouter' }],
     ['the limit does not name its upstream', { upstream: 'other' }],
-    ['its upstream would be a glob', { upstream: 'opena*' }],
+    ['its upstream name contains a glob character', { upstream: 'opena*' }],
   ])('unless %s', (_, call) => {
     expect(new Process(PLAIN, adapting([targetOf('opena*'), targetOf('other')])).send(call)).toBeUndefined();
   });
@@ -99,7 +99,7 @@ describe('a call is watched', () => {
 });
 
 describe('degradation', () => {
-  it('adds a rule for its upstream to the configured ones, and is reported once', () => {
+  it('adds a rule for the affected upstream and is reported once', () => {
     const process = new Process(PLAIN, adapting());
     const reported: unknown[] = [];
     process.limits.onChange(({ upstream, cause }) => reported.push([upstream, cause]));
@@ -110,17 +110,29 @@ describe('degradation', () => {
   });
 
   it.each([
-    { when: 'the first caller has more', part: 'user', quota: 2_000, value: 'ann', amount: 200_000 },
     {
-      when: 'the first caller has the written amount',
+      when: 'the first caller has a higher override',
+      part: 'user',
+      quota: 2_000,
+      value: 'ann',
+      amount: 200_000,
+    },
+    {
+      when: 'the first caller has the base amount',
       part: 'user',
       quota: 200_000,
       value: 'bob',
       amount: 2_000,
     },
-    { when: 'the written amount is 0', part: 'user', quota: 0, value: 'ann', amount: 2_000 },
-    { when: 'the upstream has less', part: 'upstream', quota: 200_000, value: 'openai', amount: 2_000 },
-  ] as const)('shrinks a limit with overrides by its lowest amount if $when', ({
+    { when: 'the base amount is 0', part: 'user', quota: 0, value: 'ann', amount: 2_000 },
+    {
+      when: 'the upstream has a lower override',
+      part: 'upstream',
+      quota: 200_000,
+      value: 'openai',
+      amount: 2_000,
+    },
+  ] as const)('shrinks a limit with overrides based on its lowest amount when $when', ({
     part,
     quota,
     value,
@@ -138,8 +150,8 @@ describe('degradation', () => {
   });
 
   it.each([
-    ['stays with a new policy that still has its target', adapting(), ['limit:shrunk 100']],
-    ['ends with one that has not', adapting([targetOf('other')]), []],
+    ['persists under a new policy that still has its target', adapting(), ['limit:shrunk 100']],
+    ['ends under a new policy that lacks its target', adapting([targetOf('other')]), []],
   ])('%s', (_, rule, added) => {
     const process = new Process(adapting());
     process.fail();
@@ -150,7 +162,7 @@ describe('degradation', () => {
   it.each([
     ['objective', adapting([targetOf('*', 90)]), []],
     ['minPercent', adapting(undefined, 50), ['limit:shrunk 500']],
-  ])('is judged by the %s of the newest policy', (_, rule, added) => {
+  ])('uses the %s from the newest policy', (_, rule, added) => {
     const process = new Process(adapting());
     process.send()?.end('left', undefined, 0);
     process.apply(rule);
@@ -164,9 +176,9 @@ describe('a pause', () => {
     call?.answered({ status: 503, retryAfterMs, limits: [] }, 1, nowMs);
 
   it.each([
-    ['as long as was asked', [2_000], 2_000],
-    ['until the latest end', [2_000, 3_000, 1_000], 3_000],
-    ['30 s at most', [86_400_000], 30_000],
+    ['for the requested duration', [2_000], 2_000],
+    ['until the latest requested end time', [2_000, 3_000, 1_000], 3_000],
+    ['at most 30 s', [86_400_000], 30_000],
   ])('lasts %s', (_, askedMs, pauseMs) => {
     const process = new Process(adapting());
     const calls = askedMs.map(() => process.send());
@@ -183,7 +195,7 @@ describe('a pause', () => {
   it.each([
     ['no limit', PLAIN],
     ['no target', adapting([targetOf('other')])],
-  ])('is not triggered by a call in flight when a new policy arrived with %s for it', (_, rule) => {
+  ])('is not triggered by an in-flight call after a new policy leaves %s for its upstream', (_, rule) => {
     const process = new Process(adapting());
     const open = process.send();
     process.apply(rule);

@@ -52,14 +52,14 @@ class Keeper {
   }
 }
 
-it('identical requests are merged, and the approval goes to a single claim, even if repeated', () => {
+it('identical requests are merged, and only one claim gets the approval, even if it asks again', () => {
   const keeper = new Keeper();
   expect([keeper.consult('a'), keeper.consult('b')]).toEqual(['open 1', 'open 1']);
   keeper.answer('1', true);
   expect(['b', 'a', 'b'].map((claim) => keeper.consult(claim))).toEqual(['yes 1', 'open 2', 'yes 1']);
 });
 
-it('never approves more calls than a person did, in any order of events', () => {
+it('never allows more calls than were approved, in any order of events', () => {
   const event = fc.tuple(fc.constantFrom('consult', 'giveBack', 'yes', 'no'), fc.integer({ min: 1, max: 4 }));
   fc.assert(
     fc.property(fc.array(event, { size: 'large' }), (events) => {
@@ -99,7 +99,7 @@ it('a verdict can be changed until an approval is used', () => {
   expect([keeper.consult('a'), keeper.answer('1', false).outcome]).toEqual(['yes 1', 'used']);
 });
 
-it('a verdict removes the arguments from the stored list, which stays readable', () => {
+it('a verdict removes the arguments from the stored list, and the list still parses', () => {
   const keeper = new Keeper();
   keeper.consult('a');
   keeper.answer('1', false);
@@ -126,7 +126,7 @@ it('a budget request expires with its period', () => {
 it.each([
   [5 * REQUEST_MS, 5 * REQUEST_MS],
   [undefined, REQUEST_MS],
-])('a rejection for a budget whose period ends at %s lasts until %s', (endMs, untilMs) => {
+])('a rejected budget request (period end: %s) stays rejected until %s', (endMs, untilMs) => {
   const keeper = new Keeper();
   keeper.consult('a', budgetUntil(endMs));
   keeper.answer('1', false);
@@ -178,7 +178,7 @@ it('the list is bounded, and one agent cannot fill it', () => {
 
 it.each([
   ['tool calls', CALL, [16, 12, 9, 7, 5]],
-  ['budgets of the cluster', { ...budgetUntil(undefined), policy: '/all' }, [4, 3, 3, 2, 1]],
+  ['cluster budgets', { ...budgetUntil(undefined), policy: '/all' }, [4, 3, 3, 2, 1]],
 ])('one team member cannot exhaust the capacity for %s, even in a stored list', (_, question, counts) => {
   const keeper = new Keeper();
   const fill = (user: string): number =>
@@ -197,7 +197,7 @@ it('one namespace cannot fill the list under a cluster budget', () => {
   expect(ask('b', 'other')).toBe(`open ${MAX_OPEN_OF_AGENT + 1}`);
 });
 
-it('only the claim that holds an approval can release it to the next', () => {
+it('only the claim that received an approval can give it back for another claim to use', () => {
   const keeper = new Keeper();
   keeper.consult('a');
   keeper.answer('1', true);

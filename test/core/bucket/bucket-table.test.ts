@@ -153,10 +153,15 @@ describe('a token bucket', () => {
   });
 
   it.each([
-    { name: 'that is in use starts empty, and refills at once', used: 1_000, level: 0, later: 5 },
+    {
+      name: 'that is in use becomes empty and starts refilling immediately',
+      used: 1_000,
+      level: 0,
+      later: 5,
+    },
     { name: 'that is full stays full', used: 0, level: 10, later: 10 },
-    { name: 'that was in debt stays in as much', used: 1_003, level: -3, later: 2 },
-  ])('$name when its limit is lowered', ({ used, level, later }) => {
+    { name: 'that is in debt keeps the same debt', used: 1_003, level: -3, later: 2 },
+  ])('when its limit is lowered, a bucket $name', ({ used, level, later }) => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 1_000, limit: 1_000, windowMs: 1_000 }, 1_000, 0);
     table.chargeMore(slot, used);
@@ -303,7 +308,7 @@ describe('a gauge', () => {
     expect(table.levelOf(slot)).toBe(1);
   });
 
-  it('keeps what is in use when its maximum changes', () => {
+  it('preserves its units in use when its maximum changes', () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 3, limit: 0, windowMs: 0 }, 3, 0);
     const marks = [1, 2, 3].map(() => chargeMarked(table, slot, 1));
@@ -314,7 +319,7 @@ describe('a gauge', () => {
   });
 });
 
-describe('a table of buckets', () => {
+describe('a bucket table', () => {
   it('keeps bucket states separate as it grows and reuses rows', () => {
     fc.assert(
       fc.property(

@@ -54,7 +54,7 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe('a budget', () => {
-  it('matches its reference model, in whatever order calls end', () => {
+  it('matches its reference model for any order of call completion', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 30 }), fc.array(steps, { maxLength: 60 }), (limit, list) => {
         const world = new BudgetWorld(limit);
@@ -67,7 +67,7 @@ describe('a budget', () => {
     );
   });
 
-  it('resets with each period, and does not refill before', () => {
+  it('resets at the start of each period and does not refill in between', () => {
     const world = new BudgetWorld(10);
     world.reserve(10);
     world.setWallClock(HOUR_MS - 1);
@@ -146,7 +146,7 @@ describe('a budget', () => {
     expect(waitMsFor(world.table, world.slot, 11, 0)).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('with the period Total has an infinite wait', () => {
+  it('returns an infinite wait if its period is Total', () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, shapeOf(3, { period: 'Total', timeZone: 'UTC' }), 3, 0);
     table.charge(slot, 3);

@@ -89,7 +89,7 @@ describe('a refund', () => {
     );
   });
 
-  it('is too small by at most 1/16 of the bucket, and never too large, when its history overflows', () => {
+  it('falls short by at most 1/16 of the bucket, and is never too large, when the history overflows', () => {
     fc.assert(
       fc.property(
         fc.record({
@@ -98,7 +98,7 @@ describe('a refund', () => {
             limit: fc.integer({ min: 1, max: 100 }),
             windowMs: fc.constant(60_000),
           }),
-          // One call a millisecond: each is in a class of its own.
+          // One call per millisecond, so that each call falls into a separate class.
           calls: fc.array(
             fc.record({
               gapMs: fc.integer({ min: 1, max: 3 }),
@@ -137,7 +137,7 @@ describe('a refund', () => {
     expect(table.levelOf(slot)).toBe(reference.level(10 * MAX_CLASSES));
   });
 
-  it("for 100 calls that hung for a window does not exceed the bucket's capacity", () => {
+  it("does not exceed the bucket's capacity after 100 calls hang for a full window", () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 100, limit: 100, windowMs: 60_000 }, 100, 0);
     const hanging = Array.from({ length: 100 }, () => chargeMarked(table, slot, 1));

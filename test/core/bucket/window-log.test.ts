@@ -141,7 +141,7 @@ describe('a sliding-window log bucket', () => {
     expect(waitMsFor(table, slot, 3, 0)).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('that starts below capacity is full one window later', () => {
+  it('is full one window after starting below capacity', () => {
     const table = new BucketTable();
     const slot = allocateBucket(table, { capacity: 5, limit: 5, windowMs: WINDOW_MS, side: 'Log' }, 2, 7);
     expect(waitMsFor(table, slot, 5, 7)).toBe(WINDOW_MS);

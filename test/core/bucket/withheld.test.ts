@@ -91,7 +91,7 @@ function play(given: readonly Step[], isLeasing: boolean): number {
 }
 
 describe('a reservation that a bucket withholds for a sidecar', () => {
-  it('leaves no trace if it is never used, whatever other calls do meanwhile', () => {
+  it('has no lasting effect if it is never used, regardless of concurrent calls', () => {
     fc.assert(
       fc.property(steps, (given) => {
         expect(play(given, true)).toBe(play(given, false));
@@ -99,7 +99,7 @@ describe('a reservation that a bucket withholds for a sidecar', () => {
     );
   });
 
-  it('is like any other reservation once it is used', () => {
+  it('behaves like any other reservation once it is used', () => {
     const bucket = new Bucket();
     const reservation = bucket.lease(100, 0);
     bucket.release(reservation, 5_000);

@@ -126,7 +126,7 @@ describe('a top-up', () => {
     expect(repeat('later-0', 1)).toBe('expired');
   });
 
-  it('stays when the limit is edited', () => {
+  it('is preserved when the limit is edited', () => {
     spend(100);
     add(50);
     decider.apply({ revision: 2, rules: [ruleOf('hour', budgetOf(80))], tools: [] }, nowMs);
@@ -146,7 +146,7 @@ describe('a top-up', () => {
     expect(decide(120)).toMatchObject({ denial: { class: 'DEFERRED', waitMs: HOUR_MS } });
   });
 
-  it('is rejected with its cause if it cannot apply', () => {
+  it('is rejected with a reason if it cannot be applied', () => {
     expect(add(MAX_STEPS + 1).outcome).toBe('too-large');
     for (const user of ['a', 'b', 'c']) spend(1, user);
     expect(add(1).outcome).toBe('overflow');
@@ -204,7 +204,7 @@ describe('a correction', () => {
     [-50, 90],
     [30, 10],
     [-1_000, 100],
-  ])('of %i after spending 60 leaves %i, even after a crash', (units, left) => {
+  ])('adjusts a spend of 60 by %i and leaves %i remaining, even after a crash', (units, left) => {
     spend(60);
     correct(units);
     expect(standing()?.remaining).toBe(left);
@@ -230,7 +230,7 @@ describe('a correction', () => {
     expect(standing()?.remaining).toBe(90);
   });
 
-  it('wakes a call that waits for the refund', () => {
+  it('releases a held call that is waiting for the refund', () => {
     decide(100);
     expect(decide(40, 'ada', 1_000).kind).toBe('hold');
     correct(-50);
@@ -248,7 +248,7 @@ describe('a correction', () => {
     expect(standing()?.remaining).toBe(49);
   });
 
-  it('gives no refund of an estimate that a reset has already forgiven', () => {
+  it('does not refund an estimate that a reset already cleared', () => {
     spend(60);
     pass(1);
     act({ kind: 'reset' });

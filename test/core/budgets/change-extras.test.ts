@@ -6,7 +6,7 @@ import { budgetAct } from './actions.ts';
 
 const BUCKET = { ruleId: 'r', kind: 'key', key: [], payer: '' } as const;
 
-/** The extras of a budget of 100 that is spent, after these actions with the ids 0, 1, and so on. */
+/** Returns the top-ups of a fully spent budget of 100 after these actions, which get the ids 0, 1, and so on. */
 function after(changes: readonly BudgetChange[], given: Partial<BudgetState> = {}): Extras | undefined {
   return changes.reduce<Extras | undefined>((extras, change, at) => {
     const state = { limit: 100, spent: 100, held: 0, leased: 0, startMs: 0, ...given, extras };
@@ -17,7 +17,11 @@ function after(changes: readonly BudgetChange[], given: Partial<BudgetState> = {
 const ADD = { kind: 'add', units: 50 } as const;
 const UNDO = { kind: 'undo', of: '0' } as const;
 
-it.each([{ held: 20 }, { leased: 20 }, { spent: 120 }])('an undo leaves what is %o', (given) => {
+it.each([
+  { held: 20 },
+  { leased: 20 },
+  { spent: 120 },
+])('an undo does not revoke units that are already committed: %o', (given) => {
   expect(after([ADD, UNDO], given)?.units).toBe(20);
 });
 

@@ -3,9 +3,9 @@ import { parseWriteOff } from '../../../core/budgets/write-off.ts';
 import { BUCKET } from '../late/sample-job.ts';
 
 it.each([
-  ['of an earlier version, which had none', undefined, 'sidecar-lost'],
-  ['of a later version', 'meteor', 'meteor'],
-])('a write-off keeps the cause %s', (_version, cause, expected) => {
+  ['from an earlier version that recorded none', undefined, 'sidecar-lost'],
+  ['from a later version', 'meteor', 'meteor'],
+])('parses the cause of a write-off %s', (_version, cause, expected) => {
   const act = {
     kind: 'write-off',
     id: 'a',

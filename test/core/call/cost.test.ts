@@ -17,7 +17,7 @@ import { UNIT_INDEX, type Unit, VECTOR_UNITS } from '../../../core/call/unit.ts'
 
 const BLOCKS = { LEARNED, STRICT, KNOWN_LEARNED, KNOWN_STRICT, TYPICAL };
 
-/** The units of a block that are not 0. */
+/** Returns the nonzero units in a cost block. */
 function blockOf(cost: CallCost, block: number): Partial<Record<Unit, number>> {
   return Object.fromEntries(
     VECTOR_UNITS.flatMap((unit) => {
@@ -35,8 +35,8 @@ const ESTIMATE: TokenEstimate = {
   outputBounded: false,
 };
 
-describe('the cost of a call', () => {
-  it('to a tool is one tool call plus its typical run time in each reservation mode', () => {
+describe('call cost', () => {
+  it('for a tool call is one ToolCalls unit plus its typical run time, in each reservation mode', () => {
     const cost = createToolCost({ learnedMs: 300, strictMs: 1_000 });
     const counted = { Requests: 1, ToolCalls: 1, Concurrency: 1, Sessions: 1 };
     expect(blockOf(cost, LEARNED)).toEqual({ ...counted, ComputeSeconds: 300 });
@@ -46,13 +46,13 @@ describe('the cost of a call', () => {
     expect(cost[NOTHING]).toBe(0);
   });
 
-  it('that is only counted is one request, one slot and one session in every reservation mode', () => {
+  it('for an unmetered call is one request, one slot and one session, in every reservation mode', () => {
     for (const block of Object.values(BLOCKS)) {
       expect(blockOf(createRequestCost(), block)).toEqual({ Requests: 1, Concurrency: 1, Sessions: 1 });
     }
   });
 
-  it('to a model includes tokens for each reservation mode, and dollars if it has a price', () => {
+  it('for a model call includes tokens in each reservation mode, and dollars if the model has a price', () => {
     const cost = createModelCost(ESTIMATE, {
       learned: 1,
       strict: 2,
@@ -80,7 +80,7 @@ describe('the cost of a call', () => {
     expect(blockOf(createModelCost(ESTIMATE, undefined), STRICT).USD).toBeUndefined();
   });
 
-  it('counts the full output cap as known under Strict only if the cap is certain', () => {
+  it('counts the full output cap as a known cost under Strict only if the output is bounded', () => {
     const cost = createModelCost({ ...ESTIMATE, outputBounded: true }, undefined);
     expect(blockOf(cost, KNOWN_STRICT)).toMatchObject({ OutputTokens: 4_000, TotalTokens: 4_080 });
     expect(blockOf(cost, KNOWN_LEARNED).OutputTokens).toBeUndefined();
@@ -99,7 +99,7 @@ describe('the cost of a call', () => {
     [-1, 7],
     [Number.NaN, 7],
     [Number.POSITIVE_INFINITY, 1e15],
-  ])('treats a reported %s as %s', (value, amount) => {
+  ])('converts a reported amount of %s to %s', (value, amount) => {
     expect(toAmount(value, 7)).toBe(amount);
   });
 });

@@ -65,7 +65,7 @@ describe('toUsd', () => {
     expect(toUsd(micros)).toBe(text);
   });
 
-  it('is read back as the same amount', () => {
+  it('round-trips through parseUsd', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 ** 50 }), (micros) => {
         expect(parseUsd(toUsd(micros))).toBe(micros);

@@ -98,7 +98,7 @@ describe('a limit with an expression', () => {
     expect(chains.size).toBe(2);
   });
 
-  it('is evaluated once per call for all limits that share it, and never if the rest of their match fails', () => {
+  it('evaluates a shared expression once per call, and not at all if the other match conditions fail', () => {
     const match = { upstreams: ['openai'], when: 'call.path == "/a"' };
     const { chains } = createChains(
       [1, 2, 3].map((i) => createRule({ limit: `l${i}`, shape: SHAPE, match })),
@@ -113,7 +113,7 @@ describe('a limit with an expression', () => {
     expect(elsewhere.reads()).toBe(0);
   });
 
-  it('is distinguished from every other one, however many there are', () => {
+  it('is tracked separately from every other expression, however many there are', () => {
     const rules = Array.from({ length: 70 }, (_, i) =>
       createRule({ limit: `l${i}`, shape: SHAPE, match: { when: `call.path == "/${i}"` } }),
     );

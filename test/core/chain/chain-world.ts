@@ -8,7 +8,7 @@ import type { LimitRule, ToolRule } from '../../../core/policy/plan.ts';
 /** The size of the chain cache. */
 export const MAX_CHAINS = 8;
 
-/** A cache under these rules. */
+/** Creates a chain cache for these rules. */
 export function createChains(
   rules: readonly LimitRule[],
   tools: readonly ToolRule[] = [],

@@ -227,7 +227,7 @@ describe('a chain', () => {
     { shape: { capacity: 0, limit: 0, windowMs: 0 }, allowsNothing: true },
     { shape: { capacity: 1, limit: 0, windowMs: 0 }, allowsNothing: false },
     { shape: { capacity: 1, limit: 1, windowMs: 1_000 }, allowsNothing: false },
-  ])('identifies the rules that allow nothing: $shape', ({ shape, allowsNothing }) => {
+  ])('identifies rules with a zero limit: $shape', ({ shape, allowsNothing }) => {
     const rules = [createRule({ shape }), createRule({ limit: 'shadow', shape, shadow: true })];
     expect(createChains(rules).chains.chainOf(createCall(), 0).zeros).toEqual(allowsNothing ? [0] : []);
   });

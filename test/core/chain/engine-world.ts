@@ -47,7 +47,7 @@ export class EngineWorld {
     return this.references.map((reference) => reference.level(this.nowMs));
   }
 
-  /** What a call with this cost needs from a rule: an estimate is clamped to the bucket. */
+  /** Returns the amount that a call with this cost needs from a rule. An estimate is clamped to the bucket size. */
   asked(at: number, amount: number): number {
     return Math.min(amount, this.rules[at]?.shape.capacity ?? 0);
   }
@@ -88,7 +88,7 @@ export class EngineWorld {
     return result.kind === 'allowed' ? result.reservation : NOT_RESERVED;
   }
 
-  /** Settles one of the open calls; undefined = as reserved. */
+  /** Settles one of the open calls. If `used` is undefined, the reserved amount is charged. */
   settle(which: number, used: number | undefined): AllowedEntry | undefined {
     const [one] = this.open.splice(which % Math.max(1, this.open.length), 1);
     if (one === undefined) return undefined;

@@ -171,7 +171,7 @@ function expectGauge(max: number, settles: readonly number[]): void {
   expect(engine.openReservations).toBe(0);
 }
 
-/** Each call is topped up at most once: then a refund is exact. */
+/** Refunds are exact as long as each call is topped up at most once. */
 function expectToppedUpReferences(rules: readonly LimitRule[], steps: readonly Step[]): void {
   const world = new EngineWorld(rules);
   const toppedUp = new Set<AllowedEntry>();
@@ -271,13 +271,13 @@ describe('a reservation', () => {
     fc.assert(fc.property(fourRules(fc.boolean()), stepsOf(150), expectReferences), { numRuns: 500 });
   });
 
-  it('never lets the calls of any interval cost more than burst + limit * t / window, whatever the order of settling', () => {
+  it('never lets any interval cost more than burst + limit * t / window, in any settlement order', () => {
     fc.assert(fc.property(fourRules(fc.constant(false)), stepsOf(100), fc.array(fc.nat()), expectBounded), {
       numRuns: 400,
     });
   });
 
-  it('of 100 calls that hang for a minute and are then refunded does not allow another 100', () => {
+  it('does not allow another 100 calls after 100 calls hang for a minute and are refunded', () => {
     const world = oneBucket(100, 100, 60_000);
     const admitted = () => Array.from({ length: 400 }, () => world.reserve([0], 1)).filter(Boolean).length;
     expect(admitted()).toBe(100);
@@ -287,7 +287,7 @@ describe('a reservation', () => {
     expect(admitted()).toBe(0);
   });
 
-  it('clamps a guess to the bucket, so that only a known cost is too large', () => {
+  it('clamps an estimate to the bucket size, so that only a known cost can be too large', () => {
     const table = new BucketTable();
     const rule = createRule({ shape: { capacity: 10, limit: 1, windowMs: 1_000 }, unit: 'TotalTokens' });
     const slot = allocateBucket(table, rule.shape, 10, 0);
@@ -322,7 +322,7 @@ describe('a reservation', () => {
 });
 
 describe('a Shadow rule', () => {
-  it('never denies, is charged only if it would have allowed, and changes nothing for the others', () => {
+  it('never denies, is charged only if it would have allowed the call, and does not affect other rules', () => {
     const twoRules = (shadow: boolean) =>
       fc.array(anyRule(fc.constant(shadow)), { minLength: 2, maxLength: 2 });
     fc.assert(fc.property(twoRules(false), twoRules(true), stepsOf(150), expectNoInfluence), {
@@ -344,7 +344,7 @@ describe('a Shadow rule', () => {
     });
   });
 
-  it('that was not charged keeps its bucket until the call has ended', () => {
+  it('keeps its bucket until the call ends, even if it was not charged', () => {
     const shape = { capacity: 1, limit: 1, windowMs: 1_000 };
     const table = new BucketTable();
     const engine = new Engine(table);
@@ -368,7 +368,13 @@ describe('settling', () => {
     });
   });
 
-  it.each([-1, 0.5, 2 ** 20, Number.NaN, Number.POSITIVE_INFINITY])('finds no reservation %s', (id) => {
+  it.each([
+    -1,
+    0.5,
+    2 ** 20,
+    Number.NaN,
+    Number.POSITIVE_INFINITY,
+  ])('ignores the invalid reservation id %s', (id) => {
     const world = oneBucket(9, 1, 1);
     world.reserve([0], 3);
     expect(world.engine.settle(id, amounts({}), 0)).toBe(false);
@@ -392,7 +398,7 @@ describe('settling', () => {
     { used: 0, charged: 0 },
     { used: 2.5, charged: 3 },
     { used: Number.POSITIVE_INFINITY, charged: 1e15 },
-  ])('of a reported $used charges $charged of the 4 that were reserved', ({ used, charged }) => {
+  ])('charges $charged when $used is reported against a reservation of 4', ({ used, charged }) => {
     const world = oneBucket(10, 1);
     const call = world.reserve([0], 4);
     world.engine.settle(call?.id ?? -1, amounts({ TotalTokens: used }), 0);
@@ -405,7 +411,7 @@ describe('settling', () => {
 });
 
 describe('a top-up', () => {
-  it('charges what a call has used beyond its reservation, once', () => {
+  it("charges a call's usage beyond its reservation exactly once", () => {
     const world = oneBucket(10, 1);
     const call = world.reserve([0], 4);
     for (const [used, level] of [

@@ -70,7 +70,7 @@ describe('a key under resetAfterIdle', () => {
     }
   });
 
-  it('is kept alive by denied calls, even across crashes', () => {
+  it('stays active while it has denied calls, even across crashes', () => {
     spend(100);
     for (let round = 0; round < 5; round++) {
       wallMs += HOUR_MS - 1;
@@ -79,7 +79,7 @@ describe('a key under resetAfterIdle', () => {
     }
   });
 
-  it('starts at 0 with its first call after a pause in which nothing ran', () => {
+  it('starts from zero usage if the idle time elapsed while the process was not running', () => {
     spend(100);
     wallMs += LATEST_MS;
     start();
@@ -96,7 +96,7 @@ describe('a key under resetAfterIdle', () => {
   it.each([
     ['added', FOR_GOOD, RULE],
     ['changed', { ...RULE, idleMs: 60_000 }, RULE],
-  ])('gets its full idle time from when the field is %s', (_, before, after) => {
+  ])('restarts its idle timer when resetAfterIdle is %s', (_, before, after) => {
     start(before);
     spend(100);
     wallMs += 9 * HOUR_MS;
@@ -130,7 +130,7 @@ describe('an idle key under a control plane', () => {
     expect([tryAll(world), tryAll(world)]).toEqual([1, 0]);
   });
 
-  it('is kept by a new owner while a sidecar is missing that may spend its share', () => {
+  it('is kept by a new owner while a missing sidecar may still spend its share', () => {
     const world = new SharedWorld({ seed: 1, rule, sidecars: 2 });
     world.run(1_000);
     world.call(1, { user: 'ada' });

@@ -53,7 +53,7 @@ const CASES: readonly (readonly [PeriodName, string, string, string, number])[] 
 ];
 
 describe('a calendar period', () => {
-  it.each(CASES)('%s in %s at %s starts at %s and has %d hours', (...[
+  it.each(CASES)('the %s in %s that contains %s starts at %s and lasts %d hours', (...[
     period,
     timeZone,
     at,
@@ -79,7 +79,7 @@ describe('a calendar period', () => {
           expect(endMs).toBeGreaterThan(wallMs);
           if (period === 'Total') return;
           expect(periodAt(calendar, endMs).startMs).toBeLessThanOrEqual(endMs);
-          // Only where a clock changes by half an hour may an hour overlap with the next.
+          // An hour can overlap the next only in zones where the clock shifts by half an hour.
           if (period !== 'Hour') {
             expect(periodAt(calendar, endMs).startMs).toBe(endMs);
             expect(periodAt(calendar, endMs - 1).endMs).toBe(endMs);
@@ -90,7 +90,7 @@ describe('a calendar period', () => {
     );
   });
 
-  it('Total has no end', () => {
+  it('has no end if it is Total', () => {
     const { startMs, endMs } = periodAt({ period: 'Total', timeZone: 'UTC' }, 0);
     expect([startMs, endMs]).toEqual([Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY]);
   });

@@ -15,7 +15,7 @@ describe('hashString', () => {
     ['a', 0xe40c292c],
     ['foobar', 0xbf9cf968],
     ['hello', 0x4f9f2cab],
-  ])('hashes %j as the published test vectors do', (text, hash) => {
+  ])('matches the published test vector for %j', (text, hash) => {
     expect(hashString(text)).toBe(hash);
   });
 

@@ -21,8 +21,8 @@ function flood(decider: Decider, everyMs: number, untilMs: number): number {
 
 describe('denied callers that never retry', () => {
   it.each([
-    ['20 a second', RULE, 50, 200],
-    ['500 a second, more than are remembered', RULE, 2, 200],
+    ['20 callers a second', RULE, 50, 200],
+    ['500 callers a second, more than are tracked', RULE, 2, 200],
     ['under a burst of 1', { ...RULE, shape: { capacity: 1, limit: 30, windowMs: 60_000 } }, 50, 2_200],
   ])('do not lengthen the announced wait: %s', (_, rule, everyMs, mostMs) => {
     expect(flood(createDecider([rule]), everyMs, 24_000)).toBeLessThanOrEqual(mostMs);

@@ -43,7 +43,7 @@ it.each([
   [1e-9, 1],
   [1e20, 1e15 + 1],
   [1e300, 1e15 + 1],
-])('reads %o as %d millionths', (total, millionths) => {
+])('parses %o as %d millionths', (total, millionths) => {
   expect(readSummand({ order: { total } }, 'order.total')).toBe(millionths);
 });
 

@@ -33,7 +33,7 @@ describe('a learned budget exhausted by concurrent streams', () => {
     { workload: 'thinking', most: 7, mean: 1.5, sizes: SMALL },
     { workload: 'essays', most: 30, mean: 9, sizes: SMALL },
     { workload: 'mixed', most: 30, mean: 9, sizes: SIZES },
-  ] as const)('for $workload overshoots by at most $most average calls and denies no call early', ({
+  ] as const)('overshoots by at most $most average calls and denies no call early ($workload workload)', ({
     workload,
     most,
     mean,
@@ -56,7 +56,7 @@ describe('a strict budget exhausted by concurrent streams', () => {
     'thinking',
     'essays',
     'mixed',
-  ] as const)('for %s is never exceeded, leaves at most 3 average calls, and truncates few responses', (workload) => {
+  ] as const)('is never exceeded, leaves at most 3 average calls unspent, and truncates few responses (%s workload)', (workload) => {
     const ends = endsOf('Strict', workload, SMALL, 6);
     const over = ends.map((end) => end.over);
     expect(Math.max(...over)).toBeLessThanOrEqual(0);

@@ -28,7 +28,7 @@ function pacedOf(given: Partial<LimitRule> = {}, calendar = HOURLY): LimitRule {
   return createRule({ unit: 'OutputTokens', shape, headStartPercent: 10, ...given });
 }
 
-/** One process. Its wall clock is `startMs` at its time 0. */
+/** A simulated process whose wall clock reads `startMs` at monotonic time 0. */
 class Process {
   readonly decider: Decider;
   nowMs = 0;
@@ -112,7 +112,9 @@ describe('a paced budget', () => {
     expect(process.denialOf(600).waitMs).toBe(MINUTE_MS);
   });
 
-  it.each([1, 2, 3])('announces waits that are exact to the millisecond, with debts too: seed %i', (seed) => {
+  it.each([
+    1, 2, 3,
+  ])('reports waits that are exact to the millisecond, including with debt (seed %i)', (seed) => {
     const { between } = createChoices(seed);
     const process = new Process(pacedOf({ headStartPercent: between(1, 99) }), between(0, HOUR_MS));
     let waits = 0;
@@ -136,7 +138,7 @@ describe('a paced budget', () => {
     expect(process.denialOf(3_600).waitMs).toBe((hours * HOUR_MS) / 2);
   });
 
-  it('holds a call until it is due', () => {
+  it('holds a call until enough budget has accrued', () => {
     const process = new Process(pacedOf({ maxWaitMs: 10_000 }));
     process.spend(600);
     expect(process.open(10).kind).toBe('hold');
@@ -162,7 +164,7 @@ describe('a paced budget', () => {
     expect(process.open(4_000, { output })).toMatchObject({ kind: 'allow', cap: { tokens: 800 } });
   });
 
-  it('shows percentages of the whole budget', () => {
+  it('reports percentages relative to the full budget', () => {
     const process = new Process(pacedOf());
     const decision = process.open(600);
     const standings = decision.kind === 'allow' ? process.decider.standings.ofChain(decision.chain, 0) : [];

@@ -46,7 +46,7 @@ export type BudgetRunOptions = {
   readonly law: Law;
 };
 
-/** How a budget ended. */
+/** The outcome of running a budget until it is exhausted. */
 export type BudgetEnd = {
   /** The overshoot in multiples of the mean call cost. Negative if part of the budget was unspent. */
   readonly over: number;

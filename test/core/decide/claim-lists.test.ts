@@ -64,7 +64,7 @@ describe('on random policies and calls', () => {
       .map((group) => [group, override?.[0] === group ? override[1] : amount]);
   }
 
-  it('a call is charged to the bucket of each selected member, or to none', () => {
+  it('a call is charged to the buckets of all selected list members or to none of them', () => {
     fc.assert(
       fc.property(limits, history, (written, calls) => {
         const decider = createDecider(written.map(toRule));
@@ -82,7 +82,7 @@ describe('on random policies and calls', () => {
     );
   });
 
-  it('joining more groups never turns a denial into an allowed call, even beyond what a token holds', () => {
+  it('joining more groups never turns a denial into an allow, even if the token omits the groups claim', () => {
     const joined = fc.oneof(
       members.map((more) => (own: string[]) => callOf([...own, ...more])),
       fc
@@ -96,7 +96,7 @@ describe('on random policies and calls', () => {
       fc.property(limits, history, members, joined, (written, calls, own, join) => {
         const decider = createDecider(written.map(toRule));
         for (const groups of calls) allows(decider, ...groups);
-        // No amount is above 6, so a user with any limit is denied by now.
+        // No limit is above 6, so six calls exhaust any limit that applies to the user.
         for (let made = 0; made < 6; made++) allows(decider, ...own);
         if (allows(decider, ...own)) return;
         denials += 1;
@@ -151,7 +151,7 @@ describe('a limit keyed by a list claim', () => {
     });
   });
 
-  it('keeps its bound on buckets, and charges the overflow bucket once for all members in it', () => {
+  it('limits the number of buckets, and charges the overflow bucket once for all members that share it', () => {
     const decider = new Decider({ maxBuckets: 3, maxKeysPerAgent: 3, maxChains: 100 });
     decider.apply({ revision: 1, rules: [createRule({ per, shape: budgetOf(2) })], tools: [] }, 0);
     expect([allows(decider, ...numbered(200)), allows(decider, 'x', 'y'), allows(decider, 'z')]).toEqual([
@@ -162,7 +162,7 @@ describe('a limit keyed by a list claim', () => {
     expect(decider.counts).toMatchObject({ keys: { trusted: 3 }, overflow: { trusted: 1 } });
   });
 
-  it('reserves every member at the owner, even those that share an overflow bucket here', () => {
+  it('reserves at the owner for every list member, even those that share a local overflow bucket', () => {
     const decider = new Decider({ maxBuckets: 1, maxKeysPerAgent: 3, maxChains: 100 });
     decider.apply({ revision: 1, rules: [{ ...ONE_EACH, shared: true }], tools: [] }, 0);
     expect(decide(decider, callOf(['a', 'b', 'c']))).toMatchObject({
@@ -198,7 +198,7 @@ describe('a limit keyed by a list claim', () => {
   });
 });
 
-it('a stop covers a list with a matching member, and one that is not fully known', () => {
+it('a stop applies to a list claim that has a matching member or is not fully known', () => {
   const calls = [callOf(['a', 'b']), callOf(['a', 'c']), callOf([], 'omitted'), callOf(['a'], 'unreadable')];
   expect(calls.map(({ keys }) => coversKeys({ key: `${GROUPS}=b` }, keys))).toEqual([
     true,

@@ -29,7 +29,7 @@ function toolRequest(given: Partial<DecideRequest> = {}): DecideRequest {
   return { ...tokenRequest(0, 1), cost: COLD, call, ...given };
 }
 
-/** Milliseconds that are left. */
+/** Returns the remaining compute time in milliseconds. */
 function leftOf(decider: Decider, rule: LimitRule, nowMs: number): number {
   const [first] = [...decider.standingsByKey(rule, nowMs)];
   return first?.standing.remaining ?? rule.shape.capacity;
@@ -142,7 +142,7 @@ describe('a limit on compute time', () => {
     });
   });
 
-  it('is charged until its deadline, and not beyond, for a call that reports nothing', () => {
+  it('charges a call that never settles only until its deadline', () => {
     const rule = totalRule(3_600);
     const decider = createDecider([rule]);
     allowedOf(decider.decide(toolRequest(), 0));
@@ -153,7 +153,7 @@ describe('a limit on compute time', () => {
     expect(decider.counts.reservations).toBe(0);
   });
 
-  it('reserves no more than its burst, so that a tool is never too large', () => {
+  it('reserves at most its burst, so that a tool call is never denied as too large', () => {
     const rule = timeRule({ limit: 60, window: '1m', burst: 5 });
     const slow = createToolCost({ learnedMs: 30_000, strictMs: 40_000 });
     const decider = createDecider([rule]);

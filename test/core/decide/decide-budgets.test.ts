@@ -83,7 +83,7 @@ describe('a call over budget', () => {
     expect(denialOf(call(1)).class).toBe('EXHAUSTED');
   });
 
-  it('is too large if no period can fit it, and forbidden by a zero budget', () => {
+  it('is denied as too large if it cannot fit in any period, and as forbidden under a zero budget', () => {
     apply(budgetOf(100));
     expect(denialOf(call(101))).toMatchObject({ class: 'TOO_LARGE' });
     apply(budgetOf(0));
@@ -176,7 +176,7 @@ describe('a call blocked by open reservations on a learned budget', () => {
     expect(woken()).toEqual(['deny']);
   });
 
-  it('is told to retry when one may have settled, and is never denied as exhausted', () => {
+  it('is told to retry once a reservation may have settled, and is never denied as exhausted', () => {
     apply(budgetOf(100, { maxWaitMs: 0 }));
     learned();
     const denial = denialOf(learned());
@@ -231,7 +231,7 @@ describe('a call blocked by open reservations on a learned budget', () => {
   });
 });
 
-describe('a stream that runs over the end of a period', () => {
+describe('a stream that spans the end of a period', () => {
   it('is charged to the period in which it began, and any excess to the next', () => {
     const rule = budgetOf(100);
     apply(rule);

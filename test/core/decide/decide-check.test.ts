@@ -179,7 +179,7 @@ describe('a dry-run check', () => {
 });
 
 describe('a reservation', () => {
-  it('that is renewed is charged as reserved at its own deadline, independently of others', () => {
+  it('expires at its renewed deadline, independently of other reservations, and is charged as reserved', () => {
     const decider = createDecider(RULES);
     const slot = { cost: costOf({ Concurrency: 1 }) };
     const [short, long, plain] = [1, 2, 3].map(

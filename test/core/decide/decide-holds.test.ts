@@ -86,7 +86,7 @@ class Conversation {
     this.#wake();
   }
 
-  /** Time passes until no call is held any more. */
+  /** Advances time until no call is held. */
   finish(): void {
     while (this.held.size > 0) this.#wait(this.decider.nextWakeMs() - this.nowMs);
   }
@@ -102,11 +102,11 @@ class Conversation {
   }
 
   #call({ subject, amount, maxHoldMs }: Extract<Step, { kind: 'call' }>): void {
-    // Each is a new call: a retry that arrives on time would go before all others.
+    // Use a new caller each time, because an on-time retry would be served before all other calls.
     const caller = ++this.#callers;
     const asked = { ...request(amount, `s${subject}`, maxHoldMs), callerHash: () => caller };
     const decision = this.decider.decide(asked, this.nowMs);
-    // A new call passes exactly when no call is held and the bucket holds its cost.
+    // A new call is allowed if and only if no call is held and the bucket covers its cost.
     const fits = this.held.size === 0 && this.bucket.level(this.nowMs) >= amount;
     expect(decision.kind === 'allow').toBe(fits);
     if (decision.kind === 'hold') {
@@ -192,7 +192,7 @@ function expectDeadlines(
 }
 
 describe('held calls', () => {
-  it('are served in fair order as soon as the head fits, before any new call, and none beyond its deadline', () => {
+  it('are served in fair order as soon as the first one fits, ahead of new calls, and never after their deadline', () => {
     fc.assert(
       fc.property(
         fc.record({ capacity: fc.integer({ min: 20, max: 40 }), limit: fc.integer({ min: 1, max: 60 }) }),
@@ -239,7 +239,7 @@ describe('held calls', () => {
     expect(kinds(decider, 2_000)).toEqual(['deny', 'allow']);
   });
 
-  it('wait on the last bucket to have capacity, whichever queue they started in', () => {
+  it('wait for the bucket that refills last, regardless of which queue they started in', () => {
     const rules = [createRule({ ...HOLD, limit: 'tokens', shape: SHAPE }), { ...oneAtATime, limit: 'calls' }];
     const decider = createDecider(rules);
     const first = allowedOf(decider.decide(request(10), 0));
@@ -251,7 +251,7 @@ describe('held calls', () => {
     ]);
   });
 
-  it('do not block a call that costs the bucket nothing', () => {
+  it('do not block a call that has zero cost for their bucket', () => {
     const decider = createDecider([RULE, createRule({ limit: 'all', shape: SHAPE })]);
     decider.decide(request(10), 0);
     decider.decide(request(10), 0);
@@ -259,7 +259,7 @@ describe('held calls', () => {
     expect(decider.decide({ ...request(0), cost: costOf({ Requests: 1 }) }, 0).kind).toBe('allow');
   });
 
-  it('do not turn a call that can never fit into one that waits', () => {
+  it('do not cause a call that can never fit to be held', () => {
     const decider = createDecider([RULE]);
     decider.decide(request(10), 0);
     decider.decide(request(10), 0);
@@ -269,7 +269,7 @@ describe('held calls', () => {
     });
   });
 
-  it('never wait under Shadow rules, which hold no call', () => {
+  it('are never held by Shadow rules', () => {
     const decider = createDecider([{ ...RULE, shadow: true }]);
     for (let i = 0; i < 3; i++) expect(decider.decide(request(10), 0).kind).toBe('allow');
   });
@@ -280,13 +280,13 @@ describe('a call is held', () => {
     { amount: 10, maxHoldMs: 1_000, kind: 'hold' },
     { amount: 10, maxHoldMs: 999, kind: 'deny' },
     { amount: 10, maxHoldMs: 0, kind: 'deny' },
-  ])('when its wait fits what its client allows: $maxHoldMs', ({ amount, maxHoldMs, kind }) => {
+  ])("when its wait is within its client's maximum hold time: $maxHoldMs", ({ amount, maxHoldMs, kind }) => {
     const decider = createDecider([RULE]);
     decider.decide(request(10), 0);
     expect(decider.decide(request(amount, 's', maxHoldMs), 0).kind).toBe(kind);
   });
 
-  it('only when every limit that it waits for holds calls', () => {
+  it('only if every limit that blocks it is configured to hold calls', () => {
     const denying = createRule({ limit: 'deny', unit: 'TotalTokens', shape: SHAPE });
     const decider = createDecider([RULE, denying]);
     decider.decide(request(10), 0);
@@ -305,7 +305,7 @@ describe('a call is held', () => {
     expect(decider.decide(request(1), 0)).toMatchObject({ kind: 'deny', denial: { waitMs: 2_100 } });
   });
 
-  it('only if it will be served in time: a full bucket does not refill for the rest of a millisecond', () => {
+  it('only if it will be served in time, given that refills are rounded to whole milliseconds', () => {
     const shape = { capacity: 1, limit: 3, windowMs: 1_000 };
     const decider = createDecider([createRule({ ...HOLD, maxWaitMs: 1_001, shape })]);
     decider.decide(request(1), 0);
@@ -345,31 +345,31 @@ describe('a call is held', () => {
   });
 
   it.each([
-    ['users that it names', (at: number) => ({ user: `u${at}` }), { agent: 'other' }],
+    ['client-supplied user names', (at: number) => ({ user: `u${at}` }), { agent: 'other' }],
     [
-      'agents of a proven user',
+      'agents of a verified user',
       (at: number) => ({ user: 'u', userVerified: true, agent: `a${at}` }),
       { user: 'other', userVerified: true },
     ],
     [
-      'those who only say that they are it',
+      'callers that claim to be a verified user',
       (at: number) => ({ user: 'u', session: `s${at}` }),
       { user: 'u', userVerified: true },
     ],
-  ])('behind one call of a party, not behind all %s', (_, flood, other) => {
+  ])('behind only one call from a flooding party, which consists of %s', (_, flood, other) => {
     const decider = createDecider([RULE]);
     for (let at = 0; at < 30; at++) decider.decide({ ...request(1), call: createCall(flood(at)) }, 0);
     const held = heldOf(decider.decide({ ...request(1), call: createCall(other) }, 0));
     expect([100, 200].flatMap((nowMs) => decider.wake(nowMs))[1]?.held).toBe(held);
   });
 
-  it("for a wait based on its party's weight and on what others receive meanwhile", () => {
+  it("for a time that depends on its party's weight and on the other parties' shares", () => {
     const decider = createDecider([RULE]);
     const heldOfParty = (agent: string, weight: number): number =>
       Array.from({ length: 40 }, () =>
         decider.decide({ ...request(1), call: createCall({ agent }), weightUnder: () => weight }, 0),
       ).filter(({ kind }) => kind === 'hold').length;
-    // Twenty calls are served in the two seconds, and each other party may count for one too many.
+    // Twenty calls are served in two seconds, and the estimate may count one extra call for each other party.
     expect([heldOfParty('normal', 4), heldOfParty('background', 1), heldOfParty('critical', 16)]).toEqual([
       20, 4, 14,
     ]);
@@ -428,9 +428,9 @@ describe('a held call under new policies', () => {
       reason: 'TOOL_RESTRICTED',
       tools: [createToolRule({ revision: 2, restricted: ['mail'] })],
     },
-    { what: 'a limit of nothing', reason: 'LIMIT_IS_ZERO', rules: [tokens(0, 0)] },
+    { what: 'a limit of 0', reason: 'LIMIT_IS_ZERO', rules: [tokens(0, 0)] },
     {
-      what: 'a limit on what cannot be read',
+      what: 'a limit on usage that cannot be metered',
       reason: 'ROUTE_NOT_METERED',
       metering: 'unreadable',
       rules: [tokens(5, 100)],
@@ -468,7 +468,7 @@ describe('a held call under new policies', () => {
     expect(kinds(decider, 0)).toEqual(['deny']);
   });
 
-  it('never waits beyond its deadline, whatever the policies become', () => {
+  it('never waits beyond its deadline, however the policies change', () => {
     const shapes = fc.record({
       capacity: fc.integer({ min: 0, max: 30 }),
       limit: fc.integer({ min: 0, max: 30 }),
@@ -500,7 +500,7 @@ describe('a held call under new policies', () => {
 });
 
 describe('a held call that now exceeds a limit that does not hold calls', () => {
-  it('is denied at its turn, not held longer', () => {
+  it('is denied when it reaches the front of the queue', () => {
     const decider = createDecider([
       createRule({
         limit: 'holds',

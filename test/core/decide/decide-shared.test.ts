@@ -26,21 +26,21 @@ describe('a call under a shared limit', () => {
   });
 
   it.each([
-    ['holds too little', [createRule({ ...own, shape: { ...shape, capacity: 50 } })], []],
+    ['has too little capacity', [createRule({ ...own, shape: { ...shape, capacity: 50 } })], []],
     ['forbids the tool', [own], [createToolRule({ restricted: ['delete'] })]],
-    ['allows nothing', [createRule({ ...own, shape: { ...shape, capacity: 0 } })], []],
-  ])('is denied without a reserve request if a limit of this process %s', (_why, rules, tools) => {
+    ['is zero', [createRule({ ...own, shape: { ...shape, capacity: 0 } })], []],
+  ])('is denied without a reserve request if a local limit %s', (_why, rules, tools) => {
     const decider = createDecider([...rules, shared], tools);
     const call = createCall({ toolNames: ['delete'], tool: 'delete' });
     expect(decider.decide(tokenRequest(60, 1, { call }), 0).kind).toBe('deny');
   });
 
-  it('is denied without a reserve request if the shared limit itself allows nothing', () => {
+  it('is denied without a reserve request if the shared limit is zero', () => {
     const decider = createDecider([createRule({ ...shared, shape: { ...shape, capacity: 0 } })]);
     expect(decider.decide(tokenRequest(60, 1), 0)).toMatchObject({ denial: { reason: 'LIMIT_IS_ZERO' } });
   });
 
-  it('is held with its grant, and must reserve under a limit that was added meanwhile', () => {
+  it('keeps its grant while held, and must also reserve under a limit that was added in the meantime', () => {
     const holding = createRule({ ...own, maxWaitMs: 2_000 });
     const decider = createDecider([holding, shared]);
     decider.decide(tokenRequest(100, 1, { terms: granted }), 0);
@@ -113,7 +113,7 @@ describe('a shared limit enforced locally while its owner is unavailable', () =>
     expect(kinds).toEqual(['allow', 'allow', 'deny']);
   });
 
-  it('keeps count of its open calls when an owner comes back', () => {
+  it('keeps counting its open calls when the owner returns', () => {
     const gauge = createRule({
       shape: { capacity: 2, limit: 0, windowMs: 0 },
       unit: 'Concurrency',

@@ -76,7 +76,10 @@ function mostDenials(journeys: readonly Journey[]): number {
   return Math.max(...journeys.map(({ refusals }) => refusals));
 }
 
-/** All have passed within 1.25 N positions. Rounding to milliseconds can add that much to very short positions. */
+/**
+ * Asserts that all callers were allowed within 1.25 * N queue positions. Rounding to milliseconds can add that much
+ * when positions are very short.
+ */
 function expectPassed(
   { rule, amounts: costs }: Crowd,
   journeys: readonly Journey[],
@@ -93,13 +96,13 @@ function expectPassed(
   expect(last).toBeLessThanOrEqual(1.25 * msOf(rule, sum) + roundedMs + ownRoundingMs);
 }
 
-describe('callers denied together', () => {
+describe('callers that are denied at the same time', () => {
   const allDenied = anyCrowd.map((crowd) => ({
     ...crowd,
     left: crowd.left % Math.min(...crowd.amounts),
   }));
 
-  it('all pass within 1.25 N cost / rate if they retry on time, and none is denied again', () => {
+  it('are all allowed within 1.25 * N * cost / rate if they retry on time, with no second denial', () => {
     fc.assert(
       fc.property(allDenied, (crowd) => {
         const journeys = send(crowd, (waitMs) => waitMs);
@@ -110,7 +113,7 @@ describe('callers denied together', () => {
     );
   });
 
-  it("pass on time with whole-second retries if the burst fits a second's refill plus the largest call", () => {
+  it("are allowed on time with whole-second retries if the burst fits a second's refill plus the largest call", () => {
     fc.assert(
       fc.property(allDenied, (given) => {
         const { shape } = given.rule;
@@ -127,7 +130,7 @@ describe('callers denied together', () => {
     );
   });
 
-  it('pass on time if they retry up to a tenth of the shortest interval late, for any burst', () => {
+  it('are allowed on time if they retry up to a tenth of the shortest interval late, for any burst', () => {
     fc.assert(
       fc.property(allDenied, (crowd) => {
         const placeMs = msOf(crowd.rule, Math.min(...crowd.amounts));
@@ -145,7 +148,7 @@ describe('callers denied together', () => {
     );
   });
 
-  it('pass on time when calls are briefly held first', () => {
+  it('are allowed on time when calls are briefly held first', () => {
     fc.assert(
       fc.property(allDenied, fc.constantFrom(100, 2_000, 60_000), (given, maxWaitMs) => {
         const crowd = { ...given, rule: withRoomForAll({ ...given.rule, maxWaitMs }, given.amounts) };
@@ -157,7 +160,7 @@ describe('callers denied together', () => {
     );
   });
 
-  it('are denied at most once more, and pass in the same time, if smaller calls take what was left', () => {
+  it('are denied at most once more, and finish in the same time, if smaller calls use the remaining capacity', () => {
     fc.assert(
       fc.property(anyCrowd, (crowd) => {
         const journeys = send(crowd, (waitMs) => waitMs);
@@ -171,8 +174,8 @@ describe('callers denied together', () => {
   it('are denied at most once more if several are served in one millisecond', () => {
     const rule = createRule({ shape: { capacity: 2, limit: 5, windowMs: 3 }, unit: 'TotalTokens' });
     const crowd = { rule, amounts: [2, 1, 1], left: 1, seed: 0, latePermille: [] };
-    // The second call takes the remainder. At 1 the first is deferred; at 2 the third arrives and leaves too little for
-    // it.
+    // The second call takes the remainder. At 1 ms the first is deferred; at 2 ms the third arrives and leaves too
+    // little for the first.
     expect(send(crowd, (waitMs) => waitMs).map(({ announcedMs }) => announcedMs)).toEqual([[1, 3], [], [2]]);
   });
 
@@ -204,7 +207,7 @@ describe('callers denied together', () => {
   });
 });
 
-describe('an announced wait', () => {
+describe('the retry delay in a denial', () => {
   const anyRules = fc.array(
     fc.record({
       capacity: fc.integer({ min: 1, max: 100 }),
@@ -260,7 +263,7 @@ describe('an announced wait', () => {
   it.each([
     { windowMs: 59_000, class: 'THROTTLED', waitMs: 59_000 },
     { windowMs: 60_000, class: 'DEFERRED', waitMs: 60_000 },
-  ])('of $waitMs ms is $class', ({ windowMs, class: denyClass, waitMs }) => {
+  ])('determines the class: $waitMs ms is $class', ({ windowMs, class: denyClass, waitMs }) => {
     const decider = createDecider([
       createRule({ shape: { capacity: 1, limit: 1, windowMs }, unit: 'TotalTokens' }),
     ]);
@@ -296,7 +299,7 @@ describe('an announced wait', () => {
     const come = (decider: Decider, hash: number, nowMs: number) =>
       decider.decide(tokenRequest(5, hash, { hold: { maxHoldMs: 60_000 } }), nowMs);
 
-    it('is never longer than the window, and a caller further back keeps its position', () => {
+    it('is never longer than the window, and callers further back keep their queue position', () => {
       const decider = createDecider([rule]);
       decider.decide(tokenRequest(10, 0), 0);
       const returnsAfterMs = (waitMs: number): number => {
@@ -309,11 +312,12 @@ describe('an announced wait', () => {
       });
     });
 
-    it('that was too short gives an on-time retry priority over new calls', () => {
+    it('gives an on-time retry priority over new calls if the delay was too short', () => {
       const decider = createDecider([rule]);
       decider.decide(tokenRequest(10, 0), 0);
       expect(waitOf(come(decider, 1, 0))).toBe(5_000);
-      // One call takes the units that it counted on, and another is held for the units due at 6 s.
+      // Another call takes the units that the denied caller was waiting for, and a third is held for the units due at 6
+      // s.
       expect(decider.decide(tokenRequest(3, 2), 3_000).kind).toBe('allow');
       expect(decider.decide(tokenRequest(3, 3, { hold: { maxHoldMs: 60_000 } }), 4_000).kind).toBe('hold');
       expect(come(decider, 1, 5_000).kind).toBe('hold');
@@ -338,7 +342,7 @@ describe('an announced wait', () => {
     expect(decider.decide(tokenRequest(50, 9), 500 + waitMs).kind).toBe('allow');
   });
 
-  it('is forgotten once the caller was served: its next call joins the end of the queue', () => {
+  it('is discarded once the caller is served, so its next call joins the end of the queue', () => {
     const decider = createDecider([
       createRule({ shape: { capacity: 1, limit: 1, windowMs: 1_000 }, unit: 'TotalTokens' }),
     ]);

@@ -39,7 +39,7 @@ describe('a decision', () => {
       [createRule({ unit: 'ToolCalls', match: { tools: ['read'] }, shape: MINUTE })],
       true,
     ],
-  ])('on a tool call in a response opens %s', (_, rules, isOpen) => {
+  ])('for a tool call in a response, opens %s', (_, rules, isOpen) => {
     const decider = createDecider(rules);
     const reservation = admitted(decider, 0, 0, {
       kind: 'Tool',
@@ -50,7 +50,7 @@ describe('a decision', () => {
     expect(decider.settle(reservation, undefined, 0)).toBe(isOpen);
   });
 
-  it('under several policies charges all of them or none', () => {
+  it('charges either all matching policies or none of them', () => {
     const rules = [
       createRule({ limit: 'cluster', unit: 'TotalTokens', shape: { ...MINUTE, capacity: 100 } }),
       createRule({ limit: 'user', unit: 'TotalTokens', per: ['user'], shape: MINUTE }),
@@ -87,7 +87,7 @@ describe('a decision', () => {
     { name: 'search', set: createToolRule({ restricted: ['delete_*'] }), kind: 'allow' },
     { name: 'search', set: createToolRule({ allowed: ['mail'] }), kind: 'deny' },
     { name: 'delete_file', set: createToolRule({ restricted: ['delete_*'], shadow: true }), kind: 'allow' },
-  ])('about the tool $name is $kind', ({ name, set, kind }) => {
+  ])('applies tool rules: $name gets $kind', ({ name, set, kind }) => {
     const decider = createDecider([], [set]);
     const call = createCall({ kind: 'HTTP', tool: name, toolNames: [name] });
     const decision = decider.decide(tokenRequest(0, 0, { call }), 0);
@@ -105,14 +105,14 @@ describe('a decision', () => {
     { unit: 'Requests', shadow: false, metering: 'unreadable', reason: undefined },
     { unit: 'USD', shadow: true, metering: 'unreadable', reason: undefined },
     { unit: 'USD', shadow: false, metering: 'complete', reason: undefined },
-  ] as const)('under $unit (Shadow $shadow) about a call that is $metering: $reason', (given) => {
+  ] as const)('gives the reason $reason for a $unit limit (Shadow: $shadow) when metering is $metering', (given) => {
     const { unit, shadow, metering, reason } = given;
     const decider = createDecider([createRule({ unit, shadow, shape: MINUTE })]);
     const decision = decider.decide(tokenRequest(1, 0, { metering }), 0);
     expect(decision.kind === 'deny' ? decision.denial.reason : undefined).toBe(reason);
   });
 
-  it('under a limit of 0 forbids only the calls that consume its unit', () => {
+  it('under a limit of 0, forbids only calls that consume that unit', () => {
     const decider = createDecider([
       createRule({ unit: 'ToolCalls', shape: { capacity: 0, limit: 0, windowMs: 60_000 } }),
     ]);
@@ -138,7 +138,7 @@ describe('a decision', () => {
     },
     { of: 'an unreadable route', what: {}, cost: 0, metering: 'unreadable' },
     { of: 'a model without a price', what: { unit: 'USD' }, cost: 0, metering: 'without-price' },
-  ] as const)('because of $of has the same class, reason and limit under Shadow', (row) => {
+  ] as const)('reports the same class, reason and limit in Shadow mode for a denial caused by $of', (row) => {
     const rule = { unit: 'TotalTokens', shape: MINUTE, ...row.what } as const;
     const decide = (shadow: boolean): ReturnType<Decider['decide']> => {
       const decider = createDecider([createRule({ ...rule, shadow })]);
@@ -166,14 +166,14 @@ describe('a decision', () => {
     });
   });
 
-  it('under a concurrency limit estimates the wait as queue position times mean call duration', () => {
+  it('estimates the wait under a concurrency limit as queue position times mean call duration', () => {
     const decider = createDecider([
       createRule({ unit: 'Concurrency', shape: { capacity: 2, limit: 0, windowMs: 0 } }),
     ]);
     for (let i = 0; i < 20; i++) decider.settle(admitted(decider, 0, i * 400), undefined, (i + 1) * 400);
     for (let i = 0; i < 2; i++) admitted(decider, 0, 8_000);
     const waits = [0, 1, 2].map((hash) => waitOf(decider.decide(tokenRequest(0, hash), 8_000)) ?? 0);
-    // 400 ms for a call, two at a time: one position is 200 ms.
+    // Calls take 400 ms and run two at a time, so each queue position is 200 ms.
     expect(waits[0]).toBe(200);
     for (const [position, waitMs] of waits.entries()) {
       expect(waitMs).toBeGreaterThanOrEqual(200 * (position + 1));
@@ -183,7 +183,7 @@ describe('a decision', () => {
 });
 
 describe('a settlement', () => {
-  it('happens once', () => {
+  it('is applied only once', () => {
     const decider = createDecider([createRule({ unit: 'TotalTokens', shape: MINUTE })]);
     const reservation = admitted(decider, 10, 0);
     expect(decider.settle(reservation, amounts({ TotalTokens: 4 }), 0)).toBe(true);
@@ -192,7 +192,7 @@ describe('a settlement', () => {
     expect(decider.decide(tokenRequest(1, 0), 0).kind).toBe('deny');
   });
 
-  it('of a call that is never settled charges as reserved at its deadline, never before', () => {
+  it('charges the reserved amount at the deadline, and no earlier, if a call never reports', () => {
     const rule = createRule({ unit: 'TotalTokens', shape: { ...MINUTE, windowMs: 744 * 3_600_000 } });
     const decider = createDecider([rule]);
     const reservation = admitted(decider, 10, 0);
@@ -204,7 +204,7 @@ describe('a settlement', () => {
     expect(decider.decide(tokenRequest(1, 0), RESERVATION_DEADLINE_MS).kind).toBe('deny');
   });
 
-  it('of a call under an older policy set reaches the buckets that it charged', () => {
+  it('applies to the buckets that the call was charged to, even after a policy change', () => {
     const rule = createRule({ unit: 'TotalTokens', shape: MINUTE });
     const decider = createDecider([rule]);
     const reservation = admitted(decider, 10, 0);
@@ -264,7 +264,7 @@ describe('limit statuses', () => {
     expect(warned(1, 45_000, 'u')).toEqual([]);
     expect(warned(2, 45_000, 'u')).toEqual([50]);
     expect(warned(3, 45_000, 'u')).toEqual([80]);
-    // The bucket is full again, forgotten, and its slot goes to another key.
+    // The bucket refills, is evicted, and its row is reused for another key.
     decider.sweep(200_000);
     expect(decider.counts.keys).toEqual({ trusted: 0, claimed: 0 });
     expect(warned(8, 200_000, 'v')).toEqual([80]);
@@ -350,7 +350,7 @@ const anyMoment: fc.Arbitrary<Moment> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('apply' as const), set: fc.nat({ max: 2 }) }) },
 );
 
-/** A decider whose calls are counted: every one of them must end. */
+/** Wraps a decider and counts its calls, to check that every call ends. */
 class Life {
   readonly decider = new Decider({ maxBuckets: 6, maxKeysPerAgent: 3, maxChains: 4 });
   readonly open: number[] = [];

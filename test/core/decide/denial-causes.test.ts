@@ -42,7 +42,7 @@ describe('a denial behind held calls', () => {
     return denialOf(ask(agent, 26, 0));
   }
 
-  it('names the limit that is used up, and the calls that make the wait longer', () => {
+  it('names the exhausted limit and the held calls that lengthen the wait', () => {
     const denial = behindTwo('first');
     expect(denial.reason).toBe('REQUEST_RATE_EXCEEDED');
     expect(denial.waitMs).toBeGreaterThan(5_000);
@@ -80,7 +80,7 @@ describe('a denial', () => {
     expect(causes()).not.toHaveProperty('reserved');
   });
 
-  it('has the same causes if the owner of a shared limit decides', () => {
+  it('reports the same causes when the owner of a shared limit decides', () => {
     const world = new SharedWorld({ seed: 1, rule: { ...TOKENS, maxWaitMs: 0 }, sidecars: 1 });
     world.run(10_000);
     world.call(0, { units: 2_000, used: 9_000 });

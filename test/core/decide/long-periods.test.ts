@@ -20,7 +20,7 @@ function ruleOf(calendar: Calendar, given: Partial<LimitRule> = {}): LimitRule {
   return createRule({ unit: 'OutputTokens', reserve: 'Strict', shape, ...given });
 }
 
-/** A process that began at `startMs` with what an earlier one saved. */
+/** Starts a process at `startMs` with the usage saved by an earlier one. */
 function start(rule: LimitRule, startMs: number, saved: readonly UseRecord[] = []) {
   const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, { saved });
   decider.setWallClock(0, startMs);
@@ -87,7 +87,7 @@ function play(calendar: Calendar, steps: readonly Step[]): void {
   }
 }
 
-describe('a budget of a quarter or a year', () => {
+describe('a quarterly or yearly budget', () => {
   it('keeps spending and top-ups across restarts until its period ends', () => {
     const calendars = fc.record({
       period: fc.constantFrom('Quarter', 'Year'),

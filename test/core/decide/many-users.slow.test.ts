@@ -1,4 +1,4 @@
-// The users of one busy agent, none of them verified: each has its own limits, and memory for them is bounded.
+// Tests many unverified users of one busy agent: each has separate limits, and their memory usage is bounded.
 
 import { expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
@@ -16,7 +16,7 @@ const SWEEP_MS = 600_000;
 /** See docs/kubernetes/security.md for the memory breakdown. */
 const MOST_BYTES = 160 * 2 ** 20;
 
-it(`${USERS} users a day are each let through up to their limit per hour and their budget per day`, async ({
+it(`each of ${USERS} daily users is allowed up to their hourly limit and daily budget`, async ({
   annotate,
 }) => {
   const decider = new Decider(DECIDER_BOUNDS, { saved: [] });
@@ -63,7 +63,7 @@ it(`${USERS} users a day are each let through up to their limit per hour and the
   expect(ask(0, DAY_MS - 1)).toBe('deny');
 });
 
-it('a denial caused by users sharing a bucket reports the sharing and the bound', () => {
+it('a denial caused by a shared overflow bucket reports the sharing and the key limit', () => {
   const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 2, maxChains: 10 });
   const rule = createRule({ per: ['user'], shape: { capacity: 1, limit: 1, windowMs: HOUR_MS } });
   decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);

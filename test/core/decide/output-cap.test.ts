@@ -60,7 +60,7 @@ describe('the output cap under a strict budget', () => {
   it('is not lowered below the p99 length while an open call may refund enough', () => {
     const decider = createDecider([budgetOf(1_110)]);
     const first = allowedOf(decider.decide(requestOf(), 0));
-    // 100 are free: enough for 90 tokens.
+    // 100 tokens are free, which leaves 90 for output after the input.
     expect(decider.decide(requestOf(), 0).kind).toBe('hold');
     decider.settle(first.reservation, amounts({ TotalTokens: 500 }), 1);
     expect(decider.wake(1).map(({ decision }) => capOf(decision))).toEqual([600]);
@@ -109,8 +109,8 @@ describe('the output cap under a strict budget', () => {
 describe('the output cap', () => {
   it.each([
     ['a learned budget', { reserve: 'Learned' }],
-    ['a budget in Shadow', { shadow: true }],
-    ['a strict budget of input', { unit: 'InputTokens' }],
+    ['a budget in Shadow mode', { shadow: true }],
+    ['a strict input token budget', { unit: 'InputTokens' }],
   ] as const)('is unaffected by %s', (_, given) => {
     const decider = createDecider([budgetOf(500, given)]);
     const request = requestOf({ cost: costOf({ TotalTokens: 1_010 }, { TotalTokens: 10 }) });

@@ -58,7 +58,7 @@ class Process {
   }
 }
 
-describe.each(KINDS)('under a %s', (_, rule) => {
+describe.each(KINDS)('overrides on a %s', (_, rule) => {
   it('each key has the amount of the first override that matches, and denials show it', () => {
     const process = new Process(withOverrides(rule, [team('rogue'), 0], [team('r*'), 20], [team('*'), 2]));
     const uses = ['rogue', 'research', 'risk', 'sales', UNKNOWN].map((name) => process.use(team(name)));
@@ -108,8 +108,8 @@ it('a key that leaves an overflow bucket inherits its usage, not its level', () 
 
 it.each([
   ['within the period', 5_000],
-  ['with the period', HOUR_MS],
-])('a key owes nothing in the next period for an override that ends %s, even after a restart', (_, untilMs) => {
+  ['at the end of the period', HOUR_MS],
+])('a key carries no debt into the next period from an override that ends %s, even after a restart', (_, untilMs) => {
   const rule = withOverrides(BUDGET, [team('a'), 20, untilMs]);
   const process = new Process(rule);
   process.use(team('a'));
@@ -123,7 +123,7 @@ it.each([
 it.each([
   ['an override has expired', withOverrides(BUDGET, [team('a'), 20, 5_000])],
   ['the limit was lowered', createRule({ unit: 'TotalTokens', per, shape: budgetOf(20) })],
-])('a denial names only real overspending as debt after %s, even after a restart', (_, higher) => {
+])('a denial reports only real overspending as debt after %s, even across a restart', (_, higher) => {
   const request = tokenRequest(1, 0, { call: createCall({ keys: team('a') }) });
   const debtsAfter = (overrun: number) => {
     const process = new Process(higher);
@@ -152,7 +152,7 @@ it('an override applies again once a wrong clock is set back', () => {
   expect(process.use(team('a'))).toEqual([0, 0]);
 });
 
-it('views show the amount of each key, and a forbidden key does not count as used up', () => {
+it("views show each key's own amount, and a forbidden key is not shown as exhausted", () => {
   const rule = withOverrides({ ...BUDGET, quota: 0, shape: budgetOf(0) }, [team('a'), 20]);
   const process = new Process(rule);
   process.use(team('a'), 5);
@@ -164,7 +164,7 @@ it('views show the amount of each key, and a forbidden key does not count as use
   expect(readUse(process.source, [...process.source.rules]).next().value).toMatchObject([{ share: 0.25 }]);
 });
 
-it('`match.keys` counts only calls with such values, and no wildcard matches a missing one', () => {
+it('`match.keys` matches only calls with those values, and a wildcard does not match a missing value', () => {
   const usesUnder = (globs: string[]): number[] => {
     const process = new Process({ ...BUDGET, per: [], match: { keys: { 'tag:team': globs } } });
     return [undefined, team('a'), team('b')].map((keys) => process.use(keys, 9)[0]);
@@ -181,7 +181,7 @@ it('a key with a tag is unverified, and one with labels or claims is verified', 
   expect(trusts).toEqual(['claimed', 'trusted', 'trusted', 'trusted']);
 });
 
-it("an owner gets only the custom values in its rules' keys", () => {
+it('an owner receives only the custom values that its rules use as keys', () => {
   const call = createCall({ keys: { ...team('a'), 'claim:email': 'ann@example.com' } });
   expect(toSharedCall(call, [BUDGET]).keys).toEqual(team('a'));
   expect(toSharedCall(createCall(), [BUDGET])).not.toHaveProperty('keys');

@@ -95,7 +95,7 @@ describe('persisted usage', () => {
     );
   });
 
-  it('of a slow-refilling bucket survives a crash, which costs at most one step', () => {
+  it('survives a crash for a slow-refilling bucket, with an error of at most one step', () => {
     fc.assert(
       fc.property(fc.array(steps, { maxLength: 80 }), (list) => {
         const world = new CrashingProcess([ruleOf('slow', { capacity: 300, limit: 200, windowMs: HOUR_MS })]);
@@ -133,8 +133,8 @@ describe('persisted usage', () => {
   });
 
   it.each([
-    ['the process runs', [100, 100]],
-    ['it is down', [1_000, 100]],
+    ['the process is running', [100, 100]],
+    ['the process is down', [1_000, 100]],
   ])('creates no debt when the limit is lowered while %s, and is not refunded when it is raised', (_, capacities) => {
     const disk = new Disk();
     const limitTo = (decider: Decider, capacity: number): number => {
@@ -164,7 +164,7 @@ describe('persisted usage', () => {
     expect(decider.durable?.due(HOUR_MS)?.records).toMatchObject([{ used: 107 }]);
   });
 
-  it('is saved once for many calls', () => {
+  it('is written once for many calls', () => {
     const world = new CrashingProcess([ruleOf('budget', budgetOf(6_400))]);
     for (let i = 0; i < 1_000; i++) {
       expect(world.call('ada', 1)).toBe(true);
@@ -228,7 +228,7 @@ describe('persisted usage', () => {
   it.each([
     ['listed', false],
     ['no longer listed', true],
-  ])('of an agent counts when the agent is %s after a restart', (_, wasListed) => {
+  ])('still applies to an agent that is %s after a restart', (_, wasListed) => {
     const rule = createRule({ shape: budgetOf(100), per: ['agent'], unit: 'TotalTokens' });
     const start = (saved: readonly UseRecord[]): Decider => {
       const decider = new Decider(BOUNDS, { saved });

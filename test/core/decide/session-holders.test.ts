@@ -39,7 +39,7 @@ function start(policySet: PolicySet, saved: readonly UseRecord[] = []) {
 it.each([
   ['session', 0],
   ['pod, session', 3],
-])('under per: [%s] another pod that names a used session gets %d calls', (per, calls) => {
+])('with per: [%s], another pod that reuses an exhausted session id gets %d calls', (per, calls) => {
   const { spend } = start(atOwner(per));
   expect([spend(), spend({ pod: 'other' })]).toEqual([3, calls]);
 });

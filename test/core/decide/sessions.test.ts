@@ -146,7 +146,7 @@ describe('a limit on sessions', () => {
       expect(decider.decide(requestOf(session), dueMs).kind).toBe('allow');
   });
 
-  it('holds a new session until another is inactive, and lets the calls of active ones go first', () => {
+  it('holds a new session until another becomes inactive, and serves calls from active sessions first', () => {
     const rule = sessionRule(1, { onLimit: { action: 'Hold', maxWait: '5s' } });
     const decider = createDecider([rule]);
     const mayHold = { hold: { maxHoldMs: 60_000 } };
@@ -183,7 +183,7 @@ describe('a limit on sessions', () => {
     expect(active?.standing.remaining).toBe(1);
   });
 
-  it('in Shadow reports the sessions that it would have denied, and does not count them as active', () => {
+  it('in Shadow mode, reports the sessions that it would have denied and does not count them as active', () => {
     const decider = createDecider([sessionRule(1, { mode: 'Shadow' })]);
     expect(allowedOf(decider.decide(requestOf('a'), 0)).shadow).toBeUndefined();
     for (let i = 0; i < 2; i++) {
@@ -193,7 +193,7 @@ describe('a limit on sessions', () => {
     expect(allowedOf(decider.decide(requestOf('b'), 10_000)).shadow).toBeUndefined();
   });
 
-  it('of 0 forbids all calls', () => {
+  it('forbids all calls if it is 0', () => {
     const rule = sessionRule(0, { onLimit: undefined, warnAt: [] });
     expect(createDecider([rule]).decide(requestOf('a'), 0)).toMatchObject({
       denial: { class: 'FORBIDDEN', reason: 'LIMIT_IS_ZERO' },
@@ -224,7 +224,7 @@ describe('a limit on sessions', () => {
     expect(waitOf(decider.decide(requestOf('w', { user: 'late' }), WINDOW_MS))).toBe(WINDOW_MS);
   });
 
-  it('starts empty with the process: active sessions are not saved', () => {
+  it('starts empty after a restart, because active sessions are not saved', () => {
     expect(isDurable(sessionRule(20).shape)).toBe(false);
     expect(isDurable({ ...sessionRule(20).shape, windowMs: 3_600_000 })).toBe(false);
   });

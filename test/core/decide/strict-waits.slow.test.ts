@@ -24,7 +24,7 @@ type Crowd = {
   readonly maxWaitMs: number;
 };
 
-describe('callers denied together on a strict limit', () => {
+describe('callers that a strict limit denies at the same time', () => {
   const anyCrowd: fc.Arbitrary<Crowd> = fc.record({
     limit: fc.integer({ min: 1, max: 100 }),
     // The gaps between the calls that exhausted the limit.
@@ -60,13 +60,13 @@ describe('callers denied together on a strict limit', () => {
   const mostDenials = (journeys: ReturnType<typeof send>) =>
     Math.max(...journeys.map(({ refusals }) => refusals));
 
-  it('all pass at their retry time, none is denied again, and they take no longer than the limit requires', () => {
+  it('are all allowed at their retry time, with no second denial and no unnecessary delay', () => {
     fc.assert(
       fc.property(anyCrowd, (crowd) => {
         const journeys = send(crowd, (waitMs) => waitMs);
         expect(mostDenials(journeys)).toBeLessThanOrEqual(1);
         const rounds = Math.ceil(crowd.count / crowd.limit);
-        // A position is the window divided by the limit. Spacing adds a tenth to it, and jitter another tenth.
+        // One queue position is the window divided by the limit. Spacing and jitter each add a tenth to that.
         expect(lastOf(journeys)).toBeLessThanOrEqual(
           rounds * (WINDOW_MS + (0.2 * WINDOW_MS) / crowd.limit + 2),
         );
@@ -75,7 +75,7 @@ describe('callers denied together on a strict limit', () => {
     );
   });
 
-  it('all pass if they retry up to a tenth of an interval late', () => {
+  it('are all allowed if they retry up to a tenth of an interval late', () => {
     fc.assert(
       fc.property(anyCrowd, fc.array(fc.nat({ max: 1_000 }), { minLength: 1 }), (crowd, latePermille) => {
         const lateMs = (0.1 * WINDOW_MS) / crowd.limit;
@@ -102,7 +102,7 @@ function expectToPass(
   return { nowMs: laterMs, reservation: allowedOf(passed).reservation };
 }
 
-describe('the wait that a strict limit announces', () => {
+describe('the retry delay from a strict limit', () => {
   it('is sufficient for a single caller, even when unsent calls are refunded', () => {
     fc.assert(
       fc.property(

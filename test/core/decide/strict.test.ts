@@ -56,7 +56,7 @@ const anySteps: fc.Arbitrary<Step[]> = fc.array(
       weight: 3,
       arbitrary: fc.record({
         kind: fc.constant('wait' as const),
-        // Aligned and unaligned, and to the very end of a window.
+        // Time steps that are aligned or unaligned with the window, or that reach its very end.
         elapsedMs: fc.oneof(
           fc.nat({ max: 40 }),
           fc.nat({ max: 1_100 }),
@@ -99,7 +99,7 @@ function playCounts(rule: LimitRule, steps: readonly Step[]) {
 function playTokens(rule: LimitRule, steps: readonly Step[]) {
   return play(rule, steps, {
     costOf: (amount) => {
-      // Its cost is not known, but a call that may be too large is denied anyway.
+      // The exact cost is unknown, but a call that may be too large is denied anyway.
       const cost = Array.from(costOf({ Requests: 1 }));
       cost[LEARNED + UNIT_INDEX.TotalTokens] = Math.ceil(amount / 10);
       cost[STRICT + UNIT_INDEX.TotalTokens] = amount;
@@ -166,7 +166,7 @@ function play(rule: LimitRule, steps: readonly Step[], traffic: Traffic): World 
 }
 
 describe('a strict limit', () => {
-  it.each(['Requests', 'ToolCalls'])('of %s up to a hundred is enforced in every window', (unit) => {
+  it.each(['Requests', 'ToolCalls'])('is enforced in every window for up to 100 %s', (unit) => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 100 }), anySteps, (limit, steps) => {
         const { calls, nowMs } = playCounts(strictRule(unit, limit), steps);
@@ -177,7 +177,7 @@ describe('a strict limit', () => {
     );
   });
 
-  it('too large to track requests individually is enforced in every window', () => {
+  it('is enforced in every window when it is too large to track requests individually', () => {
     fc.assert(
       fc.property(fc.integer({ min: 101, max: 130 }), anySteps, (limit, steps) => {
         const { calls, nowMs } = playCounts(strictRule('Requests', limit), steps);
@@ -187,7 +187,7 @@ describe('a strict limit', () => {
     );
   });
 
-  it('on tokens is enforced in every window, however much of each reservation is used', () => {
+  it('is enforced in every window for tokens, however much of each reservation is used', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 2, max: 300 }),

@@ -78,7 +78,7 @@ const fill = (limits: readonly Limit[]): Party[] =>
 it.each<[string, Limit[]]>([
   ['two equal rates', [rate(100), tokens(100)]],
   ['a slow rate and a fast one', [rate(1_000), tokens(20)]],
-  ['a rate and calls at once', [rate(100), slot(100)]],
+  ['a rate and a concurrency limit', [rate(100), slot(100)]],
   ['a fast rate and long calls', [rate(20), slot(1_000)]],
   ['three limits', [rate(100), tokens(100), slot(100)]],
 ])('under %s neither a call that needs every limit nor the other calls are starved', (_, limits) => {

@@ -51,9 +51,14 @@ describe.each([
   ['longer', [rate(5, HOUR_MS)], [rate(5, DAY_MS)], 2],
   ['shorter', [rate(5, DAY_MS)], [rate(5, MINUTE_MS)], 2],
   ['longer, with a higher limit', [rate(5, HOUR_MS)], [rate(9, DAY_MS)], 6],
-  ['shorter, with a limit below the use', [rate(5, DAY_MS)], [rate(2, HOUR_MS)], 0],
+  ['shorter, with a limit below the usage', [rate(5, DAY_MS)], [rate(2, HOUR_MS)], 0],
   ['longer in a strict limit', [rate(5, HOUR_MS, 'Log')], [rate(5, DAY_MS, 'Log')], 2],
-  ['longer beside another rate', [rate(9, 1_000), rate(5, HOUR_MS)], [rate(9, 1_000), rate(5, DAY_MS)], 2],
+  [
+    'longer, alongside another rate',
+    [rate(9, 1_000), rate(5, HOUR_MS)],
+    [rate(9, 1_000), rate(5, DAY_MS)],
+    2,
+  ],
 ])('a window that is made %s', (_, before, after, left) => {
   it("keeps each key's usage", () => {
     const process = new Process(before);
@@ -86,13 +91,13 @@ it('a newly added rate starts full', () => {
   expect(process.allowed(20)).toBe(4);
 });
 
-it('the saved usage of a long window blocks a short one for one window at most', () => {
+it('saved usage from a long window blocks a shortened window for at most one window', () => {
   const disk = new Disk();
   new Process([rate(100, DAY_MS)], disk).allowed(100);
   expect(new Process([rate(5, MINUTE_MS)], disk, MINUTE_MS).allowed(20)).toBe(5);
 });
 
-it('active sessions stay active, and no other gets their place', () => {
+it('a window edit keeps active sessions active and admits no new ones in their place', () => {
   const process = new Process([rate(1, HOUR_MS, 'Sessions')]);
   process.allowed(1, { session: 'first' });
   process.edit([rate(1, DAY_MS, 'Sessions')]);

@@ -72,7 +72,7 @@ describe.each([
     return days.map((day) => machine.spendOn(day));
   };
 
-  it('resets at the next midnight after a clock that was a year ahead is corrected, as it announces', () => {
+  it('resets at the next midnight, as reported, after a clock that was a year ahead is corrected', () => {
     const machine = new Machine(restarts);
     expect([0, 365, 0].map((day) => machine.spendOn(day))).toEqual([5, 5, 0]);
     expect(machine.waitMs).toBeGreaterThanOrEqual(12 * HOUR_MS);
@@ -81,14 +81,14 @@ describe.each([
   });
 
   it.each([
-    ['is set back by a year, and corrected', [0, -365, 0, 1], [5, 0, 0, 5]],
-    ['is set back into yesterday', [0, -1, 0, 1], [5, 0, 0, 5]],
-    ['was in tomorrow, which is spent then', [0, 1, 0, 1, 2], [5, 5, 0, 0, 5]],
-    ['swings between two times', [0, 365, 0, 365, 0, 365, 0, 3], [5, 5, 0, 0, 0, 0, 0, 5]],
-    ['jumps to ever other times', [0, 90, 0, 70, 0, 50, 0, 99, 0, 1], [5, 5, 0, 5, 0, 0, 0, 0, 0, 5]],
+    ['is set back a year and then corrected', [0, -365, 0, 1], [5, 0, 0, 5]],
+    ['is set back to yesterday', [0, -1, 0, 1], [5, 0, 0, 5]],
+    ['was a day ahead, so that day is already spent', [0, 1, 0, 1, 2], [5, 5, 0, 0, 5]],
+    ['alternates between two times', [0, 365, 0, 365, 0, 365, 0, 3], [5, 5, 0, 0, 0, 0, 0, 5]],
+    ['keeps jumping to new times', [0, 90, 0, 70, 0, 50, 0, 99, 0, 1], [5, 5, 0, 5, 0, 0, 0, 0, 0, 5]],
     ['was wrong twice, and is read once a week', [0, 90, 0, 70, 0, 7, 14, 21], [5, 5, 0, 5, 0, 0, 5, 5]],
-    ['reaches the day on which it once was', [0, 2, 0, 1, 2], [5, 5, 0, 5, 5]],
-  ])('under a clock that %s', (_, days, spent) => {
+    ['reaches a day that it had jumped to earlier', [0, 2, 0, 1, 2], [5, 5, 0, 5, 5]],
+  ])('grants no extra budget when the clock %s', (_, days, spent) => {
     expect(spentOn(days)).toEqual(spent);
   });
 
@@ -101,7 +101,7 @@ describe.each([
     );
   });
 
-  it('expires when idle by the corrected clock, not because a slow clock catches up', () => {
+  it('measures idle time by the corrected clock, and does not expire when a slow clock catches up', () => {
     const shape = { ...DAILY.shape, calendar: { period: 'Total', timeZone: 'UTC' } } as const;
     const rule = { ...DAILY, shape, idleMs: DAY_MS };
     const spend = (days: readonly number[]): number[] => {

@@ -128,7 +128,7 @@ describe('scopeOf', () => {
     [['user', 'tool'], 'user'],
     [['tool', 'model', 'upstream'], 'tool'],
     [['user', 'session'], 'session'],
-  ])('of %j is %s', (per, scope) => {
+  ])('maps %j to %s', (per, scope) => {
     expect(scopeOf(per)).toBe(scope);
   });
 });

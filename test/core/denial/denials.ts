@@ -178,7 +178,7 @@ export const anyWaitMs = fc.oneof(
   fc.constantFrom(0, 0.001, 1, 58_999.5, 59_000, 59_000.001, 59_001, 60_000),
 );
 
-/** Any consistent denial, with amounts, names and waits that no sane engine would give. */
+/** Generates any consistent denial, including amounts, names and waits that the engine would never produce. */
 export const anyDenial: fc.Arbitrary<Denial> = fc
   .record({
     kind: fc.constantFrom(...CARRIED),

@@ -74,7 +74,7 @@ describe('toMessage', () => {
       'POLICIES_MISSING',
       'No policies have been received yet, so nothing may be admitted. The call was not executed. Please try again in 2.5s.',
     ],
-  ])('%s %s says what happened and what to do', (denyClass, reason, text) => {
+  ])('explains the cause and the remedy for %s %s', (denyClass, reason, text) => {
     expect(toMessage(denialOf(denyClass, reason, 1))).toBe(text);
   });
 
@@ -84,7 +84,7 @@ describe('toMessage', () => {
     ['Quarter', 7_948_800, 'dollars per quarter'],
     ['Year', 31_622_400, 'dollars per year'],
     ['Total', 0, 'dollars in total'],
-  ] as const)('shows a budget period of one %s by name, not in seconds', (period, windowSeconds, words) => {
+  ] as const)('shows the budget period %s by name, not in seconds', (period, windowSeconds, words) => {
     const budget = sampleViolation({ limit: 'budget', unit: 'USD', period, windowSeconds });
     expect(toMessage(sampleDenial({ class: 'DEFERRED', violations: [budget] }))).toContain(
       `code-review/budget (${words}): `,
@@ -94,13 +94,13 @@ describe('toMessage', () => {
   it.each<[string, Partial<Violation>, string]>([
     ['a burst', { maxPerCall: 3_000 }, 'requested 900. Its burst allows at most 3000 at once.'],
     [
-      'a debt',
+      'debt',
       { remaining: 0, debt: 70 },
       'Earlier calls used 70 more than was left, and that debt is paid first.',
     ],
     ['running calls', { reserved: 4_000 }, 'Running calls have reserved 4000, and may use less.'],
     [
-      'calls ahead',
+      'calls queued ahead',
       { remaining: 950, reserved: 9, ahead: 3 },
       'requested 900. 3 other calls are ahead of this one.',
     ],
@@ -126,7 +126,9 @@ describe('toMessage', () => {
     expect(text).toMatch(/^messages is missing\. The call was not executed\. /);
   });
 
-  it.each(CARRIED)('%s %s says whether anything ran, with limits and without', (denyClass, reason) => {
+  it.each(
+    CARRIED,
+  )('states whether the call was executed for %s %s, with or without limits', (denyClass, reason) => {
     for (const limits of [0, 1, 3] as const) {
       const text = toMessage(denialOf(denyClass, reason, limits));
       expect(text.includes('The call was not executed.')).toBe(executedOf(reason) === false);
@@ -195,7 +197,7 @@ describe('toMessage', () => {
     ['OutputTokens', 'at most 10 output tokens, for example with max_tokens 10 or less.'],
     ['TotalTokens', 'at most 10 total tokens by shortening the input or lowering max_tokens.'],
     ['ToolCalls', 'at most 10 tool calls.'],
-  ])('explains how to make a call fit a limit of %s', (unit, advice) => {
+  ])('explains how to make a call fit under a %s limit', (unit, advice) => {
     const violations = [sampleViolation({ unit, quota: 10 })];
     const text = toMessage({ ...denialOf('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', 1), violations });
     expect(text).toContain(advice);

@@ -16,11 +16,11 @@ describe('toRetryAfter', () => {
     [3141, 4, 3141],
     [59_000, 59, 59_000],
     [Number.POSITIVE_INFINITY, 2_147_483_647, 2_147_483_647_000],
-  ])('announces %d ms as %d s and %d ms', (waitMs, seconds, ms) => {
+  ])('converts %d ms to %d s and %d ms', (waitMs, seconds, ms) => {
     expect(toRetryAfter(waitMs)).toEqual({ seconds, ms });
   });
 
-  it('returns positive integers, and the wait in seconds is never the shorter one', () => {
+  it('returns positive integers, and never rounds the wait in seconds down', () => {
     fc.assert(
       fc.property(anyWaitMs, (waitMs) => {
         const { seconds, ms } = toRetryAfter(waitMs);

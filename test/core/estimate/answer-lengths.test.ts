@@ -58,7 +58,7 @@ describe('the expected response length', () => {
     );
   });
 
-  it('of an unknown agent is 2,469 tokens, and comes down with its first calls', () => {
+  it('starts at 2,469 tokens for an unknown agent and drops after its first calls', () => {
     expect(taught([]).expected(0)).toBe(2_469);
     expect(taught(Array.from({ length: 20 }, () => 200)).expected(0)).toBeLessThan(600);
     expect(taught(Array.from({ length: 300 }, () => 200)).expected(0)).toBeLessThan(200);
@@ -82,10 +82,10 @@ describe('learned state', () => {
   it.each([
     ['too short', { reached: [1], ended: [1] }],
     [
-      'more ends than calls',
+      'more ended calls than started calls',
       { ...learned.learned, ended: learned.learned.reached.map((calls) => calls + 1) },
     ],
-    ['no numbers', { ...learned.learned, reached: learned.learned.reached.map(() => Number.NaN) }],
+    ['non-numeric values', { ...learned.learned, reached: learned.learned.reached.map(() => Number.NaN) }],
   ])('is ignored if invalid: %s', (_, broken) => {
     const later = new AnswerLengths();
     later.resume(broken);
@@ -103,7 +103,7 @@ describe('a quantile', () => {
     }
   });
 
-  it('is bounded whatever is learned', () => {
+  it('stays bounded for any training data', () => {
     fc.assert(
       fc.property(
         fc.array(lengths, { maxLength: 60 }),

@@ -107,7 +107,7 @@ describe('an estimate, for any training history', () => {
     );
   });
 
-  test('stays within the documented bounds: at most a token a byte, times the largest ratio', () => {
+  test('stays within the documented bound of one token per byte times the largest ratio', () => {
     fc.assert(
       fc.property(histories, features, (history, body) => {
         const call = toCall(body);
@@ -138,10 +138,10 @@ describe('an estimate, for any training history', () => {
 
 describe('implausible usage', () => {
   test.each<[string, Partial<Usage>]>([
-    ['no input at all', { inputTokens: 0 }],
+    ['zero input', { inputTokens: 0 }],
     ['a negative count', { inputTokens: 100, outputTokens: -1 }],
     ['a negative input', { inputTokens: -100, cacheReadTokens: 300 }],
-    ['not a number', { cacheWriteTokens: Number.NaN }],
+    ['NaN', { cacheWriteTokens: Number.NaN }],
     ['infinite output', { outputTokens: Number.POSITIVE_INFINITY }],
   ])('%s is ignored', (_name, part) => {
     const estimator = new Estimator();
@@ -184,7 +184,7 @@ describe('learn', () => {
   });
 });
 
-describe('the learned input of an agent that reads from caches', () => {
+describe('the learned input estimate for an agent that uses prompt caching', () => {
   const cachedUsage = { inputTokens: 40, cacheReadTokens: 950, cacheWriteTokens: 10, outputTokens: 100 };
 
   test('converges to the uncached fraction, while the strict estimate stays at the full input', () => {
@@ -202,7 +202,7 @@ describe('the learned input of an agent that reads from caches', () => {
     expect(estimator.estimate(CALL).learned.input).toBeGreaterThanOrEqual(1_000);
   });
 
-  test('covers nine calls of ten when one in five misses the cache', () => {
+  test('covers nine out of ten calls when one in five misses the cache', () => {
     const estimator = new Estimator();
     let covered = 0;
     for (let i = 0; i < 1_000; i++) {
@@ -252,11 +252,11 @@ describe('the output estimate', () => {
     ],
     ['a cap of 0', { maxOutputTokens: 0 }, { learned: 0, strict: 0, bounded: true }],
     [
-      'a maximum',
+      "the model's maximum",
       { modelMaxOutputTokens: 9_000 },
       { learned: COLD_OUTPUT_TOKENS, strict: 9_000, bounded: false },
     ],
-    ['a small maximum', { modelMaxOutputTokens: 256 }, { learned: 256, strict: 256, bounded: false }],
+    ['a small model maximum', { modelMaxOutputTokens: 256 }, { learned: 256, strict: 256, bounded: false }],
     [
       'both',
       { maxOutputTokens: 50, modelMaxOutputTokens: 9_000 },
@@ -264,12 +264,12 @@ describe('the output estimate', () => {
     ],
   ];
 
-  test.each(cases)('for a new agent-model pair, where %s is known', (_name, part, expected) => {
+  test.each(cases)('uses defaults for a new agent-model pair when %s is known', (_name, part, expected) => {
     const { learned, strict, outputBounded } = new Estimator().estimate({ ...CALL, ...part });
     expect({ learned: learned.output, strict: strict.output, bounded: outputBounded }).toEqual(expected);
   });
 
-  test("reserves twice the pair's average, up to the cap or the model's maximum", () => {
+  test("reserves twice the agent-model pair's average, up to the cap or the model's maximum", () => {
     const estimator = new Estimator();
     for (let i = 0; i < 1_000; i++) estimator.learn(CALL, toUsage(1_000, i % 10 === 0 ? 3_000 : 200));
     const outputOf = (part: Partial<EstimateInput>): number =>
@@ -295,7 +295,7 @@ describe('the output estimate', () => {
     expect(estimator.heldOutput({ ...CALL, maxOutputTokens: 100 }, 200)).toBe(200);
   });
 
-  test('for a typical call is the median, unaffected by outliers', () => {
+  test('uses the median for a typical call, so outliers have no effect', () => {
     const estimator = new Estimator();
     for (let i = 0; i < 300; i++) estimator.learn(CALL, toUsage(1_000, i % 10 === 0 ? 50_000 : 200));
     const { typical } = estimator.estimate(CALL);
@@ -303,7 +303,7 @@ describe('the output estimate', () => {
     expect(typical.output).toBeLessThan(260);
   });
 
-  test("for hidden output uses the elapsed time and the model's speed", () => {
+  test("derives hidden output from the elapsed time and the model's speed", () => {
     const estimator = new Estimator();
     expect(estimator.unseenOutput(CALL, 10_000)).toBe(700);
     estimator.learn(CALL, toUsage(1_000, 100));
@@ -317,7 +317,7 @@ describe('the output estimate', () => {
     expect(new Estimator().estimate({ ...CALL, maxOutputTokens: 0 }).typical.output).toBe(0);
   });
 
-  test("in strict mode without a cap is the pair's largest observed output", () => {
+  test("is the agent-model pair's largest observed output in strict mode without a cap", () => {
     const estimator = new Estimator();
     learnTimes(estimator, 5, CALL, toUsage(1_000, 20_000));
     const { strict, outputBounded } = estimator.estimate(CALL);
@@ -333,7 +333,7 @@ describe('the output estimate', () => {
   });
 });
 
-describe('memory', () => {
+describe('estimator memory', () => {
   const agentCall = (i: number): EstimateInput => ({ ...CALL, agent: `agent-${i}` });
 
   test('evicts the least recently updated agent-model pair', () => {
@@ -410,7 +410,7 @@ describe('input that a request only references', () => {
       expect(unseen({ previousAnswer: other })).toBe(unseen({ previousAnswer: undefined }));
   });
 
-  test('leaves out instructions and tools, which each call of a conversation repeats', () => {
+  test('excludes instructions and tools, which every call in a conversation repeats', () => {
     const estimator = new Estimator();
     const repeated = { ...PROSE, proseBytes: 40_000 };
     const first = estimator.expectedInput(toCall(repeated));

@@ -8,7 +8,7 @@ import {
 import { modelFamily } from '../../../core/estimate/model-family.ts';
 import { CORPUS, MODEL_OF, toCall, tokensOf, toUsage } from './recorded-corpus.ts';
 
-describe.each(CORPUS.tokenizers)('the known input of a call counted by %s', (tokenizer) => {
+describe.each(CORPUS.tokenizers)('the known input token count, with the %s tokenizer,', (tokenizer) => {
   const model = MODEL_OF[tokenizer] ?? '';
 
   test('is never above the actual input of a recorded request', () => {
@@ -22,7 +22,7 @@ describe.each(CORPUS.tokenizers)('the known input of a call counted by %s', (tok
     }
   });
 
-  test('has a plain prompt size that is below the actual input but a substantial part of it', () => {
+  test('is below the actual input for a plain prompt, but a substantial fraction of it', () => {
     for (const sample of CORPUS.samples) {
       const share = ordinaryInputTokens(sample.features) / tokensOf(sample, tokenizer);
       expect(share).toBeLessThan(0.9);
@@ -55,7 +55,7 @@ test('a family with an unpublished vocabulary uses the longest token of any fami
   expect(mostBytesPerToken('house-model')).toBeGreaterThan(mostBytesPerToken('gpt-5'));
 });
 
-test('reserves as certainly new only the part of a prompt that cannot have been cached', () => {
+test('counts as known uncached input only the part of a prompt that cannot have been cached', () => {
   const estimator = new Estimator();
   const callOf = (proseBytes: number) =>
     toCall({ proseBytes, codeBytes: 0, nonAsciiBytes: 0, messages: 1, media: 0, tools: 0 }, 'gpt-5');

@@ -10,7 +10,7 @@ test.each([
   ['deepseek-v3', 'deepseek-v3'],
   ['x'.repeat(100), 'x'.repeat(64)],
   ['', 'unknown'],
-])('the name of %j in metrics is %s', (model, name) => {
+])('the model %j is labelled %s in metrics', (model, name) => {
   expect(modelName(model)).toBe(name);
 });
 
@@ -53,7 +53,7 @@ describe('modelFamily', () => {
     ['', 'unknown'],
     ['-2024', 'unknown'],
     ['/', 'unknown'],
-  ])('%j is of the family %j', (model, family) => {
+  ])('maps %j to the family %j', (model, family) => {
     expect(modelFamily(model)).toBe(family);
   });
 

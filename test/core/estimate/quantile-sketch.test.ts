@@ -66,7 +66,7 @@ describe('a quantile', () => {
     );
   });
 
-  test('follows a change after about as many observations as it remembers', () => {
+  test('tracks a change in the distribution after about one memory length of observations', () => {
     const sketch = new QuantileSketch(SHAPE);
     for (let i = 0; i < 10_000; i++) sketch.add(1_000, 1);
     for (let i = 0; i < 5 * SHAPE.memory; i++) sketch.add(10, 1);
@@ -75,7 +75,7 @@ describe('a quantile', () => {
 
   test('is not disturbed by the rescaling of old weights', () => {
     const sketch = new QuantileSketch(SHAPE);
-    // 51/50 to the power of 1,395 passes the point of rescaling; 10,000 additions pass it seven times.
+    // The weight (51/50)^n reaches the rescaling threshold at n = 1,395, so 10,000 additions rescale seven times.
     for (let i = 0; i < 10_000; i++) {
       sketch.add(i % 2 === 0 ? 100 : 400, 1);
       if (i > 200) expect([sketch.quantile(0.3), sketch.quantile(0.9)].map(Math.round)).toEqual([108, 431]);

@@ -18,7 +18,7 @@ export type Sample = {
   readonly tokens: Tokens;
 };
 
-/** A message that repeats one unit: the text that tokenizers pack tightest. */
+/** A message that repeats one unit of text. Tokenizers compress this kind of text the most. */
 export type Run = {
   readonly unit: string;
   readonly times: number;

@@ -60,7 +60,7 @@ describe('the corpus', () => {
     expect(new Set([...split(name, 7).learned, ...split(name, 7).rest]).size).toBe(samples.length);
   });
 
-  test('was counted by at least two vendors', () => {
+  test('has token counts from at least two vendors', () => {
     expect(CORPUS.tokenizers).toEqual(Object.keys(MODEL_OF));
   });
 });
@@ -112,15 +112,15 @@ describe.each(CORPUS.tokenizers)('after 150 mixed calls of one family, counted b
   });
 });
 
-test('a guess of one token for every four bytes misses by more than 15 % where the estimate does not', () => {
+test('the estimator beats a guess of four bytes per token, which is off by more than 15 %', () => {
   const errors = samplesOf('cjk').map((sample) =>
     Math.abs(toCall(sample.features).bodyBytes / 4 / tokensOf(sample, 'cl100k_base') - 1),
   );
   expect(median(errors)).toBeGreaterThan(0.3);
 });
 
-describe('without the count of digits', () => {
-  test.each(['gemini', 'qwen3'])('JSON counted by %s is estimated more than twice as badly', (tokenizer) => {
+describe('without the digit count feature', () => {
+  test.each(['gemini', 'qwen3'])('the error on JSON more than doubles with the %s tokenizer', (tokenizer) => {
     const { learned, rest } = split('json', 7);
     const blind = (samples: readonly Sample[]): Sample[] =>
       samples.map((sample) => ({ ...sample, features: { ...sample.features, digitBytes: 0 } }));

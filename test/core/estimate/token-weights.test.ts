@@ -10,10 +10,10 @@ import {
 } from '../../../core/estimate/token-weights.ts';
 import { median } from '../../median.ts';
 
-/** The weights of a tokenizer that is exactly linear: what the learner must find. */
+/** The weights of an exactly linear tokenizer, which the learner must converge to. */
 const TRUE_WEIGHTS = Float64Array.from([0.3, 0.45, 0.5, 0.6, 7, 6, 700, 30]);
 
-/** Bytes of natural traffic: one class dominates each call. */
+/** Generates realistic byte counts, in which one class of text dominates each call. */
 const vectors = fc
   .tuple(
     fc.integer({ min: 0, max: 3 }),
@@ -33,7 +33,7 @@ function actualOf(vector: FeatureVector): number {
   return Math.round(dot(TRUE_WEIGHTS, vector));
 }
 
-describe('the weights', () => {
+describe('token weights', () => {
   test("converge to a linear tokenizer's within 10 % after 200 calls of any mix", () => {
     fc.assert(
       fc.property(fc.array(vectors, { minLength: 200, maxLength: 200 }), (calls) => {
@@ -48,8 +48,8 @@ describe('the weights', () => {
 
   test.each([
     ['one class of text', [4_000, 0], 0.93],
-    ['two classes of one share each', [2_000, 1_760], 0.87],
-  ])('a first call of %s corrects the error in proportion to its uncertainty', (_name, bytes, corrected) => {
+    ['two equally weighted classes of text', [2_000, 1_760], 0.87],
+  ])('correct the error of a first call in proportion to their uncertainty (%s)', (_name, bytes, corrected) => {
     const weights = new TokenWeights();
     // A variance of 0.4 in each weight against 0.03 between calls: 0.4 / 0.43, and 0.2 / 0.23.
     const vector = Float64Array.from([...bytes, 0, 0, 0, 0, 0, 0]);
@@ -66,7 +66,7 @@ describe('the weights', () => {
     expect(dot(weights.values, vector) / 1_500).toBeGreaterThan(0.93);
   });
 
-  test('one outlier in a hundred calls moves the prediction by less than a tenth', () => {
+  test('change the prediction by less than 10 % for one outlier in a hundred calls', () => {
     const weights = new TokenWeights();
     const vector = Float64Array.from([4_000, 0, 0, 0, 1, 2, 0, 0]);
     for (let i = 0; i < 100; i++) weights.learn(vector, 1_000);
@@ -74,7 +74,7 @@ describe('the weights', () => {
     expect(dot(weights.values, vector) / 1_000).toBeLessThan(1.1);
   });
 
-  test('a hundred JSON calls do not affect the estimates for prose', () => {
+  test('keep prose estimates unchanged after a hundred JSON calls', () => {
     const weights = new TokenWeights();
     const prose = Float64Array.from([4_000, 0, 0, 0, 1, 1, 0, 0]);
     const json = Float64Array.from([100, 4_000, 500, 0, 1, 1, 0, 0]);
@@ -103,8 +103,8 @@ describe('the weights', () => {
 
   test.each([
     ['too many tokens', 1e15, (i: number) => WEIGHT_RULES[i]?.most],
-    ['too few', 1, (i: number) => WEIGHT_RULES[i]?.least],
-  ])('reach a bound and stop there when every call reports %s', (_name, actual, bound) => {
+    ['too few tokens', 1, (i: number) => WEIGHT_RULES[i]?.least],
+  ])('are clamped at a bound when every call reports %s', (_name, actual, bound) => {
     for (const [i, { feature }] of WEIGHT_RULES.entries()) {
       if (feature === 'call') continue;
       const weights = new TokenWeights();

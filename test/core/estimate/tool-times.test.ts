@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { COLD_TOOL_TIME, MOST_TOOLS, ToolTimes, WARM_CALLS } from '../../../core/estimate/tool-times.ts';
 
 describe('the time reserved for a tool', () => {
-  it('is a second until enough of its calls have ended', () => {
+  it('is one second until enough calls have completed', () => {
     const times = new ToolTimes();
     for (let i = 1; i < WARM_CALLS; i++) times.learn('slow', 30_000);
     expect(times.expect('slow')).toBe(COLD_TOOL_TIME);

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { toColumns, valueIn } from '../../../core/history/custom-columns.ts';
 
-it('equal values give equal columns, whatever their order and whichever are missing', () => {
+it('equal values produce equal columns, regardless of order or missing values', () => {
   expect(toColumns({ 'tag:b': '2', 'label:team': 'unknown', 'tag:a': '1' })).toEqual(
     toColumns({ 'tag:a': '1', 'tag:b': '2' }),
   );

@@ -21,7 +21,7 @@ it.each([
   ['2025-12', '2025-11-30T23:00Z', '2025-12-31T23:00Z'],
   ['2025-Q4', '2025-09-30T22:00Z', '2025-12-31T23:00Z'],
   ['2026', '2025-12-31T23:00Z', '2026-12-31T23:00Z'],
-])('%s is from %s to %s', (text, from, to) => {
+])('parses %s as the span from %s to %s', (text, from, to) => {
   expect(parseSpan(text, NOW)).toMatchObject({ fromMs: Date.parse(from), toMs: Date.parse(to) });
 });
 

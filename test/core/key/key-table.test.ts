@@ -29,7 +29,7 @@ function keyName(rule: LimitRule, call: Call): string {
 const anyUser = { agent: fc.nat({ max: 3 }), user: fc.nat({ max: 3 }), verified: fc.boolean() };
 
 function callOf({ agent, user, verified }: { agent: number; user: number; verified: boolean }): Call {
-  // Sessions and models follow the agent, so that keys have values that vary separately.
+  // The session and model are derived from the agent, so that key parts vary independently.
   return createCall({
     agent: `a${agent}`,
     agentListed: agent < 2,
@@ -213,7 +213,7 @@ function expectSwept(world: KeyWorld, rule: LimitRule, open: ReadonlySet<Slot>, 
   expect(world.keys.generation > generation).toBe(kept.length < before.length);
 }
 
-describe('a table of keys', () => {
+describe('a key table', () => {
   it.each(RULES)("never loosens a key's limit when its bucket moves: $limit", (rule) => {
     fc.assert(
       fc.property(anyBounds, fc.array(anyStep, { maxLength: 120 }), (bounds, steps) =>
@@ -235,7 +235,7 @@ describe('a table of keys', () => {
     );
   });
 
-  it('under a flood of 100,000 keys stays bounded, and the flood shares one bucket', () => {
+  it('stays bounded under a flood of 100,000 keys, which share one overflow bucket', () => {
     const bounds = { maxBuckets: 50, maxKeysPerAgent: 20 };
     const world = new KeyWorld(bounds);
     const rule = BY_AGENT;
@@ -247,13 +247,13 @@ describe('a table of keys', () => {
       if (world.take(rule, call, 1, Math.floor(i / 100)) !== undefined) admitted += 1;
     }
     world.expectBounded(bounds);
-    // 20 buckets of its own and the shared one, each with its burst and one second of refill.
+    // 20 individual buckets plus the overflow bucket, each with its burst and one second of refill.
     expect(admitted).toBeLessThanOrEqual(21 * (12 + 6));
     expect(world.take(rule, victim, 7, 1_000)).toBeUndefined();
     expect(world.take(rule, victim, 6, 1_000)).toBeDefined();
   });
 
-  it('gives a key that comes out of the overflow bucket no more than was left there', () => {
+  it("gives a key that leaves the overflow bucket no more than that bucket's remaining amount", () => {
     const world = new KeyWorld({ maxBuckets: 1, maxKeysPerAgent: 10 });
     const [first, second] = [createCall({ user: 'u1' }), createCall({ user: 'u2' })];
     world.pinned.add(world.keys.slotOf(BY_USER, first, 0));
@@ -274,7 +274,7 @@ describe('a table of keys', () => {
     expect(world.take(BY_USER, { ...proven, session: 'other' }, 1, 0)).toBeUndefined();
   });
 
-  it('gives a verified user its own sessions, even if other callers name them', () => {
+  it("keeps a verified user's sessions separate, even if other callers send the same ids", () => {
     const world = new KeyWorld({ maxBuckets: 10, maxKeysPerAgent: 10 });
     const call = createCall({ session: 's1', user: 'alice', userVerified: true });
     expect(world.take(BY_SESSION, createCall({ session: 's1', user: 'alice' }), 12, 0)).toBeDefined();
@@ -303,11 +303,7 @@ describe('a table of keys', () => {
   it.each([
     ['names no user', BY_USER, createCall()],
     ['names no session', BY_SESSION, createCall({ session: 'pod' })],
-    [
-      'is counted by what the process knows',
-      createRule({ limit: 'all', shape: SHAPE, per: [] }),
-      createCall(),
-    ],
+    ['has no client-supplied key parts', createRule({ limit: 'all', shape: SHAPE, per: [] }), createCall()],
   ])('keeps client-supplied keys apart from a call that %s', (_, rule, call) => {
     const world = new KeyWorld({ maxBuckets: 10, maxKeysPerAgent: 5 });
     for (let i = 0; i < 100; i++) world.keys.slotOf(BY_USER, createCall({ user: `u${i}` }), 0);
@@ -319,7 +315,7 @@ describe('a table of keys', () => {
     });
   });
 
-  it('gives a key that leaves an overflow gauge its slots back as the calls there end', () => {
+  it('returns slots to a key that left an overflow gauge as the calls in that gauge end', () => {
     const shape = { capacity: 4, limit: 0, windowMs: 0 };
     const gauge = createRule({ limit: 'running', unit: 'Concurrency', shape, per: ['user'] });
     const { keys, buckets } = new KeyWorld({ maxBuckets: 1, maxKeysPerAgent: 1 });
@@ -361,7 +357,7 @@ describe('a table of keys', () => {
     expect([world.keys.sizeOf('claimed'), world.keys.sizeOf('trusted')]).toEqual([5, 0]);
   });
 
-  it('gives a verified user that invents models an overflow bucket of its own', () => {
+  it('gives a verified user that floods model names a separate overflow bucket', () => {
     const world = new KeyWorld({ maxBuckets: 1_000, maxKeysPerAgent: 1_000 });
     const modelOf = (user: string, n: number) => createCall({ user, userVerified: true, model: `m${n}` });
     for (let n = 0; n < 500; n++) world.keys.slotOf(BY_MODEL, modelOf('mallory', n), 0);

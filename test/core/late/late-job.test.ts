@@ -26,7 +26,7 @@ const rate = (windowMs: number): LimitRule => ({
 
 describe('the estimate of a job', () => {
   it.each<[string, LimitRule[], number]>([
-    ['the learned cost without limits', [], 300],
+    ['the learned cost if there are no limits', [], 300],
     [
       'the worst case if any limit is strict',
       [learned(1_000), { ...learned(2_000), reserve: 'Strict' }],
@@ -48,7 +48,7 @@ describe('the estimate of a job', () => {
     expect(toEstimate(parts)[AT]).toBe(300);
   });
 
-  it('is corrected in budgets and slow rates only', () => {
+  it('is corrected only in budgets and slow-refilling rates', () => {
     const rules = [learned(1_000), rate(HOUR_MS), rate(1_000), { ...learned(7), unit: 'Requests' } as const];
     expect(toCharges(partsOf(...rules)).map(({ bucket }) => bucket.ruleId)).toEqual([
       rules[0]?.id,
@@ -57,7 +57,7 @@ describe('the estimate of a job', () => {
   });
 });
 
-it('corrects the bucket of a fallback model by what that model used', () => {
+it("corrects a fallback model's bucket using only that model's usage", () => {
   const [call] = sampleJob('d', 1_000).calls;
   const group = { models: [{ model: 'opus', role: 'fallback' as const }], globs: undefined };
   const usage = { inputTokens: 1, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 1 };
@@ -86,7 +86,7 @@ describe('a stored job', () => {
     ['"kind":"key"', '"kind":"other"'],
     ['"unitIndex":8', '"unitIndex":8,"group":{"models":[null]}'],
     ['}]}}', '}]'],
-  ])('is rejected if %s becomes %s', (valid, invalid) => {
+  ])('is rejected if %s is replaced with %s', (valid, invalid) => {
     expect(parseJob(FORMAT_1.replace(valid, invalid))).toBeUndefined();
   });
 });

@@ -22,7 +22,7 @@ const CALLER = {
   pod: 'pod',
 };
 
-/** A job with one call, which has charged BUCKET this many micro-dollars. */
+/** Returns a job with one call that charged `micros` micro-dollars to BUCKET. */
 export function sampleJob(decision: string, micros = 1_000, startedMs = 0): LateJob {
   const charges = [{ bucket: BUCKET, unitIndex: UNIT_INDEX.USD }];
   return {
@@ -32,5 +32,5 @@ export function sampleJob(decision: string, micros = 1_000, startedMs = 0): Late
   };
 }
 
-/** A valid key of a store. */
+/** Returns a valid store key. */
 export const keyOf = (number: number): string => number.toString(16).padStart(32, '0');

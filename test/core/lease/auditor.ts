@@ -1,11 +1,11 @@
-// Audits a `SharedWorld` after every step of a sidecar or an owner. It only reads, so it cannot change a run.
+// Audits a `SharedWorld` after every step of a sidecar or an owner. It is read-only, so it cannot affect a run.
 //
-// It asserts each class's equation, and that the owner's account of a sidecar covers what the sidecar really has. It
-// also asserts the inequality that they add up to, against a meter that sees every call when it is allowed:
+// It asserts each class's invariant, and that the owner's account of a sidecar covers what the sidecar actually has.
+// Using a meter that sees every allowed call, it also asserts the combined inequality:
 //
-//   the owner's free units + the shares of all sidecars ≤ what the limit has left
+//   the owner's free units + the shares of all sidecars ≤ the limit's remaining units
 //
-// A broken rule is detected immediately, even if no call happens to spend the extra units.
+// A violation is detected immediately, even if no call happens to spend the extra units.
 
 import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import type { Call } from '../../../core/call/call.ts';
@@ -44,8 +44,9 @@ type SeenShare = {
 
 export class Auditor {
   /**
-   * Why the inequality is no longer asserted. Each reason covers an exception of docs/kubernetes/guarantees.md, but more
-   * widely: it lasts for the rest of the run. The tests' own meters still check what was allowed.
+   * The reason why the inequality is no longer asserted, if any. Each reason corresponds to an exception in
+   * docs/kubernetes/guarantees.md, but applies for the rest of the run. The tests' own meters still check what was
+   * allowed.
    */
   exception: string | undefined;
   readonly #rule: LimitRule;
@@ -76,7 +77,10 @@ export class Auditor {
     this.except('the amount varies');
   }
 
-  /** Counts an allowed call. `isLocal`: it was charged to the sidecar's share. Returns the function to call at its end. */
+  /**
+   * Records an allowed call. `isLocal` is true if it was charged to the sidecar's share. Returns a function to invoke
+   * when the call ends.
+   */
   allowed(sidecar: SimulatedSidecar, call: AllowedCall, nowMs: number): () => void {
     const { reserved, used, isLocal } = call;
     const meter = this.#meterOf(bucketOfCall(this.#rule, call.call));
@@ -120,7 +124,7 @@ export class Auditor {
     this.#refunded = 0;
   }
 
-  /** `owner` is undefined once it has ended. */
+  /** Audits after an owner step. `owner` is undefined if the owner has stopped. */
   afterOwner(owner: ShardOwner | undefined, nowMs: number): void {
     for (const meter of this.#meters.values()) meter.bucket = undefined;
     if (owner === undefined) return;

@@ -9,7 +9,10 @@ import { SharedWorld } from './shared-world.ts';
 const CENT = 10_000;
 const NETWORKS = [undefined, { lost: 20, doubled: 20, late: 20 }, { lost: 100, doubled: 50, late: 50 }];
 
-/** Sidecars whose calls reserve more than they use, and run for up to 8 s. `rest` ends all calls and heals everything. */
+/**
+ * Starts sidecars whose calls reserve more than they use and run for up to 8 s. `rest` ends all calls and clears all
+ * faults.
+ */
 function startFleet(seed: number, { limit = 20_000e6, faults = NETWORKS[0], perS = 2, writeMs = 0 } = {}) {
   const { between, pick } = createChoices(seed);
   const rule = createBudget(limit, { per: ['user'] });
@@ -109,20 +112,20 @@ function assertBooks(
   fc.assert(property, { numRuns: 8 });
 }
 
-describe('used = calls + write-offs', () => {
-  it('holds without any write-off after handovers and disconnections', () => {
+describe('the invariant used = calls + write-offs', () => {
+  it('holds with no write-offs after handovers and disconnections', () => {
     assertBooks(GRACEFUL, (books, story) =>
       expect(books, story).toMatchObject({ unexplained: 0, writtenOff: 0 }),
     );
   });
 
-  it('holds exactly after crashes of owners', () => {
+  it('holds exactly after owner crashes', () => {
     assertBooks({ ...GRACEFUL, ...CRASHES }, (books, story) =>
       expect(books, story).toMatchObject({ unexplained: 0 }),
     );
   });
 
-  it('holds after deaths of sidecars, except that they may have spent what is written off', () => {
+  it('holds as an upper bound after sidecars die, since they may have spent the written-off units', () => {
     assertBooks({ ...GRACEFUL, ...CRASHES, ...DEATHS }, ({ used, metered, unexplained }, story) => {
       expect(unexplained, story).toBeLessThanOrEqual(0);
       expect(used, story).toBeGreaterThanOrEqual(metered);
@@ -130,12 +133,16 @@ describe('used = calls + write-offs', () => {
   });
 });
 
-describe('a crash of the owner costs at most five minutes of usage or five calls', () => {
+describe('an owner crash writes off at most five minutes of usage or five calls', () => {
   it.each([
-    ['a steady pace', { gapMs: 500, calls: 2_400, untilMs: 20 * MINUTE_MS }, 600],
-    ['the first seconds', { gapMs: 500, calls: 10, untilMs: 5_000 }, 10],
-    ['a call in ten minutes', { gapMs: 10 * MINUTE_MS, calls: 3, untilMs: 20 * MINUTE_MS + 3_000 }, 5],
-    ['a burst that is over', { gapMs: 20, calls: 2_000, untilMs: 6 * MINUTE_MS }, 0],
+    ['under steady load', { gapMs: 500, calls: 2_400, untilMs: 20 * MINUTE_MS }, 600],
+    ['in the first seconds', { gapMs: 500, calls: 10, untilMs: 5_000 }, 10],
+    [
+      'with one call every ten minutes',
+      { gapMs: 10 * MINUTE_MS, calls: 3, untilMs: 20 * MINUTE_MS + 3_000 },
+      5,
+    ],
+    ['after a burst has ended', { gapMs: 20, calls: 2_000, untilMs: 6 * MINUTE_MS }, 0],
   ])('%s', (_, { gapMs, calls, untilMs }, mostCents) => {
     const world = new SharedWorld({ seed: 1, rule: createBudget(20_000e6), sidecars: 2 });
     for (let call = 0; call < calls; call++)
@@ -154,7 +161,7 @@ it.each([
   ['a restart of a sidecar', 'sidecar-restart'],
   ['a lost sidecar', 'sidecar-lost'],
   ['a sidecar that restarts in an outage', 'sidecar-restart'],
-])('%s is written off as %s', (fault, cause) => {
+])('%s causes a write-off with the cause %s', (fault, cause) => {
   const { world, rest } = startFleet(1);
   world.run(2 * MINUTE_MS);
   ({ ...CRASHES, ...DEATHS })[fault]?.(world, 1);
@@ -175,7 +182,9 @@ it('the reservation of a call whose sidecar stays disconnected is written off wh
 });
 
 describe('a restore', () => {
-  /** Restores a backup of a minute ago with 1 %, while the first `cutOff` sidecars are disconnected. */
+  /**
+   * Restores a one-minute-old backup with a spent percentage of 1, while the first `cutOff` sidecars are disconnected.
+   */
   function restoreFleet(limit: number, cutOff: number) {
     const fleet = startFleet(1, { limit });
     fleet.world.run(10_000);
@@ -189,7 +198,7 @@ describe('a restore', () => {
     return fleet;
   }
 
-  it('costs the stated percentage, both while its margin is set aside and afterwards', () => {
+  it('writes off the stated percentage, both while its margin is set aside and afterwards', () => {
     const { world, rest } = restoreFleet(20_000e6, 0);
     const expected = [
       { writtenOff: 200e6, unexplained: 0 },

@@ -5,8 +5,9 @@ import { allowedOf, unitsOf } from './meter.ts';
 import type { SharedWorld } from './shared-world.ts';
 
 /**
- * The usage totals for each key. Call it when no call runs and every sidecar has reported. `unexplained` is what counts
- * as used beyond calls and write-offs. It is negative if calls have spent some of what was written off.
+ * Returns the usage totals for each key. Call this only when no call is running and every sidecar has reported.
+ * `unexplained` is the recorded usage beyond calls and write-offs. It is negative if calls spent some of the
+ * written-off units.
  */
 export function booksOf(world: SharedWorld) {
   return Array.from(world.used, ([user, used]) => {

@@ -1,4 +1,5 @@
-// One budget over 50 clusters, 200 ms from their hub. The meter sees each call as its sidecar allows it.
+// Simulates one budget across 50 clusters, each 200 ms from the hub. The meter records each call when its sidecar
+// allows it.
 
 import { describe, expect, it } from 'vitest';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -46,7 +47,7 @@ describe('with all clusters connected', () => {
     ['everywhere', [range(0, CLUSTERS)]],
     ['in one cluster', [range(0, 1)]],
     ['first in 49 clusters, then in the last', [range(1, CLUSTERS), range(0, 1)]],
-  ])('with demand %s, 99 percent of a budget is used, and the hub shows the spend', (_, phases) => {
+  ])('99 percent of a budget is used and the hub shows the spend, with demand %s', (_, phases) => {
     const world = new HubWorld({ seed: 1, rule: budgetOf({}), clusters: CLUSTERS });
     for (const clusters of phases) {
       const stop = demand(world, clusters, 250 / clusters.length);
@@ -72,8 +73,8 @@ describe('with all clusters connected', () => {
   });
 });
 
-describe('a cluster that is cut off', () => {
-  it('spends its chunk without waiting, and no more', () => {
+describe('a partitioned cluster', () => {
+  it('spends its leased chunk without waiting, and never exceeds it', () => {
     const world = new HubWorld({ seed: 3, rule: budgetOf({ limit: 1_000 * CALL }), clusters: 2 });
     const stop = demand(world, [0], 10);
     world.run(20_000);
@@ -103,7 +104,7 @@ describe('a cluster that is cut off', () => {
     expect(quiet).toBeLessThanOrEqual(5 * CALL);
   });
 
-  it('keeps a restored hub from leasing, until a person writes it off', () => {
+  it('blocks a restored hub from leasing until an administrator removes the cluster', () => {
     const world = new HubWorld({ seed: 5, rule: budgetOf({}), clusters: 2 });
     world.run(5_000);
     world.cut.add(0);
@@ -116,7 +117,7 @@ describe('a cluster that is cut off', () => {
   });
 });
 
-describe('budgets by team, with an override that ends', () => {
+describe('per-team budgets with an expiring override', () => {
   const [TEAM, RESEARCH] = [300 * CALL, 500 * CALL];
   const [START_MS, UNTIL_MS] = [HOUR_MS - 20_000, HOUR_MS + 14_000];
   const overrides = [
@@ -172,7 +173,8 @@ describe('budgets by team, with an override that ends', () => {
   function disturb(world: HubWorld, restored: 'hub' | 'clusters', ms: number): void {
     const { pick } = world.choices;
     const backups = [world.records];
-    // In each period, once budgets are mostly spent. The clusters that report last have spent what the hub forgets.
+    // Restore the hub in each period, once the budgets are mostly spent. The last clusters to report have then spent
+    // units that the hub has lost track of.
     for (const atMs of restored === 'hub' ? [HOUR_MS - 8_000, HOUR_MS + 12_000] : [])
       world.agenda.at(atMs, () => {
         for (const at of range(0, 20)) cut(world, at, 4_000);
@@ -182,7 +184,7 @@ describe('budgets by team, with an override that ends', () => {
       strike(world, restored, backups);
   }
 
-  it('gives each team its own amount in each period, even in partitioned clusters', () => {
+  it('give each team its own amount in each period, even in partitioned clusters', () => {
     const world = start(6);
     world.run(UNTIL_MS - START_MS - 1_000);
     for (const at of range(0, 10)) world.cut.add(at);
@@ -204,7 +206,7 @@ describe('budgets by team, with an override that ends', () => {
     expect(usedIn(world, 'sales', 0, UNTIL_MS)).toBeGreaterThan(TEAM);
   });
 
-  it('gives nothing to a cluster in another time zone', () => {
+  it('lease nothing to a cluster in another time zone', () => {
     const world = start(7);
     world.cluster(0).edit(budgetOf({ limit: TEAM, timeZone: 'Asia/Kolkata' }, teams), [0, 1]);
     expect(usedBy(world.run(5_000))).toBeGreaterThan(0);

@@ -11,7 +11,7 @@ const one = (): number => 1;
 it.each([
   ['Deny', 0],
   ['Hold', 2_000],
-])('a hundred sidecars use all of a full limit fairly, with few reports, under %s', (_, maxWaitMs) => {
+])('a hundred sidecars share a saturated limit fully and fairly, with few reports, under %s', (_, maxWaitMs) => {
   const limit = { rule: createRate(300, 1_000, { maxWaitMs }), cost: one };
   const { over, used, unfair, reportsPerS } = measureConnected(limit, evenly(SIDECARS, 3), 1);
   expect(over).toBe(0);
@@ -46,7 +46,7 @@ it('one greedy sidecar gets the capacity that the others leave unused', () => {
   expect(unfair).toBeLessThan(0.05);
 });
 
-describe('among a hundred sidecars that take turns', () => {
+describe('with a hundred busy sidecars competing for a limit', () => {
   const createCrowd = (isCalling: () => boolean): SharedWorld => {
     const world = new SharedWorld({ seed: 1, rule: createRate(300, 1_000), sidecars: SIDECARS + 1 });
     for (let at = 1; at <= SIDECARS; at++) world.keepCalling(at, 10, () => (isCalling() ? {} : undefined));
@@ -63,7 +63,7 @@ describe('among a hundred sidecars that take turns', () => {
     expect(allowedOf(world.calls.filter(({ sidecar }) => sidecar === 0))).toHaveLength(8);
   });
 
-  it('one gets its full demand soon after the others stop', () => {
+  it('one sidecar gets its full demand soon after the others stop', () => {
     let isCalling = true;
     const world = createCrowd(() => isCalling);
     isCalling = false;

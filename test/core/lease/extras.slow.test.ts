@@ -19,7 +19,7 @@ const actOn = (user: string, change: BudgetChange) =>
 
 const USERS = ['ann', 'ben', 'cem'];
 
-/** Acts at random, repeats its last actions, and adds up the results. */
+/** A simulated administrator who takes random budget actions, repeats recent ones, and sums the results. */
 class Person {
   readonly #choices: Choices;
   readonly #acts: { readonly act: BudgetAction; readonly user: string; units: number }[] = [];
@@ -87,7 +87,7 @@ it('denied sidecars resume immediately and can spend a top-up larger than the li
   expect(unitsOf(allowedOf(world.calls))).toBe(4 * LIMIT);
 });
 
-it('a call that is larger than the limit passes with a top-up', () => {
+it('a call larger than the limit is allowed after a top-up', () => {
   const world = new SharedWorld({ seed: 1, rule: RULE, sidecars: 1 });
   const reasons = [0, LIMIT].map((units) => {
     if (units > 0) world.changeBudget(actOn('ann', { kind: 'add', units }), true);

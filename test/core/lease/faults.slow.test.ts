@@ -32,12 +32,15 @@ it.each(
   );
 });
 
-/** Seeds in which more was spendable than the limit had left: a late lease, and the rounding of missing sidecars' units. */
+/**
+ * Regression seeds in which the spendable units exceeded the limit's remainder, due to a late lease or to rounding of
+ * missing sidecars' units.
+ */
 const AUDITED_SEEDS = [17, 22, 27];
 
 it.each(
   Object.entries(FAULTY_LIMITS),
-)('%s covers all that can be spent, at every step of a run without restarts', (_, limit) => {
+)('the accounting for %s covers all spendable units at every step of a run without restarts', (_, limit) => {
   for (const seed of AUDITED_SEEDS)
     for (const meddle of [undefined, drain]) {
       const { world } = runFaultyWorld(limit, seed, { withoutRestarts: true, meddle });
@@ -111,7 +114,7 @@ it.each([
 
 it.each([
   800, 1_600,
-])('a share shrinks with its allowance, which is all that a new owner assumes (%i ms before)', (ms) => {
+])("a share shrinks with its allowance, so a new owner's assumption is safe (shrunk %i ms before the change)", (ms) => {
   const world = new SharedWorld({ seed: 1, rule: RATE, sidecars: 2 });
   for (let round = 0; round < 10; round++) {
     world.call(0);
@@ -133,7 +136,7 @@ it.each([
 // accumulate.
 it.each([
   1, 2, 3,
-])('calls that are larger than an allowance exceed a rate by at most one for each sidecar (seed %i)', (seed) => {
+])('calls larger than an allowance exceed a rate by at most one call per sidecar (seed %i)', (seed) => {
   const [sidecars, units] = [5, 200];
   const rule = createRate(300, MINUTE_MS, { failureMode: 'Closed' });
   const world = new SharedWorld({ seed, rule, sidecars });

@@ -26,7 +26,7 @@ type FaultyOptions = Pick<WorldOptions, 'transcript' | 'tuning'> & {
   readonly meddle?: ((world: SharedWorld) => void) | undefined;
 };
 
-/** Every sidecar spends what it can of one key. The limit then has nothing to spare that could hide an extra unit. */
+/** Makes every sidecar spend as much as it can under one key, so that no spare capacity can hide an extra unit. */
 export function drain(world: SharedWorld): void {
   for (const at of world.sidecars.keys())
     for (let call = 0; call < 150; call++) world.call(at, { user: 'ann' });

@@ -1,4 +1,4 @@
-// How well sidecars share limits of the usual sizes.
+// Measures how well sidecars share limits of typical sizes.
 
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -11,7 +11,7 @@ export const MINUTE_MS = 60_000;
 export const HOUR_MS = 60 * MINUTE_MS;
 export const DAY_MS = 24 * HOUR_MS;
 
-/** A limit, what its calls cost, and how fast its owner is. */
+/** A limit, the cost of its calls, and its owner's processing time. */
 export type Limit = Pick<WorldOptions, 'rule' | 'reportMs'> & { readonly cost: (choices: Choices) => number };
 
 /** A rate of `limit` units per window, with an equal burst. */
@@ -177,7 +177,7 @@ export function measureBudgetOutage(limit: Limit, demand: readonly number[], see
   const world = createBusyWorld(limit, demand, seed);
   world.run(DAY_MS / 2);
   world.killOwner();
-  // Under a small budget an hour may have no call.
+  // Force one call, because under a small budget an hour may otherwise have none.
   world.agenda.at(world.nowMs + HOUR_MS / 2, () => world.call(0, { units: limit.cost(world.choices) }));
   const endOfHalfMs = world.nowMs + HOUR_MS / 2;
   const calls = world.run(HOUR_MS);

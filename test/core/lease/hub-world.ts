@@ -16,7 +16,7 @@ export type HubOptions = {
   readonly clusters: number;
   /** The wall clock at the start. */
   readonly startMs?: number;
-  /** The number of draws per thousand that arrive after their deadline. */
+  /** The number of lease requests per thousand that arrive after their deadline. */
   readonly late?: number;
 } & Pick<WorldOptions, 'transcript' | 'tuning'>;
 
@@ -33,11 +33,11 @@ export class HubWorld {
   readonly clusters: SharedWorld[] = [];
   /** Clusters whose messages to and from the hub are lost. */
   readonly cut = new Set<number>();
-  /** The hub's `--clusters`, from its next start. */
+  /** The hub's `--clusters` setting. Changes apply at its next start. */
   names: readonly string[];
   readonly #options: HubOptions;
   readonly #serveAt = this.agenda.createTimer(() => this.#serve());
-  /** The reply callback for each cluster's latest draw. */
+  /** The reply callback for each cluster's latest lease request. */
   readonly #open = new Map<string, (reply: DrawReply) => void>();
   #hub: ShardOwner | undefined;
   #disk = new Disk();
@@ -78,7 +78,7 @@ export class HubWorld {
     return this.#disk.records;
   }
 
-  /** Returns the calls that were decided meanwhile. */
+  /** Advances time by `ms` and returns the calls decided in that time. */
   run(ms: number): DecidedCall[] {
     const fromMs = this.nowMs;
     this.agenda.run(ms);
@@ -134,7 +134,10 @@ export class HubWorld {
     return { chunks: { kind: 'cluster', id: `${++this.#owners}` } } as const;
   }
 
-  /** The hub must assume at least what the cluster has. Until a restored hub has heard from all, it leases nothing. */
+  /**
+   * Asserts that the hub's account covers what the cluster actually has. A restored hub leases nothing until all
+   * clusters have reported.
+   */
   #audit(cluster: string, { accounts }: ShardOwner): void {
     if (this.#hub?.ledger?.awaited.length !== 0) return;
     const atHub = this.#hub.accounts.decider.ownerBuckets.tables.buckets.accounts;

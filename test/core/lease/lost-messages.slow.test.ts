@@ -28,7 +28,7 @@ function savedOf({ disk }: OneSidecar): number {
   return disk.records.reduce((sum, { used }) => sum + used, 0);
 }
 
-it('repeats a denial until the sidecar has received it', () => {
+it('the owner resends a denial until the sidecar has received it', () => {
   const world = new OneSidecar([slot]);
   world.ask(slot, { Concurrency: 1 });
   world.pass(50);
@@ -82,7 +82,7 @@ it('keeps track of running calls when a new owner cannot save', () => {
   const slots = createRule({ ...slot, shape: { ...slot.shape, capacity: 101 } });
   const world = new OneSidecar([slots, budget]);
   const cost = { Concurrency: 1, TotalTokens: 100 };
-  // The next owner needs more than one report.
+  // Use enough calls that the next owner needs more than one report to learn of them.
   const [first = 0] = Array.from({ length: 101 }, () => world.ask([slots, budget], cost));
   world.pass(500);
   world.isStoreAway = true;

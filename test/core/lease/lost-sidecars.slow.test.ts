@@ -31,18 +31,18 @@ function lose(world: SharedWorld): number {
   return world.lost.reduce((sum, { units }) => sum + units / CENT, 0);
 }
 
-describe('a lost sidecar costs at most an hour of its usage, or five calls', () => {
+describe('the write-off for a lost sidecar is at most an hour of its usage or five calls', () => {
   it.each([
-    ['three calls in 10 s, for 20 s', { gapMs: 3_333, calls: 6, lastsMs: 20_000 }, 1_080],
-    ['three calls in 10 s, for five minutes', { gapMs: 3_333, calls: 90, lastsMs: 5 * MINUTE_MS }, 1_080],
+    ['three calls every 10 s, for 20 s', { gapMs: 3_333, calls: 6, lastsMs: 20_000 }, 1_080],
+    ['three calls every 10 s, for five minutes', { gapMs: 3_333, calls: 90, lastsMs: 5 * MINUTE_MS }, 1_080],
     ['a call a minute, for 70 minutes', { gapMs: MINUTE_MS, calls: 70, lastsMs: 70 * MINUTE_MS }, 60],
     [
-      'a call in ten minutes, just after the second',
+      'one call every ten minutes, just after the second call',
       { gapMs: 10 * MINUTE_MS, calls: 2, lastsMs: 10 * MINUTE_MS + 3_000 },
       6,
     ],
     ['one call', { gapMs: 0, calls: 1, lastsMs: 3_000 }, 5],
-    ['a burst that is over', { gapMs: 100, calls: 200, lastsMs: MINUTE_MS }, 200],
+    ['after a burst has ended', { gapMs: 100, calls: 200, lastsMs: MINUTE_MS }, 200],
     ['a burst more than an hour ago', { gapMs: 100, calls: 200, lastsMs: HOUR_MS + MINUTE_MS }, 5],
   ])('%s', (_, { gapMs, calls, lastsMs }, mostCents) => {
     const world = connect();
@@ -70,7 +70,7 @@ describe('a lost sidecar costs at most an hour of its usage, or five calls', () 
     expect(lose(world)).toBeLessThanOrEqual(360);
   });
 
-  it('except with large shares, when it costs at least an eighth of the budget', () => {
+  it('except with large shares, where it is at least an eighth of the budget', () => {
     const world = connect({ budgetShares: 'large' });
     callEvery(world, 3_333, 6);
     world.run(20_000);
@@ -80,11 +80,11 @@ describe('a lost sidecar costs at most an hour of its usage, or five calls', () 
 
 describe('a steadily busy sidecar survives half an hour without an owner', () => {
   it.each([
-    ['a call in 2 s, for a minute', 2_000, MINUTE_MS, false],
-    ['a call in 10 s, for five minutes', 10_000, 5 * MINUTE_MS, false],
-    ['a call in five minutes, for 70 minutes', 5 * MINUTE_MS, 70 * MINUTE_MS, false],
-    ['for five minutes, and then its owner changed', 10_000, 5 * MINUTE_MS, true],
-    ['for 70 minutes, and then its owner changed', MINUTE_MS, 70 * MINUTE_MS, true],
+    ['one call every 2 s, for a minute', 2_000, MINUTE_MS, false],
+    ['one call every 10 s, for five minutes', 10_000, 5 * MINUTE_MS, false],
+    ['one call every five minutes, for 70 minutes', 5 * MINUTE_MS, 70 * MINUTE_MS, false],
+    ['busy for five minutes before an owner change', 10_000, 5 * MINUTE_MS, true],
+    ['busy for 70 minutes before an owner change', MINUTE_MS, 70 * MINUTE_MS, true],
   ])('%s', (_, gapMs, busyMs, isOwnerNew) => {
     const world = connect();
     callEvery(world, gapMs, (busyMs + HOUR_MS) / gapMs);
@@ -147,7 +147,7 @@ describe('a write-off', () => {
     expect(world.lost[0]?.units).toBe(1_000 - allowedOf(world.calls).length);
   });
 
-  it('is made once for a sidecar that has reported to the next owner', () => {
+  it('is recorded once for a sidecar that has reported to the next owner', () => {
     const world = useBudget();
     world.killOwner();
     world.startOwner();
@@ -167,7 +167,7 @@ describe('a write-off', () => {
     expect(world.lost).toMatchObject([{ cause: 'sidecar-restart', units: held - resumed }]);
   });
 
-  it('is not made for a share from an earlier owner whose period is over', () => {
+  it('is not recorded for a share that an earlier owner leased in a past period', () => {
     const world = useBudget();
     world.kill(0);
     world.kill(1);

@@ -68,7 +68,7 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
   return { owner, call, callAll };
 }
 
-it(`${USERS} users a day each have their own limit per hour and budget per day`, async ({ annotate }) => {
+it(`each of ${USERS} daily users has a separate hourly limit and daily budget`, async ({ annotate }) => {
   const { owner, call, callAll } = createOwner([HOUR, DAY]);
   const emptyBytes = heapBytes();
   callAll(USERS, (23 * HOUR_MS * AT_ONCE) / USERS);
@@ -84,7 +84,7 @@ it('tracks 1,000 users separately when other shards use all capacity, then repor
   expect(call(1_000, 2)).toEqual([expect.stringContaining('Others share this limit')]);
 });
 
-it("charges a sidecar's possible spending to all buckets with little memory", () => {
+it("charges a sidecar's possible spending to all buckets using little memory", () => {
   const rule = createRate(3, 24 * HOUR_MS, PER_USER);
   const { call, callAll } = createOwner([rule]);
   callAll(15_000, 2_000);
@@ -98,7 +98,7 @@ it("charges a sidecar's possible spending to all buckets with little memory", ()
 it('a bucket evicted during a write is deleted by the next write', () => {
   const { owner, call, callAll } = createOwner([HOUR]);
   callAll(200, HOUR_MS / 3);
-  // This reports the end of the last calls.
+  // One more call reports the completion of the previous ones.
   call(199, 1);
   owner.wake(1.5 * HOUR_MS, 1.5 * HOUR_MS);
   const due = owner.takeDueUse();

@@ -13,7 +13,7 @@ import { costOf, createCall } from '../sample-rules.ts';
 /** Longer than an owner waits before it grants anything. */
 const SETTLED_MS = 2_000;
 
-/** Replies to a draw synchronously. Returns undefined if the draw fails. */
+/** Replies to a lease request (a draw) synchronously. Returns undefined if the request fails. */
 type Hub = (draw: Draw) => DrawReply | undefined;
 
 /** Starts with an owner that is ready to grant. */

@@ -70,7 +70,7 @@ describe('without an owner', () => {
   it.each([
     ['Share', 1],
     ['Closed', 0],
-  ] as const)('under %s a sidecar may overdraw by %i call', (failureMode, calls) => {
+  ] as const)('with failureMode %s, a sidecar may overdraw by %i call(s)', (failureMode, calls) => {
     const world = connect(createRate(10, DAY_MS, { failureMode }));
     world.killOwner();
     expect(burst(world, 0, 5)).toBe(calls);
@@ -86,7 +86,7 @@ describe('without an owner', () => {
     expect(burst(world, 0, 5)).toBe(0);
   });
 
-  it('a call waits for the allowance to refill, at most for its maxWait', () => {
+  it('a call waits up to its maxWait for the allowance to refill', () => {
     const world = connect(createRate(4, 1_000, { maxWaitMs: 2_500, failureMode: 'Closed' }));
     world.killOwner();
     world.run(MINUTE_MS);
@@ -94,7 +94,10 @@ describe('without an owner', () => {
     expect(world.calls).toHaveLength(10);
   });
 
-  it.each(['40 calls/s', '100 calls/min'] as const)('%s stay usable during and after the outage', (name) => {
+  it.each([
+    '40 calls/s',
+    '100 calls/min',
+  ] as const)('a rate of %s stays usable during and after the outage', (name) => {
     const { over, rest, after } = measureOutage(RATES[name], evenly(4, 3), 1);
     expect(over).toBe(0);
     expect(rest).toBeGreaterThan(0.97);
@@ -108,7 +111,7 @@ describe('without an owner', () => {
     expect(burst(world, 0, 500)).toBe(399);
   });
 
-  it('a small allowance causes no warning that the limit is nearly used up', () => {
+  it('a small allowance does not trigger a warning that the limit is nearly exhausted', () => {
     const world = connect(createRate(600, MINUTE_MS, { warnAt: [50] }));
     world.killOwner();
     world.run(MINUTE_MS);
@@ -125,7 +128,7 @@ describe('without an owner', () => {
     expect(users).toBeGreaterThan(11_000);
   });
 
-  it('every call under a lightly used budget with large shares passes', () => {
+  it('every call is allowed under a lightly used budget with large shares', () => {
     const world = connect(createBudget(1_000), 2, 'large');
     for (const at of [0, 1]) useOnce(world, at);
     world.killOwner();
@@ -154,7 +157,7 @@ describe('the owner', () => {
     expect(['u0', 'u349', 'other'].map((user) => burst(world, 1, 40, { user }))).toEqual([30, 30, 40]);
   });
 
-  it('gets an allowance back from a sidecar whose 101st user always has a call open', () => {
+  it('reclaims an allowance from a sidecar even if its 101st user always has an open call', () => {
     const world = connect(createRate(400, MINUTE_MS, { per: ['user'] }));
     world.killOwner();
     world.run(2 * MINUTE_MS);
@@ -284,7 +287,7 @@ describe('a sidecar that is killed and restarts without an owner', () => {
   it.each([
     ['a budget', createBudget(1_601), 400],
     ['a slow rate', createRate(1_600, DAY_MS, { failureMode: 'Closed' }), 400],
-  ])('resumes with its remainder of %s, minus a sixteenth per restart', (_, rule, share) => {
+  ])('resumes with its remaining share of %s, minus a sixteenth per restart', (_, rule, share) => {
     const world = connect(rule, 1, 'large');
     useOnce(world, 0);
     world.killOwner();
@@ -307,7 +310,7 @@ describe('a sidecar that is killed and restarts without an owner', () => {
     expect(burst(world, 0, 5)).toBe(0);
   });
 
-  it('reports to the next owner what it had refilled and not spent', () => {
+  it('reports its refilled but unspent units to the next owner', () => {
     const rule = createRate(100, HOUR_MS, { failureMode: 'Closed' });
     const world = connect(rule, 1);
     expect(burst(world, 0, 100)).toBe(100);
@@ -320,7 +323,7 @@ describe('a sidecar that is killed and restarts without an owner', () => {
     expect(excessOf(rule, world.calls)).toBe(0);
   });
 
-  it('reports to the next owner what it had spent', () => {
+  it('reports its spending to the next owner', () => {
     const rule = createRate(100, HOUR_MS, { per: ['user'], failureMode: 'Closed' });
     const world = connect(rule, 1);
     world.killOwner();
@@ -350,7 +353,7 @@ it.each([
 });
 
 describe('a policy change', () => {
-  it('that briefly removes a limit preserves sidecar allowances', () => {
+  it('preserves sidecar allowances when a limit is briefly removed', () => {
     const rule = createRate(600, MINUTE_MS);
     const world = connect(rule);
     useOnce(world, 0);
@@ -364,7 +367,7 @@ describe('a policy change', () => {
     expect(burst(world, 1, 10)).toBe(10);
   });
 
-  it('that lowers and then raises a budget loses neither shares nor refunds', () => {
+  it('loses neither shares nor refunds when a budget is lowered and then raised', () => {
     const world = connect(createBudget(400));
     world.call(0, { units: 20 });
     world.run(5_000);
@@ -381,7 +384,7 @@ describe('a policy change', () => {
 it.each([
   ['a rate', createRate(6_000, MINUTE_MS)],
   ['a budget', createBudget(100_000)],
-])('hardly any call under %s waits for a write', (_, rule) => {
+])('almost no calls wait for a storage write under %s', (_, rule) => {
   const world = connect(rule);
   for (const at of [0, 1]) world.keepCalling(at, 10);
   world.run(5 * MINUTE_MS);

@@ -52,7 +52,10 @@ const FAULTS: Record<
 describe('a shared budget', () => {
   const budget = createBudget(2_000, { per });
 
-  /** Research has spent 1,900 of 8,000, and the sidecars hold far more than the 100 that are left of 2,000. */
+  /**
+   * The research team has spent 1,900 of its override of 8,000. The sidecars' shares far exceed the 100 that remain of
+   * the base amount of 2,000.
+   */
   function spend(untilMs: number): SharedWorld {
     const world = new SharedWorld({
       seed: 1,
@@ -81,7 +84,7 @@ describe('a shared budget', () => {
     expect(allowedBy(local, 'research')).toBeGreaterThan(2_000);
   });
 
-  describe.each(Object.entries(FAULTS))('if %s', (_, [strike, mend]) => {
+  describe.each(Object.entries(FAULTS))('when %s', (_, [strike, mend]) => {
     it.each(['expires', 'is removed'])('allows exactly the remainder once an override %s', (end) => {
       const world = spend(end === 'expires' ? UNTIL_MS : HOUR_MS);
       strike(world);
@@ -109,7 +112,7 @@ describe('a shared budget', () => {
   it.each([
     ['before', 0, 1_910],
     ['after', 6_000, 1_900],
-  ])('a sidecar that restarts without an owner %s `until` has its share only while the override lasts', (_, ms, spent) => {
+  ])("a sidecar that restarts without an owner %s an override's `until` keeps its share only while the override lasts", (_, ms, spent) => {
     const world = spend(UNTIL_MS);
     world.stopOwner();
     world.run(ms);
@@ -122,7 +125,7 @@ describe('a shared budget', () => {
   });
 });
 
-describe.each(Object.entries(FAULTS))('if %s while an override expires', (_, [strike, mend]) => {
+describe.each(Object.entries(FAULTS))('when %s while an override expires', (_, [strike, mend]) => {
   it("a rate allows up to each key's amount and no more", () => {
     const rule = withOverrides(createRate(10, 1_000, { per, failureMode: 'Closed' }), [
       RESEARCH,
@@ -145,7 +148,7 @@ describe.each(Object.entries(FAULTS))('if %s while an override expires', (_, [st
     mend(world);
   });
 
-  it.each([1, 4])('a `max` of %i applies again, after the higher one was usable', (max) => {
+  it.each([1, 4])('the base `max` of %i applies again after the higher override ends', (max) => {
     const slots = createRule({ unit: 'Concurrency', per, shape: { capacity: max, limit: 0, windowMs: 0 } });
     const world = new SharedWorld({
       seed: 1,
@@ -178,7 +181,7 @@ describe.each(Object.entries(FAULTS))('if %s while an override expires', (_, [st
   });
 });
 
-it("a disconnected sidecar's share of a far higher rate does not block the others after `until`", () => {
+it("a disconnected sidecar's share of a much higher override rate does not block others after the override expires", () => {
   const rate = createRate(10, 1_000, { per, failureMode: 'Closed' });
   const world = new SharedWorld({
     seed: 1,
@@ -194,7 +197,7 @@ it("a disconnected sidecar's share of a far higher rate does not block the other
   expect(allowed).toBeLessThanOrEqual(210);
 });
 
-it('what a disconnected sidecar spent of a slow rate stays spent when the amount falls', () => {
+it("a disconnected sidecar's spending under a slow rate still counts when the amount is lowered", () => {
   const rate = createRate(1_000, HOUR_MS, { per, failureMode: 'Closed' });
   const untilMs = 10 * MINUTE_MS;
   const world = new SharedWorld({
@@ -208,11 +211,11 @@ it('what a disconnected sidecar spent of a slow rate stays spent when the amount
   world.cutOff(0);
   world.run(untilMs - MINUTE_MS);
   expect(allowedBy(world.calls, 'research')).toBeGreaterThan(0.95 * (4_000 + 4_000 / 6));
-  // Three minutes refill 50.
+  // The rate refills 50 units in three minutes.
   expect(allowedBy(world.run(3 * MINUTE_MS), 'research')).toBeLessThanOrEqual(50);
 });
 
-it('what a lost sidecar may have spent costs each key in proportion to its amount', () => {
+it("a lost sidecar's possible spending is charged to each key in proportion to the key's amount", () => {
   const rate = createRate(1_000, HOUR_MS, { per, failureMode: 'Closed' });
   const world = new SharedWorld({ seed: 1, rule: withOverrides(rate, [RESEARCH, 10_000]), sidecars: 2 });
   for (const at of [0, 1]) world.call(at, of('other'));
@@ -220,7 +223,7 @@ it('what a lost sidecar may have spent costs each key in proportion to its amoun
   world.kill(0);
   world.run(24 * MINUTE_MS);
   world.bury(0);
-  // Its allowance was a quarter of the rate, so it has refilled a tenth of any bucket.
+  // The lost sidecar's allowance was a quarter of the rate, so it could have refilled a tenth of any bucket.
   for (const [team, units] of [
     ['research', 100],
     ['sales', 10],
@@ -233,7 +236,9 @@ it('what a lost sidecar may have spent costs each key in proportion to its amoun
 /** From `atMs` on, the user has this multiple of the configured amount. */
 type Change = { readonly atMs: number; readonly user: string; readonly factor: number };
 
-/** One user's units beyond the limit at the worst moment. A lower amount leaves a rate at most its burst. */
+/**
+ * Returns one user's peak excess over the limit. When the amount is lowered, a rate's level is capped at its new burst.
+ */
 function excessOfUser(
   { shape }: LimitRule,
   changes: readonly Change[],

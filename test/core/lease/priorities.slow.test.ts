@@ -19,7 +19,7 @@ describe.each([
   ['Deny', 0],
   ['Hold', 2_000],
 ])('under %s', (_, maxWaitMs) => {
-  /** A hundred sidecars take turns only if the limit is large. */
+  /** A hundred sidecars can be served in turns only if the limit is large. */
   const got = (limit: number, parties: readonly Party[]) => {
     const result = contest(createRate(limit, 1_000, { maxWaitMs }), parties);
     expect(result.over).toBe(0);
@@ -55,12 +55,12 @@ describe.each([
   it.each([
     [10, 100],
     [100, 300],
-  ])('a user with %i pods against one pod gets at most 1.05 times half of %i calls a second', (pods, limit) => {
+  ])('a user with %i pods, competing with a one-pod user, gets at most 52.5 percent of %i calls a second', (pods, limit) => {
     expect(got(limit, [{ wants: 3, pods }, { wants: 1 }]).got[0]).toBeLessThanOrEqual(0.525);
   });
 });
 
-it('a thousand agents at 200 sidecars that announce a deadline and start in the same second are all allowed within 15 s', () => {
+it('a thousand agents on 200 sidecars that start in the same second and send a deadline are all allowed within 15 s', () => {
   const rule = createRate(100, 1_000, { maxWaitMs: 2_000, maxEndWaitMs: 60_000 });
   const world = new SharedWorld({ seed: 1, rule, sidecars: 200 });
   world.run(2_000);
@@ -103,15 +103,15 @@ describe('shares are recalled', () => {
   const holding = [16, 1, 4].map((weight) => ({ weight, leased: 10 }));
 
   it.each([
-    ['from the lowest priority where it holds enough', 1_000, 5, 1],
-    ['from the next one too where it does not', 1_000, 6, 4],
-    ['from all where a denial would be for hours', HOUR_MS, 5, Number.POSITIVE_INFINITY],
+    ['from only the lowest priority if it has enough units', 1_000, 5, 1],
+    ['from the next priority too if the lowest has too few', 1_000, 6, 4],
+    ['from all priorities if a denial would last for hours', HOUR_MS, 5, Number.POSITIVE_INFINITY],
   ])('%s', (_, windowMs, units, upTo) => {
     expect(recalledUpTo(toSharedLimit(createRate(100, windowMs)), holding, units)).toBe(upTo);
   });
 });
 
-it('an owner caps a priority at the highest that its policies give in the namespace, and accepts any lower one', () => {
+it("an owner caps a sidecar's priority at the highest that policies grant in its namespace, and accepts any lower one", () => {
   const believed = new CappedPriority([
     { namespace: 'team', selector: [], namespaceSelector: [], priority: 'High' },
   ]);

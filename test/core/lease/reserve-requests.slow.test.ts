@@ -66,13 +66,13 @@ describe('a rate that sidecars reserve', () => {
     expect(world.calls.length).toBeGreaterThan(0.9 * 30 * 60);
   });
 
-  // The second one takes 30 s to fill, so that a new owner cannot know how much was left.
+  // The second bucket takes 30 s to fill, so a new owner cannot know its level.
   it.each(
     seeds.flatMap((seed) => [
       { seed, capacity: 30, limit: 60 },
       { seed, capacity: 300, limit: 10 },
     ]),
-  )('is never exceeded when owners die ($capacity, $limit a second, seed $seed)', ({
+  )('is never exceeded when owners crash (burst $capacity, $limit a second, seed $seed)', ({
     seed,
     capacity,
     limit,
@@ -106,7 +106,7 @@ describe('slots that sidecars reserve', () => {
 describe('a slot', () => {
   it.each(
     seeds,
-  )('is free again once its call has ended, however often its request arrived (seed %i)', (seed) => {
+  )('is released when its call ends, even if its reserve request was duplicated (seed %i)', (seed) => {
     const faults = { lost: 100, doubled: 500, late: 300 };
     const { calls: admitted } = run({ seed, rules: [slots], faults, callsPerS: 60 }, 80_000);
     const between = (fromMs: number, toMs: number) =>

@@ -7,7 +7,7 @@ import { createBudget, DAY_MS, HOUR_MS } from './figures.ts';
 import { excessOf } from './meter.ts';
 import { SharedWorld, type Wish } from './shared-world.ts';
 
-/** The first sidecar has a small share, so a large call is granted. */
+/** The first sidecar's share is small, so a large call needs a grant from the owner. */
 function startWorld(rule: LimitRule, { writeMs = 0, untilMidnightMs = DAY_MS, used = 1 } = {}): SharedWorld {
   const world = new SharedWorld({ seed: 1, rule, sidecars: 2, writeMs });
   world.stopOwner();
@@ -27,17 +27,17 @@ function handOver(world: SharedWorld): void {
   world.startOwner();
 }
 
-describe('a granted call that spans two handovers costs what it uses', () => {
+describe('a granted call that spans two handovers is charged its actual usage', () => {
   it.each<[string, Partial<LimitRule>, Wish]>([
-    ['with less than its reservation', {}, { units: 5_000, used: 100 }],
-    ['with more than its reservation', {}, { units: 1_000, used: 5_000, usedSoFar: 4_000 }],
+    ['when it uses less than its reservation', {}, { units: 5_000, used: 100 }],
+    ['when it uses more than its reservation', {}, { units: 1_000, used: 5_000, usedSoFar: 4_000 }],
     [
-      'with more than its estimate, under a strict budget',
+      'when it uses more than its estimate under a strict budget',
       { reserve: 'Strict' },
       { units: 8_000, learned: 1_000, used: 5_000 },
     ],
     [
-      'while its share is unused for long',
+      'when its share is idle for a long time',
       { idleMs: HOUR_MS },
       { units: 5_000, used: 100, lastsMs: 200_000 },
     ],
@@ -55,7 +55,7 @@ describe('a granted call that spans two handovers costs what it uses', () => {
   });
 });
 
-it('a call that is granted while a refund lowers the saved usage is saved too', () => {
+it('a grant is persisted even while a refund is lowering the saved usage', () => {
   const rule = createBudget(1e6, { headStartPercent: 100 });
   const world = startWorld(rule, { writeMs: 200 });
   world.run(3_000);
@@ -70,7 +70,7 @@ it('a call that is granted while a refund lowers the saved usage is saved too', 
   expect([...world.used.values()][0]).toBeGreaterThanOrEqual(5_003);
 });
 
-it('refunds stay in a share while its owner is gone, and so are not written off', () => {
+it('refunds stay in a share while its owner is down, so they are not written off', () => {
   const world = new SharedWorld({
     seed: 1,
     rule: createBudget(20_000e6),
@@ -90,7 +90,7 @@ it('refunds stay in a share while its owner is gone, and so are not written off'
   expect(books?.writtenOff).toBeLessThan(1e6);
 });
 
-it('a write-off is not attributed to the next period if its write is delayed until then', () => {
+it('a write-off is not attributed to the next period when its write is delayed into that period', () => {
   const world = startWorld(createBudget(100_000), { untilMidnightMs: 60_000 });
   world.writeMs = 120_000;
   world.call(0, { units: 1_000 });
@@ -101,7 +101,7 @@ it('a write-off is not attributed to the next period if its write is delayed unt
   expect(world.lost).toEqual([]);
 });
 
-describe('a call from before midnight', () => {
+describe('a call that started before midnight', () => {
   it('is not charged to the new day by a new owner', () => {
     const world = startWorld(createBudget(100_000), { untilMidnightMs: 30_000 });
     world.call(0, { units: 5_000, used: 100, lastsMs: 60_000 });
@@ -129,10 +129,10 @@ describe('a call from before midnight', () => {
   });
 });
 
-describe('a call that runs across a restore refunds only what was charged', () => {
+describe('a call that spans a restore is refunded only what it was charged', () => {
   it.each([
-    ['of a key that is newer than the backup', 5, 1_000],
-    ['of a budget that the restore has exhausted', 100, 0],
+    ['for a key that is newer than the backup', 5, 1_000],
+    ['for a budget that the restore has exhausted', 100, 0],
   ])('%s', (_, percent, most) => {
     const rule = createBudget(1_000, { per: ['user'] });
     const world = startWorld(rule, { used: 0 });

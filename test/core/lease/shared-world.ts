@@ -42,7 +42,7 @@ export type WorldOptions = {
   readonly priorityOf?: (at: number) => Priority;
   /** For multi-cluster simulations: the shared clock, and a hook that sends the owner's other messages. */
   readonly cluster?: { readonly agenda: Agenda; readonly serve: (owner: ShardOwner) => void };
-  /** Gives the tuning of each new owner and each new sidecar. Default: the real ones. */
+  /** Provides the tuning for each new owner and sidecar. Defaults to the production values. */
   readonly tuning?: { owner(): OwnerTuning; sidecar(): SidecarTuning } | undefined;
   readonly transcript?: Transcript | undefined;
 };
@@ -99,7 +99,7 @@ export class SharedWorld {
   readonly deaf = new Set<number>();
   /** Sidecars of an earlier version, which do not support leased slots. */
   readonly old = new Set<number>();
-  /** What owners have written off. */
+  /** The write-offs that owners have recorded. */
   readonly lost: KeyLoss[] = [];
   reports = 0;
   writeMs: number;
@@ -163,7 +163,7 @@ export class SharedWorld {
     );
   }
 
-  /** Returns the calls that were decided meanwhile. */
+  /** Advances time by `ms` and returns the calls decided in that time. */
   run(ms: number): DecidedCall[] {
     const before = this.calls.length;
     this.agenda.run(ms);
@@ -318,7 +318,7 @@ export class SharedWorld {
     this.#heldShares = [];
   }
 
-  /** Returns a function that puts the store back to its present state, as a restore does. Kill the owner before that. */
+  /** Returns a function that restores the store to its current state. Kill the owner before calling that function. */
   backUp(): (spentPercent: number) => void {
     const saved = [...this.#saved.values()];
     const registered = [...this.#register];

@@ -19,7 +19,7 @@ describe.each([
   ['100 calls/min', { alone: 0.8, lightAlone: 0.98, unfair: 0.01, reportsPerS: 0.55 }],
   ['1M tokens/min', { alone: 0.8, lightAlone: 0.95, unfair: 0.01, reportsPerS: 0.85 }],
 ] as const)('ten sidecars under %s', (name, target) => {
-  it('share the full limit fairly, with few messages, at three times the demand', () => {
+  it('share the full limit fairly, with few messages, when demand is three times the limit', () => {
     const { over, used, alone, unfair, reportsPerS } = measureConnected(RATES[name], evenly(10, 3), 1);
     expect(over).toBe(0);
     expect(used).toBeGreaterThan(0.98);
@@ -35,7 +35,7 @@ describe.each([
   });
 });
 
-it('at 40 calls a second, a sidecar that wants 180 gets what three that want 7 leave unused', () => {
+it('under a limit of 40 calls a second, a sidecar demanding 180 gets all that three sidecars demanding 7 leave unused', () => {
   const { used, unfair } = measureConnected(RATES['40 calls/s'], [4.5, 0.175, 0.175, 0.175], 1);
   expect(used).toBeGreaterThan(0.98);
   expect(unfair).toBeLessThan(0.02);
@@ -64,7 +64,7 @@ it('no call is denied under a budget before it is nearly used up', () => {
 });
 
 describe('settling', () => {
-  it('refunds no more than the bucket would still hold', () => {
+  it('never refunds more than the bucket has room for', () => {
     const rule = createRate(100, 10_000);
     const world = new SharedWorld({ seed: 1, rule, sidecars: 1 });
     world.run(1_000);
@@ -78,7 +78,10 @@ describe('settling', () => {
     expect(excessOf(rule, world.calls)).toBe(0);
   });
 
-  it.each(['its owner', 'no owner'])("always charges a call's cost beyond its share, with %s", (owner) => {
+  it.each([
+    'its owner',
+    'no owner',
+  ])("always charges the part of a call's cost that exceeds its share (with %s)", (owner) => {
     const world = new SharedWorld({ seed: 1, rule: createBudget(6_400), sidecars: 2 });
     world.run(1_000);
     world.call(0, { units: 10 });
@@ -121,7 +124,7 @@ describe.each([
 it.each([
   1_000,
   MINUTE_MS,
-])('1.5 s after a rate of %i ms is lowered, ten sidecars together allow no more than the lower one', (windowMs) => {
+])('ten sidecars together stay within a lowered rate 1.5 s after the change (window of %i ms)', (windowMs) => {
   const world = new SharedWorld({ seed: 1, rule: createRate(1_000, windowMs), sidecars: 10 });
   const all = [...world.sidecars.keys()];
   world.run(1_000);
@@ -139,7 +142,7 @@ it.each([
 it.each([
   ['was lowered', (world: SharedWorld) => world.edit(createBudget(4_000), [1, 2])],
   ['was overrun by a call', (world: SharedWorld) => world.call(2, { used: 20_000 })],
-])("a disconnected sidecar's share of a budget that %s is not leased to others", (_, useUp) => {
+])("a disconnected sidecar's share is not leased to others after the budget %s", (_, useUp) => {
   const world = new SharedWorld({ seed: 1, rule: createBudget(10_000), sidecars: 3 });
   world.run(1_000);
   for (const at of [0, 1, 2]) world.call(at, { used: 1_500 });

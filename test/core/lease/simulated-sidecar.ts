@@ -155,7 +155,7 @@ export class SimulatedSidecar {
     return this.#decider.ownerBuckets.tables.buckets.capacityOf(name.slot);
   }
 
-  /** Ends overrides first, as `DeciderClock` does. The wall clock is right. */
+  /** Expires overrides before returning the time, as `DeciderClock` does. The wall clock is assumed to be accurate. */
   get #nowMs(): number {
     const wallMs = this.#start.agenda.nowMs;
     const nowMs = Math.floor(1_000 + wallMs * this.#start.clockRate);

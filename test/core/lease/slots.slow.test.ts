@@ -68,9 +68,9 @@ describe('under a lightly used limit', () => {
 
   it.each([
     ['max is twice the number of sidecars', createSlots(6), {}, 3],
-    ['max is less than that', createSlots(5), {}, 0],
-    ['the setting is off', createSlots(40), { concurrencyShares: 'off' }, 0],
-  ] as const)('if %s, the expected number of three sidecars allow calls in an outage', (_, rule, owner, passed) => {
+    ['max is less than twice the number of sidecars', createSlots(5), {}, 0],
+    ['concurrencyShares is off', createSlots(40), { concurrencyShares: 'off' }, 0],
+  ] as const)('the expected number of sidecars allow calls during an outage if %s', (_, rule, owner, passed) => {
     const world = connect(rule, 3, { owner });
     world.killOwner();
     expect([0, 1, 2].reduce((sum, at) => sum + fill(world, at, 1), 0)).toBe(passed);
@@ -78,13 +78,13 @@ describe('under a lightly used limit', () => {
 });
 
 describe('idle slots', () => {
-  it.each([0, 30_000])('go to another sidecar within a second, with a maxWait of %i ms', (maxWaitMs) => {
+  it.each([0, 30_000])('move to another sidecar within a second, with a maxWait of %i ms', (maxWaitMs) => {
     const world = connect(createSlots(40, { maxWaitMs }), 4);
     expect(fill(world, 0, 40, { ms: 1_000 })).toBe(40);
     expect(fill(world, 1, 1)).toBe(0);
   });
 
-  it('go to a sidecar of an earlier version too', () => {
+  it('also move to a sidecar that runs an earlier version', () => {
     const world = new SharedWorld({ seed: 1, rule: createSlots(10), sidecars: 2 });
     world.old.add(1);
     world.call(0);
@@ -117,7 +117,7 @@ describe('idle slots', () => {
 });
 
 describe('the slots of a partitioned sidecar', () => {
-  it('are the only ones that each new owner reserves, until the sidecar is known to be dead', () => {
+  it('are the only slots that each new owner reserves, until the sidecar is declared dead', () => {
     const world = connect(createSlots(40));
     world.cutOff(0);
     for (let owners = 0; owners < 2; owners++) {
@@ -131,7 +131,7 @@ describe('the slots of a partitioned sidecar', () => {
     expect(fill(world, 1, 50)).toBe(8);
   });
 
-  it('stay set aside for longer than a reservation lasts', () => {
+  it('stay set aside beyond the reservation timeout', () => {
     const world = connect(createSlots(40));
     world.cutOff(0);
     world.run(20 * MINUTE_MS);
@@ -139,8 +139,8 @@ describe('the slots of a partitioned sidecar', () => {
   });
 });
 
-describe('an owner of an earlier version', () => {
-  it('counts the calls that run on leased slots, until they end, and gets the idle slots', () => {
+describe('an owner that runs an earlier version', () => {
+  it('counts calls on leased slots until they end, and reclaims the idle slots', () => {
     const world = connect(createSlots(20));
     for (let call = 0; call < 3; call++) world.call(0, { lastsMs: 20_000 });
     world.stopOwner();
@@ -151,7 +151,7 @@ describe('an owner of an earlier version', () => {
     expect(fill(world, 1, 30)).toBe(3);
   });
 
-  it('hands over to an owner that counts each call on a leased slot once', () => {
+  it('hands over to a new owner without double-counting calls on leased slots', () => {
     const world = connect(createSlots(20));
     fill(world, 0, 3);
     for (const concurrencyShares of ['off', 'on'] as const) {
@@ -163,11 +163,11 @@ describe('an owner of an earlier version', () => {
   });
 });
 
-describe('an edit', () => {
+describe('after a policy edit', () => {
   it.each([
     ['has the new policy', [0, 1]],
-    ['does not have it yet', [1]],
-  ])('to a lower max allows no call until fewer run, at a sidecar that %s', (_, followers) => {
+    ['does not have the new policy yet', [1]],
+  ])('a lower max blocks new calls until enough running calls end, at a sidecar that %s', (_, followers) => {
     const world = connect(createSlots(40));
     for (let call = 0; call < 12; call++) world.call(1, { lastsMs: 10_000 });
     world.run(1_000);
@@ -178,7 +178,7 @@ describe('an edit', () => {
     expect(fill(world, 0, 10)).toBe(6);
   });
 
-  it('to max 1 still counts the call that runs on a leased slot', () => {
+  it('a max of 1 still counts the call running on a leased slot', () => {
     const world = connect(createSlots(40));
     world.call(0, { lastsMs: 8_000 });
     world.edit(createSlots(1), [0, 1]);
@@ -187,7 +187,7 @@ describe('an edit', () => {
     expect(fill(world, 1, 3)).toBe(1);
   });
 
-  it('to failureMode Open lets a sidecar without an owner run the whole limit, its leased calls included', () => {
+  it('failureMode Open lets a sidecar without an owner use the full limit, counting its calls on leased slots', () => {
     const world = connect(createSlots(10));
     fill(world, 0, 2);
     world.edit(createSlots(10, { failureMode: 'Open' }), [0, 1]);
@@ -198,7 +198,7 @@ describe('an edit', () => {
   it.each([
     { before: 40, after: 10 },
     { before: 10, after: 40 },
-  ])('to failureMode Open and another max makes a sidecar enforce the new max: %j', ({ before, after }) => {
+  ])('a sidecar under failureMode Open enforces the new max: %j', ({ before, after }) => {
     const world = connect(createSlots(before));
     fill(world, 0, 2);
     world.edit(createSlots(after, { failureMode: 'Open' }), [0, 1]);
@@ -244,7 +244,7 @@ it('keys that do not fit in a report are reserved at the owner, and get shares o
 
 it.each(
   Array.from({ length: 24 }, (_, at) => 1_000 * Number(process.env.SEED ?? 1) + at),
-)('no fault lets more than max calls run, or loses a slot permanently (seed %i)', (seed) => {
+)('no fault allows more than max concurrent calls or permanently leaks a slot (seed %i)', (seed) => {
   const { world, max, deaths } = runFaultySlots(seed);
   expect(mostAtOnce(world.calls, deaths)).toBeLessThanOrEqual(max);
   const before = world.calls.length;

@@ -47,7 +47,10 @@ function outage(
   };
 }
 
-/** Enough sidecars and calls for rounds, in two priorities and parties of different sizes. */
+/**
+ * A simulation with enough sidecars and calls to be served in rounds, with two priorities and parties of different
+ * sizes.
+ */
 function crowd(maxWaitMs: number): Simulation {
   return (seed, transcript) => {
     const priorityOf = (at: number): Priority => (at < 4 ? 'High' : 'Normal');

@@ -37,7 +37,7 @@ function forRandomTunings(check: (seed: number, tuning: WorldOptions['tuning']) 
   fc.assert(property, { numRuns: Number(process.env.TUNINGS ?? 3) });
 }
 
-describe('under any tuning and any faults', () => {
+describe('with random tuning parameters and faults', () => {
   it.each(Object.entries(FAULTY_LIMITS))('%s is not exceeded', (_, limit) => {
     forRandomTunings((seed, tuning) => {
       const { world, rule, story } = runFaultyWorld(limit, seed, { tuning, withoutRestarts: seed % 2 === 0 });
@@ -53,7 +53,7 @@ describe('under any tuning and any faults', () => {
     });
   });
 
-  it('a budget over several clusters is not exceeded in any period', () => {
+  it('a multi-cluster budget is not exceeded in any period', () => {
     forRandomTunings((seed, tuning) => {
       const { world, rule } = runFaultyClusters(seed, { tuning });
       // A grant that is in transit when a period ends belongs to that period.

@@ -1,5 +1,5 @@
-// A share is small, and units travel between it and the owner. Neither shows in responses to agents, or
-// causes reserve requests.
+// A share is only a small part of its limit, and units move between it and the owner. Neither fact may affect responses
+// to agents or cause reserve requests.
 
 import { describe, expect, it } from 'vitest';
 import { createRate, MINUTE_MS } from './figures.ts';
@@ -14,7 +14,7 @@ function connect(seed: number): SharedWorld {
   return world;
 }
 
-describe('there is no warning for a limit that is hardly used', () => {
+describe('a lightly used limit triggers no usage warning', () => {
   it.each(SEEDS)('while calls race with the first lease (seed %i)', (seed) => {
     const world = connect(seed);
     world.keepCalling(0, 500, () => ({ lastsMs: 30 }));
@@ -46,7 +46,7 @@ describe('there is no warning for a limit that is hardly used', () => {
 
 it.each(
   SEEDS,
-)('a busy sidecar keeps its first lease, though calls were reserved meanwhile (seed %i)', (seed) => {
+)('a busy sidecar keeps its first lease even if it reserved calls in the meantime (seed %i)', (seed) => {
   const world = connect(seed);
   world.keepCalling(0, 500);
   const asked = world.run(3_000).filter(({ hasAsked }) => hasAsked);

@@ -1,4 +1,4 @@
-// Who is blocked, why and until when, and the usage of limits.
+// Tests what the web UI shows about blocked agents (cause and end time) and about limit usage.
 
 import { describe, expect, it } from 'vitest';
 import type { LimitedDecision } from '../../../core/page/agent-activity.ts';
@@ -55,7 +55,7 @@ const { period: _, ...RATE } = {
   quota: 2e6,
   windowSeconds: 3_600,
 } as const;
-/** Half a million tokens did not fit, and the last of many denials announced a wait of an hour. */
+/** A call for 500,000 tokens did not fit, and the latest of many denials had a retry delay of one hour. */
 const deniedByRate = (given: Partial<KeyView>) =>
   denied({ reason: 'TOKEN_RATE_EXCEEDED', waitMs: 60 * MINUTE, violation: { ...RATE, requested: 5e5 } }, [
     {
@@ -159,13 +159,16 @@ describe('no agent is shown as blocked', () => {
     ['once the wait is over', denied({ waitMs: MINUTE })],
     ['once a later call was allowed', denied({ atMs: NOW - 3 * MINUTE })],
     [
-      'once a rate has room, whatever wait was announced',
+      'once a rate has capacity, regardless of the retry delay',
       deniedByRate({ remaining: 5e5, resetSeconds: 45 * 60 }),
     ],
-    ['once a strict rate has room', deniedByRate({ remaining: 5e5, strict: true })],
-    ['once more was given', denied({}, [budgetOf('x', '5.10', { extra: '5.00' })])],
-    ['once the budget is gone', denied({}, [])],
-    ['by a request that has its answer', denied({ reason: 'APPROVAL_PENDING', detail: 'request r1' })],
+    ['once a strict rate has capacity', deniedByRate({ remaining: 5e5, strict: true })],
+    ['after a top-up', denied({}, [budgetOf('x', '5.10', { extra: '5.00' })])],
+    ['once the budget is removed', denied({}, [])],
+    [
+      'by an approval request that has been decided',
+      denied({ reason: 'APPROVAL_PENDING', detail: 'request r1' }),
+    ],
     [
       'by a stop that has ended',
       { agents: [agentOf('x')], stops: [stopOf({ agent: 'x' }, { untilMs: NOW })] },
@@ -186,7 +189,7 @@ describe('no agent is shown as blocked', () => {
     });
   });
 
-  it('by a stop on a tool, although it can still be lifted', () => {
+  it('by a stop on a tool, which is still listed so that it can be lifted', () => {
     const { blocked, headline } = look({
       ...denied({ reason: 'STOPPED' }),
       stops: [stopOf({ tool: 'Bash' })],
@@ -201,7 +204,7 @@ it("a denial persists after an insufficient top-up, another agent's top-up, or a
   expect(look({ agents: [agentOf('x', { decisions })], limits }).headline.blocked).toBe(1);
 });
 
-it('groups agents by cause, counts each once, and sorts approvals first, then by soonest end', () => {
+it('groups agents by cause, counts each once, and sorts approvals first, then by earliest end time', () => {
   const decisions = [denialOf()];
   const { blocked, headline } = look({
     agents: ['d1', 'd2', 'd3', 'd4', 'q1', 's'].map((name) => agentOf(name, { decisions })),
@@ -237,7 +240,7 @@ it('agents that share a budget all wait for its approval request', () => {
   expect(look(state).blocked).toMatchObject([{ id: 'ab12', count: 2, asks: { amount: 5 * USD } }]);
 });
 
-it('an agent that nothing blocks is held, running or idle', () => {
+it('an unblocked agent is shown as held, running or idle', () => {
   const lastAllowedMs = NOW - 6 * MINUTE;
   const agents = [{ heldCalls: 1 }, { openCalls: 1 }, {}].map((each, at) =>
     agentOf(`${at}`, { lastAllowedMs, ...each }),
@@ -265,13 +268,13 @@ describe('the projected exhaustion time', () => {
     expect(look({ limits }).next).toMatchObject({ name: 'x' });
   });
 
-  it('names the agent of a run for the budget of that run', () => {
+  it("labels a run's budget with the name of the run's agent", () => {
     const limits = [spending(1, '', { key: { pod: 'vm:pid-7' } })];
     const { next, scene } = look({ limits, pod: 'vm:pid-7', agents: [agentOf('x')] });
     expect([next?.name, scene.limitsOf('a', 'x').length]).toEqual(['x', 1]);
   });
 
-  it('is not shown for any key that blocks its agent already', () => {
+  it('is not shown for a key that already blocks its agent', () => {
     const decisions = [denialOf({ violation: { ...VIOLATION, remaining: 5 * USD } })];
     const agents = ['x', 'y'].map((name) => agentOf(name, { decisions }));
     const limits = ['x', 'y', 'p', 'q'].map((name) => spending(1, name));
@@ -279,7 +282,7 @@ describe('the projected exhaustion time', () => {
     expect([outlookOf(state), look(state).next]).toEqual([new Array(4).fill('blocks'), null]);
   });
 
-  it('is not shown once every agent of the key is stopped', () => {
+  it('is not shown once every agent that uses the key is stopped', () => {
     const state = { limits: [spending(1), shared], stops: [stopOf({ agent: 'x' })] };
     expect(outlookOf({ ...state, agents: [agentOf('x')] })).toEqual([undefined, undefined]);
     expect(outlookOf({ ...state, agents: [agentOf('x'), agentOf('y')] })).toEqual([undefined, '14:35']);
@@ -290,23 +293,27 @@ const month = (given: Partial<KeyView> = {}) =>
   budgetOf('', '60.00', { key: {}, period: 'Month', quota: '100.00', burst: '100.00', ...given });
 
 it.each<[string, KeyView[], number | null]>([
-  ['the budget that counts all, with its extra', [month({ extra: '10.00', remaining: '70.00' })], 110],
   [
-    'the sum of those of the namespaces',
+    'the budget that covers all spending, including top-ups',
+    [month({ extra: '10.00', remaining: '70.00' })],
+    110,
+  ],
+  [
+    'the sum of the namespace budgets',
     [month({ remaining: '80.00' }), month({ policy: 'b/p', remaining: '80.00' })],
     200,
   ],
   [
-    'that of the cluster where it is smaller',
+    'the cluster budget if it is smaller',
     [month(), month({ policy: '/all', burst: '50.00', remaining: '10.00' })],
     50,
   ],
   [
-    'none that is for each agent, for one model, or in Shadow',
+    'never a per-agent, per-model or Shadow budget',
     [month({ key: { agent: 'x' } }), month({ match: { models: ['o'] } }), month({ mode: 'Shadow' })],
     null,
   ],
-  ['none that has counted only a part of what was spent', [month({ remaining: '90.00' })], null],
+  ['never a budget that covers only part of the spending', [month({ remaining: '90.00' })], null],
 ])("the month's budget is %s", (_, limits, dollars) => {
   expect(look({ limits }, { spent: 40 * USD }).month.budget).toBe(dollars && dollars * USD);
 });
@@ -324,7 +331,7 @@ it('formats amounts and times for humans', () => {
   expect(times).toEqual(['20:00', '20:00 on 15 Dec', '20:00 on 3 Jan 2027']);
 });
 
-it("a denial under a limit per team shows that team's amount, not that of the fullest team", () => {
+it("a denial under a per-team limit shows that team's amount, not that of the team with the highest usage", () => {
   const ofTeam = (team: string, quota: string, left: string) =>
     budgetOf('', left, { key: { 'label:team': team }, quota, burst: quota });
   const { blocked } = look({

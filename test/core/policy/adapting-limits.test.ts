@@ -9,20 +9,20 @@ function warningsOf(target: string, changes: Record<string, unknown>): readonly 
   return parsed.warnings.filter((warning) => warning.startsWith('spec.adaptive'));
 }
 
-it('the objectives that switch a signal off are valid', () => {
+it('accepts objectives that effectively disable the latency and error signals', () => {
   const target = { upstreams: ['db'], latency: { objective: '24h' }, errors: { objective: 100 } };
   expect(parsePolicy(withSpec({ adaptive: { targets: [target] } })).kind).toBe('valid');
 });
 
-describe('a target', () => {
+describe('an adaptive target', () => {
   it.each([
     ['another upstream', { match: { upstreams: ['mail'] } }],
     ['no upstream', {}],
     [
-      'it in a budget',
+      'the upstream only in a budget',
       { match: { upstreams: ['db'] }, rates: undefined, budget: { limit: 5, period: 'Day' } },
     ],
-  ])('triggers a warning if the only limit names %s', (_, changes) => {
+  ])("triggers a warning if the policy's only limit references %s", (_, changes) => {
     expect(warningsOf('db', changes)).toEqual([
       expect.stringContaining(
         'spec.adaptive.targets[0].upstreams has "db", which no limit of this policy names',
@@ -35,7 +35,7 @@ describe('a target', () => {
     ['db-*', 'db-1'],
     ['db-1', 'db-?'],
     ['db-*', '*-eu'],
-  ])('%s is named by %s', (target, named) => {
+  ])('triggers no warning when %s is matched by a limit on %s', (target, named) => {
     expect(warningsOf(target, { match: { upstreams: [named] } })).toEqual([]);
   });
 });

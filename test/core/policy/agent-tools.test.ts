@@ -23,7 +23,7 @@ const when = 'call.agent == "a"';
 const AT_MAIL = { tools: ['Bash'], upstreams: ['mail'] };
 const AT_ONCE = none({ unit: 'Concurrency', rates: undefined, max: 0, match: { tools: ['Bash'] } });
 
-describe('a tool inside the agent', () => {
+describe("an agent's built-in tool", () => {
   it.each([
     { restrictedTools: ['ba*'] },
     { restrictedCalls: [{ tools: ['Bash'], when }] },
@@ -43,7 +43,7 @@ describe('a tool inside the agent', () => {
     none({ per: ['tool'] }),
     none({ match: { kinds: ['Tool'] } }),
     none({ match: { tools: ['*'] } }),
-  ])('is governed by a rule for all tools only with governAgentTools: All, with a warning if unset: %j', (spec) => {
+  ])('is governed by an all-tools rule only with governAgentTools: All, and triggers a warning if that is unset: %j', (spec) => {
     expect([holds(spec), holds({ ...spec, governAgentTools: 'All' })]).toEqual([false, true]);
     expect(warnAboutTools(policyWith(spec))).toEqual([
       expect.stringContaining('with governAgentTools: All it would'),
@@ -86,7 +86,7 @@ describe('a tool inside the agent', () => {
     expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
   });
 
-  it("does not match * because of another listed name or another policy's All", () => {
+  it('is not matched by * just because another tool is listed or another policy sets All', () => {
     const allows = allowsUnder(
       { restrictedTools: ['*', 'a'] },
       { restrictedTools: ['b'], governAgentTools: 'All' },
@@ -108,7 +108,7 @@ describe('a glob written in another pattern syntax', () => {
     expect(warnings[0]).toContain(`write ${meant}`);
   });
 
-  it('is not suspected for a literal dot', () => {
+  it('triggers no warning for a literal dot', () => {
     const spec = { restrictedTools: ['files.delete', 'github.?*'] };
     expect(warnAboutTools(policyWith(spec))).toEqual([]);
     expect(allowsUnder(spec)(arriving('github.merge'))).toBe(false);

@@ -20,13 +20,13 @@ function ruleOf(limit: Record<string, unknown>) {
 }
 
 describe('custom key parts', () => {
-  it('identify the same buckets in any order', () => {
+  it('identify the same buckets regardless of their order', () => {
     const per = ['tag:a', 'label:example.com/team', 'user', 'claim:b'];
     expect(ruleOf({ per })?.per).toEqual(['user', 'claim:b', 'label:example.com/team', 'tag:a']);
     expect(ruleOf({ per: per.toReversed() })?.id).toBe(ruleOf({ per })?.id);
   });
 
-  it('are collected from per, match.keys and every expression, and from nothing else', () => {
+  it('are collected only from per, match.keys and expressions', () => {
     const reading = (part: string) => `call.keys["${part}"] == "tag:no"`;
     const match = { keys: { 'claim:b': ['x'] }, when: reading('tag:c') };
     const { policy } = parse(
@@ -41,15 +41,15 @@ describe('custom key parts', () => {
   });
 
   it.each([
-    ['has that value', { 'label:team': 'sales' }, true],
-    ['has another', { 'label:team': 'legal' }, false],
-    ['has none', { 'label:team': UNKNOWN }, false],
-    ['began before a policy named the part', undefined, true],
-  ])('an expression evaluates correctly for a call that %s', (_, keys, holds) => {
+    ['has the expected value', { 'label:team': 'sales' }, true],
+    ['has another value', { 'label:team': 'legal' }, false],
+    ['has no value', { 'label:team': UNKNOWN }, false],
+    ['started before any policy used the key part', undefined, true],
+  ])('can be compared in an expression for a call that %s', (_, keys, holds) => {
     expect(compileWhen('call.keys["label:team"] == "sales"')(createCall({ keys }))).toBe(holds);
   });
 
-  it('an expression reads a missing value as empty', () => {
+  it('read as an empty string in an expression when missing', () => {
     expect(compileWhen('call.keys["tag:a"] != ""')(createCall({ keys: { 'tag:a': UNKNOWN } }))).toBe(false);
   });
 
@@ -60,11 +60,11 @@ describe('custom key parts', () => {
     '"label:team" in call.keys',
     'size(call["keys"]) > 0',
     '[call].exists(c, c.keys.exists(k, k == "a"))',
-  ])('%s is invalid', (source) => {
+  ])('are rejected when written as %s', (source) => {
     expect(readWhen(source)).toMatchObject({ message: expect.stringContaining('call.keys["label:team"]') });
   });
 
-  it('leave an argument named keys readable', () => {
+  it('do not shadow a tool argument named `keys`', () => {
     expect(readWhen('call.args.keys.exists(k, k.keys == "a")').kind).toBe('valid');
   });
 });
@@ -78,10 +78,10 @@ describe('an override', () => {
     ['a rate with a small burst', rate({ limit: 100, burst: 2 }), 3, { capacity: 1, limit: 3 }],
     ['a strict rate', rate({ limit: 200, strict: true }), 1_000, { capacity: 200, limit: 800 }],
     ['a strict rate of 0', rate({ limit: 0, strict: true }), 7, { capacity: 7, side: 'Log' }],
-    ['a rate of 0 that warns', { ...rate({ limit: 0 }), warnAt: [50] }, 7, { capacity: 7 }],
+    ['a rate of 0 with warnings', { ...rate({ limit: 0 }), warnAt: [50] }, 7, { capacity: 7 }],
     ['a budget', { rates: undefined, budget: { limit: 5, period: 'Day' } }, '2k', { capacity: 2_000 }],
     ['slots', { rates: undefined, unit: 'Concurrency', max: 2 }, 0, { capacity: 0 }],
-  ])('of %s keeps the buckets and changes their size', (_, fields, limit, shape) => {
+  ])('resizes the existing buckets of %s', (_, fields, limit, shape) => {
     const until = '2027-03-01T01:00:00+01:00';
     const rule = ruleOf({
       per: ['label:a'],
@@ -99,7 +99,7 @@ describe('an override', () => {
     [{ 'claim:team': 'unknown' }, 6, 'claim:team'],
     [{ user: 'ann' }, 5, undefined],
     [{ 'label:team': 'a', 'claim:team': 'b' }, 6, undefined],
-  ])('for %j with %i of 5 warns of %s', (key, limit, part) => {
+  ])('with key %j and limit %i (base 5), warns about the key part: %s', (key, limit, part) => {
     const { warnings } = parse(withLimit({ per: Object.keys(key), overrides: [{ key, limit }] }));
     expect(warnings.flatMap((each) => /overrides\[0\] gives more by (\S+),/.exec(each)?.[1] ?? [])).toEqual(
       part === undefined ? [] : [part],
@@ -107,7 +107,7 @@ describe('an override', () => {
   });
 });
 
-describe('a limit per tag', () => {
+describe('a per-tag limit', () => {
   const forTeams = (...globs: string[]) => ({ match: { keys: { 'label:team': globs } } });
   const forbidding = {
     rates: [{ limit: 0, window: '1m' }],
@@ -115,17 +115,17 @@ describe('a limit per tag', () => {
   };
 
   it.each([
-    ['is bounded by a limit per label', {}, { per: ['label:team'] }, false],
+    ['is bounded by a per-label limit', {}, { per: ['label:team'] }, false],
     ['is bounded by a limit for more teams', forTeams('sales'), forTeams('*'), false],
-    ['is not bounded by a limit per tag', {}, { per: ['tag:other'] }, true],
+    ['is not bounded by another per-tag limit', {}, { per: ['tag:other'] }, true],
     ['is not bounded by a limit for fewer calls', {}, forTeams('*'), true],
     [
-      'for calls without a team is not bounded by one for every team',
+      'is not bounded by a limit on all teams if it matches calls without a team',
       forTeams('unknown'),
       forTeams('*'),
       true,
     ],
-    ['of 0 needs a bound for its overrides', forbidding, { unit: 'InputTokens' }, true],
+    ['needs a bound for its overrides even if it is 0', forbidding, { unit: 'InputTokens' }, true],
   ])('%s', (_, own, other, warns) => {
     const limits = [writtenLimit({ per: ['tag:job'], ...own }), writtenLimit({ name: 'other', ...other })];
     const { warnings } = parse(withSpec({ limits }));
@@ -133,7 +133,7 @@ describe('a limit per tag', () => {
   });
 });
 
-it('only an enforced budget with scope AllClusters spans clusters, and it keeps its buckets', () => {
+it('only an enforced budget with scope AllClusters spans clusters, and the scope does not change its bucket ids', () => {
   const rules = [['AllClusters'], ['AllClusters', 'Shadow'], ['Cluster'], []].map(([scope, mode]) =>
     ruleOf({ rates: undefined, budget: { limit: 5, period: 'Day', scope }, mode }),
   );

@@ -21,7 +21,7 @@ describe('the policy schema description', () => {
     for (const { path, node } of fields) expect(`${path}: ${node.description}`).toMatch(/: [A-Z[].*\.$/);
   });
 
-  it('is in the reference, with every field and its default', () => {
+  it('appears in the reference with every field and its default', () => {
     const reference = Object.values(POLICY_SECTIONS).join('\n');
     const fields = nodes.filter(
       ({ path, node }) => !path.endsWith(']') && path.includes('.') && node.readOnly !== true,
@@ -31,7 +31,7 @@ describe('the policy schema description', () => {
     expect(reference).toContain('| `spec.limits[].onLimit.maxWait` | duration | `2s`; ');
   });
 
-  it('bounds every string and every list, lists at 32 items', () => {
+  it('sets a maximum length for every string and list, with lists capped at 32 items', () => {
     const unbounded = nodes.filter(({ node }) => {
       if (node.type === 'array') return !(node.maxItems !== undefined && node.maxItems <= 32);
       const isFree = node.enum === undefined && node.const === undefined;

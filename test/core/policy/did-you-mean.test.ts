@@ -19,7 +19,7 @@ function referenceDistance(a: string, b: string): number {
 }
 
 describe('editDistance', () => {
-  it('agrees with its recurrence on every pair of words', () => {
+  it('matches the recursive definition for every pair of words', () => {
     const word = fc
       .array(fc.constantFrom('a', 'b', 'c'), { maxLength: 5 })
       .map((letters) => letters.join(''));

@@ -21,7 +21,7 @@ describe('a value in the wrong format is rejected with a suggested spelling', ()
     ['10.000', '10k or 10'],
     ['2.5', undefined],
     ['many', undefined],
-  ])('the amount %s', (limit, fix) => expect(fixesOf(withRate({ limit }))).toEqual([fix]));
+  ])('for the amount %s', (limit, fix) => expect(fixesOf(withRate({ limit }))).toEqual([fix]));
 
   it.each([
     ['$5.00', '"5.00"'],
@@ -33,7 +33,7 @@ describe('a value in the wrong format is rejected with a suggested spelling', ()
     ['2k', '"2000.00"'],
     [0.07, '"0.07"'],
     ['€5', undefined],
-  ])('the dollars %s', (limit, fix) => expect(fixesOf(withDollars(limit))).toEqual([fix]));
+  ])('for the dollar amount %s', (limit, fix) => expect(fixesOf(withDollars(limit))).toEqual([fix]));
 
   it.each([
     ['1d', '24h'],
@@ -49,9 +49,9 @@ describe('a value in the wrong format is rejected with a suggested spelling', ()
     ['1:30', '1h30m or 1m30s'],
     [60, '1m or 1h'],
     ['soon', undefined],
-  ])('the duration %s', (window, fix) => expect(fixesOf(withRate({ window }))).toEqual([fix]));
+  ])('for the duration %s', (window, fix) => expect(fixesOf(withRate({ window }))).toEqual([fix]));
 
-  it('a whole number', () => {
+  it('for an integer', () => {
     const limit = { unit: 'Concurrency', rates: undefined, max: '1K', warnAt: ['80%'] };
     expect(fixesOf(withLimit(limit))).toEqual(['1000', '80']);
   });
@@ -64,7 +64,7 @@ it('parses "10.000" as ten dollars, with a warning', () => {
   });
 });
 
-it('errors below misspelt fields are shown too, with the paths as written', () => {
+it('also reports errors nested under misspelt fields, using the paths as written', () => {
   const limts = [{ name: 'a', unit: 'Request', ratse: [{ limit: '10K', windw: '1d' }] }];
   expect(placesOf(parsePolicy(withSpec({ limits: undefined, limts })))).toEqual([
     'spec.limts',

@@ -19,7 +19,7 @@ function validPolicy(document: unknown): Policy {
   return parsed.policy;
 }
 
-describe('parsePolicy rejects a document that breaks a rule:', () => {
+describe('parsePolicy validation', () => {
   const rows = BAD_POLICIES.map(([rule, document, path, value, fragment]) => ({
     rule,
     document,
@@ -34,13 +34,13 @@ describe('parsePolicy rejects a document that breaks a rule:', () => {
     expect(problemsOf(parsePolicy(document))).toEqual([expected]);
   });
 
-  it('a limit has one bound, whatever its unit', () => {
+  it('rejects a limit with more than one of rates, budget and max', () => {
     const parsed = parsePolicy(withLimit({ max: 5, budget: { limit: 5, period: 'Day' } }));
     expect(placesOf(parsed)).toEqual(['spec.limits[0]', 'spec.limits[0].max']);
     expect(problemsOf(parsed)[0]?.message).toContain('has rates and budget and max: keep exactly one');
   });
 
-  it('nested fields are validated too', () => {
+  it('rejects invalid nested fields', () => {
     const parsed = parsePolicy(
       withSpec({
         limits: [
@@ -70,7 +70,7 @@ describe('parsePolicy rejects a document that breaks a rule:', () => {
     ['PST', 'America/Los_Angeles'],
     ['IST', 'Asia/Kolkata'],
     ['CST', 'America/Chicago'],
-  ])('an abbreviated time zone, %s, which counts as UTC in a stored policy', (timeZone, place) => {
+  ])('rejects the abbreviated time zone %s, but treats it as UTC in a stored policy', (timeZone, place) => {
     const document = withLimit({ rates: undefined, budget: { limit: 5, period: 'Day', timeZone } });
     expect(problemsOf(parsePolicy(document))).toMatchObject([
       { path: 'spec.limits[0].budget.timeZone', message: expect.stringContaining(`such as ${place}`) },
@@ -84,7 +84,7 @@ describe('parsePolicy rejects a document that breaks a rule:', () => {
     });
   });
 
-  it('a policy for the whole cluster has no namespace', () => {
+  it('rejects a ClusterRateLimitPolicy with a namespace', () => {
     const parsed = parsePolicy(withTop({ kind: 'ClusterRateLimitPolicy' }));
     expect(placesOf(parsed)).toEqual(['metadata.namespace']);
     expect(problemsOf(parsed)[0]?.message).toContain('a field of RateLimitPolicy only');
@@ -136,7 +136,7 @@ describe('parsePolicy reports every problem at once', () => {
     ]);
   });
 
-  it('up to a hundred, and counts the rest', () => {
+  it('up to a hundred, followed by a count of the rest', () => {
     const unknown = Object.fromEntries(Array.from({ length: 150 }, (_, n) => [`field${n}`, n]));
     const problems = problemsOf(parsePolicy(withSpec(unknown)));
     expect(problems).toHaveLength(101);
@@ -195,7 +195,7 @@ describe('parsePolicy accepts', () => {
 
   it.each([
     [
-      'limit 0, which forbids',
+      'limit 0, which forbids all calls',
       withRate({ limit: 0 }),
       { kind: 'rates', rates: [{ limit: 0, windowMs: 60_000, burst: 0, strict: false }] },
     ],
@@ -205,17 +205,17 @@ describe('parsePolicy accepts', () => {
       { kind: 'rates', rates: [{ limit: 0, windowMs: 60_000, burst: 0, strict: false }] },
     ],
     [
-      'burst 0 beside limit 0',
+      'burst 0 with limit 0',
       withRate({ limit: 0, burst: 0 }),
       { kind: 'rates', rates: [{ limit: 0, windowMs: 60_000, burst: 0, strict: false }] },
     ],
     [
-      'max 0, which forbids',
+      'max 0, which forbids all calls',
       withLimit({ unit: 'Concurrency', rates: undefined, max: 0 }),
       { kind: 'max', max: 0 },
     ],
     [
-      'dollars to the last micro',
+      'dollars with micro-dollar precision',
       withDollars('0.000001'),
       { kind: 'rates', rates: [{ limit: 1, windowMs: 3_600_000, burst: 1, strict: false }] },
     ],
@@ -235,7 +235,7 @@ describe('parsePolicy accepts', () => {
       { kind: 'rates', rates: [{ limit: 1e15, windowMs: 60_000, burst: 1e15, strict: false }] },
     ],
     [
-      'a strict count up to a hundred, which is its own bucket',
+      'a strict count of up to 100, whose bucket equals the limit',
       withRate({ limit: 100, strict: true }),
       { kind: 'rates', rates: [{ limit: 100, windowMs: 60_000, burst: 100, strict: true }] },
     ],
@@ -250,12 +250,12 @@ describe('parsePolicy accepts', () => {
       { kind: 'rates', rates: [{ limit: 100, windowMs: 60_000, burst: 99, strict: true }] },
     ],
     [
-      'a strict limit of two, which holds one and refills one',
+      'a strict limit of two, with a burst of one and a refill of one',
       withLimit({ unit: 'TotalTokens', rates: [{ limit: 2, window: '1m', strict: true }] }),
       { kind: 'rates', rates: [{ limit: 2, windowMs: 60_000, burst: 1, strict: true }] },
     ],
     [
-      'sessions, as many as it can remember',
+      'the largest supported session limit',
       withLimit({ unit: 'Sessions', per: ['user'], rates: [{ limit: '10k', window: '10m' }] }),
       { kind: 'rates', rates: [{ limit: 10_000, windowMs: 600_000, burst: 10_000, strict: false }] },
     ],
@@ -265,19 +265,19 @@ describe('parsePolicy accepts', () => {
       { kind: 'rates', rates: [{ limit: 90_000, windowMs: 60_000, burst: 5_000, strict: false }] },
     ],
   ])('%s', (_, document, bound) => {
-    // JSON has one zero: toEqual would accept a negative one for it, and toStrictEqual would not.
+    // JSON has no negative zero. toStrictEqual distinguishes -0 from 0, whereas toEqual would not.
     expect(validPolicy(document).limits[0]?.bound).toStrictEqual(bound);
   });
 
   it.each([
-    ['restricted tools alone', { limits: undefined, restrictedTools: ['delete_*'] }, ['delete_*'], undefined],
-    ['allowed tools alone', { limits: undefined, allowedTools: ['a', 'b?'] }, [], ['a', 'b?']],
-    ['no allowed tool at all', { limits: undefined, allowedTools: [] }, [], []],
+    ['only restricted tools', { limits: undefined, restrictedTools: ['delete_*'] }, ['delete_*'], undefined],
+    ['only allowed tools', { limits: undefined, allowedTools: ['a', 'b?'] }, [], ['a', 'b?']],
+    ['an empty list of allowed tools', { limits: undefined, allowedTools: [] }, [], []],
   ])('%s', (_, spec, restrictedTools, allowedTools) => {
     expect(validPolicy(withSpec(spec))).toMatchObject({ limits: [], restrictedTools, allowedTools });
   });
 
-  it('a policy for the namespaces and agents that it selects', () => {
+  it('a policy with namespace and agent selectors', () => {
     const document = {
       ...withSpec({
         selector: {
@@ -302,7 +302,7 @@ describe('parsePolicy accepts', () => {
     expect(validPolicy(everywhere)).toMatchObject({ selector: [], namespaceSelector: [] });
   });
 
-  it('what the API server and the operator write into a resource', () => {
+  it('the fields that the API server and the operator add to a resource', () => {
     const metadata = {
       name: 'sample',
       namespace: 'agents',
@@ -323,13 +323,13 @@ describe('parsePolicy accepts', () => {
   });
 
   it.each<[string, Record<string, unknown>]>([
-    ['a model that is forbidden', { match: { models: ['x'] }, rates: [{ limit: 0, window: '1m' }] }],
-    ['a tool that is forbidden', { match: { tools: ['x'] }, rates: [{ limit: 0, window: '1m' }] }],
-    ['tools among calls of kind HTTP', { match: { kinds: ['HTTP'], tools: ['x'] } }],
-    ['models among calls of both kinds', { match: { kinds: ['HTTP', 'LLM'], models: ['x'] } }],
-    ['dollars of calls of both kinds', { unit: 'USD', match: { kinds: ['HTTP', 'LLM'] } }],
-    ['tokens of one model', { unit: 'TotalTokens', match: { kinds: ['LLM'], models: ['x'] } }],
-    ['no warning beside limit 0', { rates: [{ limit: 0, window: '1m' }], warnAt: [] }],
+    ['a forbidden model', { match: { models: ['x'] }, rates: [{ limit: 0, window: '1m' }] }],
+    ['a forbidden tool', { match: { tools: ['x'] }, rates: [{ limit: 0, window: '1m' }] }],
+    ['a tool match on HTTP calls', { match: { kinds: ['HTTP'], tools: ['x'] } }],
+    ['a model match on both kinds of call', { match: { kinds: ['HTTP', 'LLM'], models: ['x'] } }],
+    ['a dollar limit on both kinds of call', { unit: 'USD', match: { kinds: ['HTTP', 'LLM'] } }],
+    ['a token limit on one model', { unit: 'TotalTokens', match: { kinds: ['LLM'], models: ['x'] } }],
+    ['no warning thresholds with limit 0', { rates: [{ limit: 0, window: '1m' }], warnAt: [] }],
   ])('a setting that has an effect: %s', (_, changes) => {
     expect(validPolicy(withLimit(changes)).limits).toHaveLength(1);
   });
@@ -360,7 +360,7 @@ describe('parsePolicy warns', () => {
     return parsed.kind === 'valid' ? parsed.warnings : [];
   };
 
-  it('only about a burst below half a second of the rate', () => {
+  it('about a burst only if it is less than half a second of the rate', () => {
     const rates = [
       { limit: 120, window: '1m', burst: 1 },
       { limit: 1201, window: '10m', burst: 1 },
@@ -370,7 +370,7 @@ describe('parsePolicy warns', () => {
     ]);
   });
 
-  it('about a limit that callers can multiply, unless another limit bounds it', () => {
+  it('about a limit that callers can multiply by inventing keys, unless another limit bounds it', () => {
     const perUser = writtenLimit({ name: 'users', per: ['user'] });
     expect(warningsOf(withSpec({ limits: [perUser] }))).toEqual([
       expect.stringContaining('spec.limits[0].per counts each user apart'),
@@ -388,7 +388,7 @@ describe('parsePolicy warns', () => {
 describe('parsePolicies', () => {
   const named = (name: string, namespace?: string) => withTop({ metadata: { name, namespace } });
 
-  it('keeps the order of the documents and reports a repeated namespace and name in the later one', () => {
+  it('preserves document order and reports a duplicate namespace and name on the later document', () => {
     const parsed = parsePolicies([named('a'), null, named('a', 'other'), named('a', 'default'), named('b')]);
     expect(parsed.map(({ kind }) => kind)).toEqual(['valid', 'invalid', 'valid', 'invalid', 'valid']);
     expect(parsed[3]).toEqual({

@@ -76,26 +76,26 @@ describe('copyPlainData', () => {
   });
 });
 
-describe('reports a hostile document without throwing:', () => {
-  it('one that contains itself', () => {
+describe('reports an error instead of throwing for a document', () => {
+  it('that contains itself', () => {
     const cyclic: Record<string, unknown> = { kind: 'RateLimitPolicy' };
     cyclic.spec = cyclic;
     expect(problemsIn(cyclic).at(-1)?.message).toContain(`is nested deeper than ${MAX_DEPTH} levels`);
   });
 
-  it('one that contains itself many times over', () => {
+  it('that contains itself many times', () => {
     const cyclic: unknown[] = [];
     for (let copies = 0; copies < 100; copies++) cyclic.push(cyclic);
     expect(problemsIn({ spec: cyclic })).toEqual([expect.objectContaining({ path: '', value: '' })]);
   });
 
-  it('one that is 10,000 levels deep', () => {
+  it('that is 10,000 levels deep', () => {
     expect(problemsIn(withSpec({ adaptive: nested(10_000) })).at(-1)?.message).toContain(
       'is nested deeper than',
     );
   });
 
-  it('one with a million fields', () => {
+  it('with a million fields', () => {
     const spec = { ...Array(1_000_000).fill('x') };
     expect(problemsIn({ spec })).toEqual([
       {
@@ -106,7 +106,7 @@ describe('reports a hostile document without throwing:', () => {
     ]);
   });
 
-  it('one whose strings and keys are huge', () => {
+  it('with huge strings and keys', () => {
     const huge = 'x'.repeat(10_000_000);
     const problems = problemsIn(withSpec({ mode: huge, [huge]: huge, restrictedTools: [huge] }));
     expect(problems.map(({ path }) => path)).toEqual([
@@ -117,7 +117,7 @@ describe('reports a hostile document without throwing:', () => {
     for (const { value } of problems) expect(value.length).toBeLessThanOrEqual(80);
   });
 
-  it('one that sets prototypes', () => {
+  it('that sets prototypes', () => {
     const document = JSON.parse(
       '{"__proto__": {"kind": "RateLimitPolicy"}, "spec": {"__proto__": {"limits": []}}}',
     );
@@ -132,14 +132,14 @@ describe('reports a hostile document without throwing:', () => {
     expect(Object.hasOwn(Object.prototype, 'limits')).toBe(false);
   });
 
-  it('one that has labels with the names of built-in members', () => {
+  it('with labels named after built-in object members', () => {
     const matchLabels = JSON.parse('{"constructor": "a", "__proto__": "b", "toString": "c"}');
     expect(problemsIn(withSpec({ selector: { matchLabels } })).map(({ path }) => path)).toEqual([
       'spec.selector.matchLabels.__proto__',
     ]);
   });
 
-  it('one whose getters or proxies throw', () => {
+  it('whose getters or proxies throw', () => {
     const throwing = {
       get spec(): never {
         throw new Error('no');
@@ -166,11 +166,11 @@ describe('reports a hostile document without throwing:', () => {
   it.each([
     ['a function', () => 1, 'function'],
     ['a symbol', Symbol('x'), 'symbol'],
-    ['a big integer', 5n, '5'],
-    ['not a number', Number.NaN, 'NaN'],
+    ['a BigInt', 5n, '5'],
+    ['NaN', Number.NaN, 'NaN'],
     ['a date', new Date(0), '{}'],
     ['a map', new Map([['a', 1]]), '{}'],
-  ])('one in which an amount is %s', (_, limit, value) => {
+  ])('in which an amount is %s', (_, limit, value) => {
     expect(problemsIn(withRate({ limit }))).toMatchObject([{ path: 'spec.limits[0].rates[0].limit', value }]);
   });
 });

@@ -30,7 +30,7 @@ function read(
 }
 
 describe('a revision of 1,000 policies', () => {
-  it('is parsed in many steps, and the next one parses only what has changed', () => {
+  it('is parsed incrementally, and the next revision reparses only changed policies', () => {
     const lastGood = new LastGoodPolicies();
     const first = read(lastGood, DOCUMENTS);
     expect(first.steps).toBeGreaterThan(40);
@@ -41,7 +41,7 @@ describe('a revision of 1,000 policies', () => {
     ]);
   });
 
-  it('is planned in steps to the same rules, and its expressions are parsed once', () => {
+  it('produces the same rules when planned incrementally, and parses each expression once', () => {
     const { policies } = read(new LastGoodPolicies(), DOCUMENTS);
     const plan = () => countSteps(planInSteps(policies, AGENT, 3, 'process'));
     const [first, second] = [plan(), plan()];

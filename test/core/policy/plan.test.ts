@@ -85,7 +85,7 @@ describe('a plan', () => {
     ]);
   });
 
-  it('gives every bucket an identity of its own', () => {
+  it('gives every bucket a unique identity', () => {
     const ids = idsOf([
       POLICY,
       { ...POLICY, name: 'other' },
@@ -105,9 +105,9 @@ describe('a plan', () => {
     ],
     ['mode', { mode: 'Shadow' }],
     ['match', { match: {} }],
-    ['what happens at the limit', { onLimit: { kind: 'Deny' } }],
+    ['onLimit action', { onLimit: { kind: 'Deny' } }],
     ['reserve', { reserve: 'Learned' }],
-    ['tokens from caches', { countsCacheReads: true }],
+    ['cache read setting', { countsCacheReads: true }],
   ])('keeps bucket identity after an edit of the %s', (_, edit) => {
     expect(idsOf([POLICY])).toContain(idsOf([{ ...POLICY, limits: [{ ...LIMIT, ...edit }] }])[0]);
   });

@@ -42,7 +42,7 @@ export function problemsOf(parsed: ParsedPolicy | undefined): readonly PolicyPro
   return parsed?.kind === 'invalid' ? parsed.problems : [];
 }
 
-/** The paths of its problems, for comparing whole lists. */
+/** Returns the paths of a document's problems, so that tests can compare the full list. */
 export function placesOf(parsed: ParsedPolicy | undefined): string[] {
   return problemsOf(parsed).map(({ path }) => path);
 }

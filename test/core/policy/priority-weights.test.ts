@@ -5,7 +5,7 @@ it('accepts only known priority names', () => {
   expect(['Low', 'low', 'toString', ['Low'], undefined].filter(isPriority)).toEqual(['Low']);
 });
 
-it('an agent has one weight under limits of its namespace and another under those of the cluster', () => {
+it('an agent has separate weights for namespace limits and cluster limits', () => {
   const priorities = { namespace: 'Critical', cluster: 'Low' } as const;
   expect(['team', undefined].map((namespace) => weightUnder(priorities, { namespace }))).toEqual([16, 2]);
 });

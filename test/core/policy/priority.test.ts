@@ -23,19 +23,29 @@ const team = (priority: string, more?: object): Policy => policyOf('team', prior
 const all = (priority: string, more?: object): Policy => policyOf(undefined, priority, more);
 const where = (key: string, value: string) => ({ namespaceSelector: { matchLabels: { [key]: value } } });
 
-describe('the priority of an agent, under limits of its namespace and of the cluster,', () => {
+describe("an agent's priority under namespace and cluster limits", () => {
   it.each([
     [
-      'is Normal where no policy selects it',
+      'is Normal if no policy selects it',
       [team('High', { selector: { matchLabels: { app: 'x' } } })],
       'Normal',
       'Normal',
     ],
-    ['is the lowest that is given', [all('Critical', FRAUD), all('High'), all('Critical')], 'High', 'High'],
-    ['is not changed by Normal', [all('Critical'), all('Normal')], 'Critical', 'Critical'],
-    ['is not changed by Shadow', [all('Low', { mode: 'Shadow' })], 'Normal', 'Normal'],
-    ['is raised by a namespace under its own limits alone', [team('Critical')], 'Critical', 'Normal'],
-    ['is lowered by a namespace under all', [all('Critical'), team('Low')], 'Low', 'Low'],
+    [
+      'is the lowest priority that is assigned',
+      [all('Critical', FRAUD), all('High'), all('Critical')],
+      'High',
+      'High',
+    ],
+    ['is not changed by a policy that sets Normal', [all('Critical'), all('Normal')], 'Critical', 'Critical'],
+    ['is not changed by a Shadow policy', [all('Low', { mode: 'Shadow' })], 'Normal', 'Normal'],
+    [
+      "can be raised by a namespace policy only for that namespace's limits",
+      [team('Critical')],
+      'Critical',
+      'Normal',
+    ],
+    ['can be lowered by a namespace policy for all limits', [all('Critical'), team('Low')], 'Low', 'Low'],
   ])('%s', (_, policies, namespace, cluster) => {
     const agent = { labels: { app: 'fraud' }, namespaceLabels: { [NAMESPACE_NAME_LABEL]: 'team' } };
     expect(planPolicySet(policies, agent, 1, 'cluster').priorities).toEqual({ namespace, cluster });
@@ -44,8 +54,13 @@ describe('the priority of an agent, under limits of its namespace and of the clu
 
 describe('the highest priority that an owner accepts from a sidecar', () => {
   it.each([
-    ['is Normal where only some are lowered', [team('Low', FRAUD)], 'Normal', 'Normal'],
-    ['is what some agent may have', [team('Critical', FRAUD), all('High', FRAUD)], 'Critical', 'High'],
+    ['is Normal if only some agents are lowered', [team('Low', FRAUD)], 'Normal', 'Normal'],
+    [
+      'is the highest that any agent may have',
+      [team('Critical', FRAUD), all('High', FRAUD)],
+      'Critical',
+      'High',
+    ],
     ['is not raised by another namespace', [policyOf('other', 'Critical')], 'Normal', 'Normal'],
     [
       'is not raised for another namespace',
@@ -54,13 +69,13 @@ describe('the highest priority that an owner accepts from a sidecar', () => {
       'Normal',
     ],
     [
-      'is what all of its namespace are given',
+      'is the priority assigned to its entire namespace',
       [team('Critical', FRAUD), all('Low', where(NAMESPACE_NAME_LABEL, 'team'))],
       'Low',
       'Low',
     ],
     [
-      'does not depend on labels of namespaces',
+      'does not depend on namespace labels',
       [all('High', where('tier', 'a')), all('Low', where('tier', 'b'))],
       'High',
       'High',

@@ -32,7 +32,7 @@ describe('restrictedCalls', () => {
   it.each([
     ['"n" in call.args', false],
     ['call.user == "ci" && has(call.args.n)', true],
-  ])('allows unreadable arguments only where they do not matter: %s', (when, isAllowed) => {
+  ])('allows unreadable arguments only if the rule does not depend on them: %s', (when, isAllowed) => {
     expect(allowsUnder({ restrictedCalls: [{ tools: ['a'], when }] })(arriving('a', UNREADABLE_ARGS))).toBe(
       isAllowed,
     );
@@ -65,7 +65,7 @@ describe('restrictedCalls', () => {
     });
   });
 
-  it('reports only the name of a rule of maximum length', () => {
+  it('reports only the rule name when the rule is of maximum length', () => {
     const when = 'call.args.n > 1'.padEnd(MAX_SOURCE_LENGTH);
     const decider = deciderOf({ restrictedCalls: [{ tools: ['a'], when }] });
     expect(decider.decide(requestOf(arriving('a', { n: 2 })), 0)).toMatchObject({
@@ -86,7 +86,7 @@ describe('restrictedCalls', () => {
 });
 
 describe('allowedTools', () => {
-  it.each(['read', 'mcp__files__*'])('allows a tool of an MCP server as %s', (glob) => {
+  it.each(['read', 'mcp__files__*'])("allows an MCP server's tool that is listed as %s", (glob) => {
     const allows = allowsUnder({ allowedTools: [glob], governAgentTools: 'All' });
     expect(allows(fromModel('mcp_files_read'))).toBe(true);
     expect([fromModel('mcp__files__read'), fromModel('mcp__mail__send')].map(allows)).toEqual([true, false]);
@@ -95,7 +95,7 @@ describe('allowedTools', () => {
   it.each([
     'mcp',
     'mcp__files__*',
-  ])('allows an MCP call as %s, but not a path that imitates its names', (glob) => {
+  ])('allows an MCP call listed as %s, but not an HTTP path that imitates its names', (glob) => {
     const path: Call = { ...arriving('read'), kind: 'HTTP', toolNames: ['read', 'mcp__files__read', 'mcp'] };
     expect([{ ...path, pathTool: 'mcp' }, path].map(allowsUnder({ allowedTools: [glob] }))).toEqual([
       true,
@@ -120,7 +120,7 @@ describe('policy lookup before a tool is called', () => {
     ['call.args.n > 1', 'Enforce', true, true],
     ['call.tool == "a"', 'Shadow', true, false],
     ['call.user == "args"', 'Enforce', false, false],
-  ])('detects whether %s in %s requires reading bodies', (when, mode, hasToolRules, hasEnforcedToolRules) => {
+  ])('detects whether `%s` in %s mode requires reading request bodies', (when, mode, hasToolRules, hasEnforcedToolRules) => {
     const tools = new ToolPolicies(planOf({ mode, limits: [writtenLimit({ match: { when } })] }));
     expect(tools).toMatchObject({ hasToolRules, hasEnforcedToolRules });
   });
@@ -150,15 +150,15 @@ it('reports each invalid tool rule at its path', () => {
 });
 
 describe.each([
-  ['inside the agent', fromModel],
-  ['at a server', arriving],
+  ['for a built-in tool', fromModel],
+  ['for a tool server', arriving],
 ])('examples/policies/mail.yaml %s', (_name, callOf) => {
   const { spec } = parse(
     readFileSync(new URL('../../../examples/policies/mail.yaml', import.meta.url), 'utf8'),
   );
   const to = 'ann@example.com';
 
-  it('allows five mails an hour to our own domain, and counts none that it denies', () => {
+  it('allows five emails an hour to the company domain, and does not count denied ones', () => {
     const allows = allowsUnder(spec);
     const sends = (args: Call['args']): boolean => allows(callOf('mcp__mail__send_email', args));
     const foreign = [
@@ -172,7 +172,7 @@ describe.each([
     expect(Array(6).fill({ to }).map(sends)).toEqual([true, true, true, true, true, false]);
   });
 
-  it.each(['cc', 'bcc'])('allows a %s without recipients, and denies any other as a rule match', (copy) => {
+  it.each(['cc', 'bcc'])('allows an empty %s field, and denies one with an outside recipient', (copy) => {
     const decide = (value: unknown) =>
       deciderOf(spec).decide(requestOf(callOf('send_email', { to, [copy]: value })), 0);
     for (const nobody of [null, '', []]) expect(decide(nobody).kind).toBe('allow');
@@ -185,7 +185,7 @@ describe.each([
 it.each([
   'docs/guides/tools-and-approvals.md',
   'examples/policies/mail.yaml',
-])('the policy of %s denies an outside address hidden before an allowed one', (file) => {
+])('the policy in %s denies an outside address hidden before an allowed one', (file) => {
   const text = readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
   const allows = allowsUnder(parse(/```yaml\n(.*?)```/s.exec(text)?.[1] ?? text).spec);
   const sends = (to: string): boolean => allows(fromModel('send_email', { to }));

@@ -77,7 +77,7 @@ export function fitsSchema(schema: Schema, value: unknown): boolean {
     const check = KEYWORDS[keyword];
     if (check === undefined)
       throw new Error(`the schema uses ${keyword}, which this validator does not know`);
-    // Each keyword has its own type of argument, which the schema's author got right.
+    // Each keyword has its own argument type. The cast trusts that the schema is well-formed.
     return check(argument as never, value, schema);
   });
 }

@@ -16,13 +16,16 @@ function read(documents: readonly string[]) {
 
 it.each([
   ['no new field', withSpec({})],
-  ['their names in other places', withSpec({ restrictedTools: ['scope', 'overrides', 'tag:keys'] })],
-  ['new fields, but only in mode Shadow', withLimit({ per: ['label:team'], mode: 'Shadow' })],
-])('a policy with %s is sent as it is', (_, document) => {
+  ['new field names used in other places', withSpec({ restrictedTools: ['scope', 'overrides', 'tag:keys'] })],
+  ['new fields that are only in Shadow mode', withLimit({ per: ['label:team'], mode: 'Shadow' })],
+])('a policy with %s is sent unchanged', (_, document) => {
   expect(send(document)).toEqual([JSON.stringify(document)]);
 });
 
-it.each(['Cluster', 'AllClusters'])('scope %s is not sent', (scope) => {
+it.each([
+  'Cluster',
+  'AllClusters',
+])('the budget scope %s is stripped before the policy is sent to sidecars', (scope) => {
   const budget = { limit: 5, period: 'Day' };
   expect(send(withLimit({ rates: undefined, budget: { ...budget, scope } }))).toEqual(
     send(withLimit({ rates: undefined, budget })),
@@ -46,7 +49,7 @@ it.each([
   { per: ['user'], overrides: [{ key: { user: 'ann' }, limit: 1 }] },
   { match: { keys: { 'claim:team': ['a'] } } },
   { match: { when: 'call.keys["\\x74ag:a"] == ""' } },
-])('with %j, only a sidecar that cannot read the policy denies the calls of its agents', (fields) => {
+])("a policy with %j denies its agents' calls only on sidecars that are too old to read it", (fields) => {
   const selectors = { selector: { matchLabels: { a: 'b' } }, namespaceSelector: { matchLabels: { c: 'd' } } };
   const [own = '', ...rest] = send({
     ...withSpec({ ...selectors, mode: 'Shadow', limits: [writtenLimit({ ...fields, mode: 'Enforce' })] }),

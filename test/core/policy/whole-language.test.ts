@@ -68,7 +68,7 @@ describe('a policy that uses every language feature', () => {
     expect(placesOf(parsed)).toEqual([]);
   });
 
-  it('has a type for people who write policies in TypeScript', () => {
+  it('can be written with the TypeScript policy type', () => {
     const written: RawPolicy = {
       apiVersion: 'flyball.dev/v1alpha1',
       kind: 'RateLimitPolicy',

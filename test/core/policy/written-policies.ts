@@ -46,7 +46,7 @@ function duration(minMs: number, maxMs: number): fc.Arbitrary<Written<number>> {
   });
 }
 
-/** The raw form of `value`, or nothing where it is absent: absent fields of JSON are undefined. */
+/** Makes a value optional. An absent JSON field is represented as undefined. */
 function optional<T>(value: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> {
   return fc.option(value, { nil: undefined });
 }
@@ -209,7 +209,7 @@ function limitFieldsOf(unit: Unit) {
   });
 }
 
-/** A limit and what it means in a policy of each mode. */
+/** A written limit and its expected parsed form under each policy mode. */
 type WrittenLimit = { readonly name: string; readonly raw: unknown; meant(policyMode: Mode): Limit };
 
 const limits: fc.Arbitrary<WrittenLimit> = units

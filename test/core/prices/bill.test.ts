@@ -67,17 +67,17 @@ describe('costMicros', () => {
   });
 
   test.each<[string, Partial<Usage>, number]>([
-    ['nothing is free', {}, 0],
+    ['zero usage costs nothing', {}, 0],
     ['one token is rounded up', { inputTokens: 1 }, 2],
-    ['a cache read costs its own price', { cacheReadTokens: 1_000 }, 1_000],
-    ['a cache write costs its own price', { cacheWriteTokens: 1_000 }, 3_000],
-    ['so does output', { outputTokens: 1_000 }, 10_000],
+    ['a cache read uses the cache read price', { cacheReadTokens: 1_000 }, 1_000],
+    ['a cache write uses the cache write price', { cacheWriteTokens: 1_000 }, 3_000],
+    ['output uses the output price', { outputTokens: 1_000 }, 10_000],
+    ['a tier without its own price uses the standard price', { inputTokens: 1_000, tier: 'scale' }, 2_000],
     [
-      'a tier without a price of its own costs as the standard one',
-      { inputTokens: 1_000, tier: 'scale' },
-      2_000,
+      'one-hour cache writes are capped at the total cache writes',
+      { cacheWriteTokens: 1, hourCacheWriteTokens: 9 },
+      3,
     ],
-    ['more hours of caching than writes are none', { cacheWriteTokens: 1, hourCacheWriteTokens: 9 }, 3],
   ])('%s', (_rule, part, micros) => {
     expect(costMicros(PLAIN_PRICE, { ...NONE, ...part })).toBe(micros);
   });
@@ -95,21 +95,29 @@ describe('costMicros', () => {
   const DEAR = listed(bookOf({ dear }), 'dear') as Price;
 
   test.each<[string, Partial<Usage>, number]>([
-    ['a prompt at the step costs as short ones', { inputTokens: 60, cacheReadTokens: 40 }, 60 * 2 + 40],
     [
-      'one token more makes all of it dear',
+      'a prompt at the long-context threshold uses the base price',
+      { inputTokens: 60, cacheReadTokens: 40 },
+      60 * 2 + 40,
+    ],
+    [
+      'one token above the threshold puts the whole call at the long-context price',
       { inputTokens: 61, cacheReadTokens: 40, outputTokens: 10 },
       61 * 4 + 40 * 2 + 150,
     ],
     [
-      'a tier scales every price as that of input',
+      'a tier scales every price by the same factor as input',
       { inputTokens: 10, cacheWriteTokens: 10, outputTokens: 10, tier: 'priority' },
       30 + 45 + 150,
     ],
     ['a region adds its surcharge', { inputTokens: 100, isRegional: true }, 220],
-    ['but not to searches', { inputTokens: 100, isRegional: true, webSearches: 2 }, 20_220],
     [
-      'all of them multiply',
+      'a regional surcharge does not apply to searches',
+      { inputTokens: 100, isRegional: true, webSearches: 2 },
+      20_220,
+    ],
+    [
+      'all price modifiers multiply',
       { inputTokens: 200, outputTokens: 10, isRegional: true, tier: 'priority' },
       200 * 6.6 + 247.5 + 0.5,
     ],

@@ -49,7 +49,7 @@ test.each([
   ['openai/gpt-5', 'gpt-5', 'of another seller the same model'],
   ['openai/gpt-7-mini', 'gpt-5.4-mini', 'or its family'],
   ['house', 'house-*', 'a name with a star is one of the family'],
-])('%s counts as %s: %s', (model, similar) => {
+])('prices the unknown model %s like %s: %s', (model, similar) => {
   expect(guessed(model)).toBe(similar);
 });
 
@@ -63,7 +63,7 @@ test.each([
   '-',
   '5',
   '__proto__',
-])('%j has no family', (model) => {
+])('finds no similar model for %j', (model) => {
   expect(guessed(model)).toBeUndefined();
 });
 
@@ -74,6 +74,6 @@ test.each([
   ['gemini-9-flash-image', undefined, /flash-image/],
   ['llama-9-70b-versatile', 'groq', /^llama-3.3-70b-versatile$/],
   ['gemma-9-31b-it', 'gemini', /^gemma-2/],
-])('in the price list, %s at %s counts as %s', (model, seller, similar) => {
+])('with the built-in price list, prices %s (seller: %s) like %s', (model, seller, similar) => {
   expect(guessed(model, bookOf(), seller)).toMatch(similar);
 });

@@ -35,7 +35,7 @@ describe('audio and image tokens', () => {
     expect(bill('gpt-image-1.5', { ...usage, tier: 'batch' })).toBe(16_000);
   });
 
-  test('never count beyond the tokens of the call', () => {
+  test("never exceed the call's total tokens", () => {
     expect(bill('gpt-audio', { outputTokens: 10, media: { audio: { ...NONE, outputTokens: 99 } } })).toBe(
       640,
     );

@@ -17,7 +17,7 @@ function tableOf(model: unknown): unknown {
 }
 
 describe('a valid price table', () => {
-  test('is read to whole micro-dollars per million tokens', () => {
+  test('is parsed into whole micro-dollars per million tokens', () => {
     const raw = tableOf({
       inputPerMTok: '2.50',
       cachedInputPerMTok: '0.000001',
@@ -104,7 +104,7 @@ describe('a valid price table', () => {
     });
   });
 
-  test('may be empty: then no model has a price', () => {
+  test('may be empty, in which case no model has a price', () => {
     expect(parsePriceTable({ date: DATE, models: {} }).kind).toBe('valid');
   });
 
@@ -128,20 +128,20 @@ describe('a valid price table', () => {
   });
 });
 
-describe('a price table with problems', () => {
+describe('validation of an invalid price table', () => {
   const good = { inputPerMTok: '1', outputPerMTok: '1' };
 
   test.each<[string, unknown, string[]]>([
-    ['no object', 3, ['']],
+    ['not an object', 3, ['']],
     ['null', null, ['']],
     ['a list', [], ['']],
-    ['nothing in it', {}, ['date', 'models']],
-    ['a date that is none', { date: '2026-13-01', models: {} }, ['date']],
-    ['models in a list', { date: DATE, models: [good] }, ['models']],
+    ['an empty object', {}, ['date', 'models']],
+    ['an invalid date', { date: '2026-13-01', models: {} }, ['date']],
+    ['models given as a list', { date: DATE, models: [good] }, ['models']],
     ['an unknown field', { date: DATE, models: {}, currency: 'EUR' }, ['currency']],
     ['a model that is a number', tableOf(1), ['models["m"]']],
     ['a model without prices', tableOf({}), ['models["m"].inputPerMTok', 'models["m"].outputPerMTok']],
-    ['a price as a number', tableOf({ ...good, inputPerMTok: 2.5 }), ['models["m"].inputPerMTok']],
+    ['a price given as a number', tableOf({ ...good, inputPerMTok: 2.5 }), ['models["m"].inputPerMTok']],
     ['a negative price', tableOf({ ...good, outputPerMTok: '-1' }), ['models["m"].outputPerMTok']],
     ['an exponent', tableOf({ ...good, outputPerMTok: '1e3' }), ['models["m"].outputPerMTok']],
     [
@@ -151,32 +151,32 @@ describe('a price table with problems', () => {
     ],
     ['a price of a million', tableOf({ ...good, outputPerMTok: '1000000' }), ['models["m"].outputPerMTok']],
     ['an empty price', tableOf({ ...good, cacheWritePerMTok: '' }), ['models["m"].cacheWritePerMTok']],
-    ['a price of null', tableOf({ ...good, cacheWritePerMTok: null }), ['models["m"].cacheWritePerMTok']],
-    ['half a token', tableOf({ ...good, maxOutputTokens: 0.5 }), ['models["m"].maxOutputTokens']],
+    ['a null price', tableOf({ ...good, cacheWritePerMTok: null }), ['models["m"].cacheWritePerMTok']],
+    ['a fractional token count', tableOf({ ...good, maxOutputTokens: 0.5 }), ['models["m"].maxOutputTokens']],
     ['a negative maximum', tableOf({ ...good, maxOutputTokens: -1 }), ['models["m"].maxOutputTokens']],
-    ['a model like one that is not there', { date: DATE, models: { m: 'n' } }, ['models["m"]']],
-    ['a model like itself', { date: DATE, models: { m: 'm' } }, ['models["m"]']],
-    ['an addition to another table', { date: DATE, extends: 'mine', models: {} }, ['extends']],
+    ['an alias of a missing model', { date: DATE, models: { m: 'n' } }, ['models["m"]']],
+    ['a model that aliases itself', { date: DATE, models: { m: 'm' } }, ['models["m"]']],
+    ['extending an unknown table', { date: DATE, extends: 'mine', models: {} }, ['extends']],
     [
-      'a step without a place',
+      'a long-context price without a threshold',
       tableOf({ ...good, longContext: good }),
       ['models["m"].longContext.aboveInputTokens'],
     ],
     [
-      'a tier of another price',
+      'a tier price of the wrong type',
       tableOf({ ...good, tierInputPerMTok: { flex: 1 } }),
       ['models["m"].tierInputPerMTok.flex'],
     ],
     [
-      'a tier of what is free',
+      'a tier on a free model',
       tableOf({ ...good, inputPerMTok: '0', tierInputPerMTok: { flex: '1' } }),
       ['models["m"].inputPerMTok'],
     ],
     ['a misspelt field', tableOf({ ...good, inputPerMtok: '1' }), ['models["m"].inputPerMtok']],
-    ['a star within a name', { date: DATE, models: { 'a*b': good } }, ['models["a*b"]']],
+    ['an asterisk inside a name', { date: DATE, models: { 'a*b': good } }, ['models["a*b"]']],
     ['a name with a space', { date: DATE, models: { 'a b': good } }, ['models["a b"]']],
     ['an empty name', { date: DATE, models: { '': good } }, ['models[""]']],
-  ])('%s: reports the location', (_name, raw, paths) => {
+  ])('reports the location of the problem: %s', (_name, raw, paths) => {
     expect(pathsOf(raw)).toEqual(paths);
   });
 

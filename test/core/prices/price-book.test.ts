@@ -10,7 +10,7 @@ function dollars(book: PriceBook, model: string): number | undefined {
   return inputDollars(priceOf(book, model));
 }
 
-describe('the list prices', () => {
+describe('the built-in price list', () => {
   test.each([
     ['gpt-4o', 2.5],
     ['gpt-4o-2024-11-20', 2.5],
@@ -22,7 +22,7 @@ describe('the list prices', () => {
     ['claude-sonnet-4-5-20250929', 3],
     ['claude-opus-4-1@20250805', 15],
     ['claude-3-5-haiku-latest', 0.8],
-  ])('%s costs %d dollars per million input tokens', (model, usd) => {
+  ])('prices %s at %d dollars per million input tokens', (model, usd) => {
     expect(dollars(LIST, model)).toBe(usd);
   });
 
@@ -41,7 +41,7 @@ describe('the list prices', () => {
     '__proto__',
     'constructor',
     '-2024-11-20',
-  ])('%j has no price of its own', (model) => {
+  ])('has no exact price for %j', (model) => {
     expect(priceOf(LIST, model)).toBeUndefined();
   });
 
@@ -53,11 +53,11 @@ describe('the list prices', () => {
     ['claude-mythos-5-1', 10],
     ['gemini-2.5-flash-preview-09-2025', 0.3],
     ['gemini-embedding-001', 0.15],
-  ])('%s is found by another form of its name', (model, usd) => {
+  ])('finds %s under another form of its name', (model, usd) => {
     expect(dollars(LIST, model)).toBe(usd);
   });
 
-  test('of cache reads are at most those of input', () => {
+  test('never prices cache reads above regular input', () => {
     const prices = LIST.names().flatMap((name) => priceOf(LIST, name) ?? []);
     expect(prices.length).toBeGreaterThan(500);
     expect(prices.filter((price) => price.cachedInputMicrosPerMTok > price.inputMicrosPerMTok)).toEqual([]);
@@ -74,34 +74,34 @@ describe('the list prices', () => {
     ['openai.gpt-oss-20b-1:0', 0.07],
     ['amazon.titan-embed-text-v2:0', 0.02],
     ['us.cohere.embed-v4:0', 0.12],
-  ])("of Bedrock's %s is %d dollars", (model, usd) => {
+  ])('prices the Bedrock model %s at %d dollars', (model, usd) => {
     expect(dollars(LIST, model)).toBe(usd);
   });
 
   test.each([
     ['a tier that only the overlay has', 'gemini-3.5-flash', { inputTokens: 1_000, tier: 'priority' }, 2_700],
-    ['a cache of 12 hours', 'gpt-6.2-sol', { cacheWriteTokens: 1_000, hourCacheWriteTokens: 1_000 }, 5_000],
+    ['a 12-hour cache', 'gpt-6.2-sol', { cacheWriteTokens: 1_000, hourCacheWriteTokens: 1_000 }, 5_000],
     ["Nova's cache writes", 'amazon.nova-pro-v1:0', { cacheWriteTokens: 1_000 }, 0],
-    ['a long prompt at Bedrock', 'openai.gpt-5.4', { inputTokens: 300_000 }, 1_650_000],
-    ['a search at Bedrock', 'openai.gpt-5.4', { webSearches: 1 }, 12_000],
-    ['a query of Maps', 'gemini-2.5-flash', { mapsSearches: 1 }, 25_000],
-    ['a tuned model', 'ft:gpt-4.1-mini-2025-04-14:acme::x1', { inputTokens: 1_000 }, 800],
-  ])('include %s', (_what, model, usage, micros) => {
+    ['long-context prices on Bedrock', 'openai.gpt-5.4', { inputTokens: 300_000 }, 1_650_000],
+    ['the search price on Bedrock', 'openai.gpt-5.4', { webSearches: 1 }, 12_000],
+    ['the price of a Maps query', 'gemini-2.5-flash', { mapsSearches: 1 }, 25_000],
+    ['a fine-tuned model', 'ft:gpt-4.1-mini-2025-04-14:acme::x1', { inputTokens: 1_000 }, 800],
+  ])('includes %s', (_what, model, usage, micros) => {
     expect(billMicros({ ...NONE, ...usage }, () => priceOf(LIST, model))).toBe(micros);
   });
 
-  test('of a tier from the overlay follow the start dates of the standard one', () => {
+  test("applies the standard tier's start dates to tiers from the overlay", () => {
     const price = LIST.find('gemini-3.8-flash')?.at(Date.parse('2027-01-01'));
     expect(price?.tiers.get('priority')?.inputMicrosPerMTok).toBe(1.8 * 1_500_000);
   });
 
-  test("of Azure have OpenAI's tiers", () => {
+  test('gives Azure the same tiers as OpenAI', () => {
     expect(priceOf(LIST, 'o3-2025-04-16', 'azure')?.tiers.get('priority')?.inputMicrosPerMTok).toBe(
       3_500_000,
     );
   });
 
-  test('have no price for tokens of a model that is sold by the page', () => {
+  test('has no token price for a model that is billed per page', () => {
     expect(priceOf(LIST, 'mistral-ocr-latest', 'mistral')).toBeUndefined();
   });
 
@@ -112,7 +112,7 @@ describe('the list prices', () => {
     'claude-opus-5-5',
     'claude-fable-5-2',
     'gemini-3.8-flash',
-  ])('%s has a maximum output length', (model) => {
+  ])('has a maximum output length for %s', (model) => {
     expect(priceOf(LIST, model)?.maxOutputTokens).toBeGreaterThan(60_000);
   });
 });
@@ -129,7 +129,7 @@ describe('a price file', () => {
     ]);
   });
 
-  test('takes the longest prefix, however the table is ordered', () => {
+  test('uses the longest matching prefix, regardless of table order', () => {
     const table = bookOf({ '*': cheap, 'house-*': dear, 'house-large*': dearest });
     expect(['x', 'house-small', 'house-large-2'].map((name) => dollars(table, name))).toEqual([1, 2, 3]);
   });
@@ -140,19 +140,19 @@ describe('a price file', () => {
     expect(names.map((name) => dollars(book, name))).toEqual([2, 2, 2.5, 2.5, undefined]);
   });
 
-  test("wins over Bedrock's prices, by prefix or by the short name", () => {
+  test('overrides Bedrock prices, by prefix or by short name', () => {
     const book = bookOf({ 'us-gov.*': dearest, 'amazon.nova-pro': dearest });
     expect(
       ['us-gov.anthropic.claude-opus-5', 'eu.amazon.nova-pro-v1:0'].map((name) => dollars(book, name)),
     ).toEqual([3, 3]);
   });
 
-  test('with `gemini*` does not match every model of the Gemini API', () => {
+  test('does not apply `gemini*` to every model served by the Gemini API', () => {
     const book = bookOf({ 'gemini*': cheap });
     expect(priceOf(book, 'veo-3.1-generate-preview', 'gemini')?.isWithoutTokens).toBe(true);
   });
 
-  test('without `extends` replaces the lists of all sellers', () => {
+  test("replaces every seller's price list if it has no `extends`", () => {
     const book = bookOf({ m: cheap }, 'alone');
     expect([priceOf(book, 'gpt-4o'), priceOf(book, 'llama-3.3-70b-versatile', 'groq')]).toEqual([
       undefined,

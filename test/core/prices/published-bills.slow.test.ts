@@ -1,4 +1,5 @@
-// Flyball against the calculator of genai-prices, with the same data: every model, tier, step and date.
+// Compares Flyball's bills with the genai-prices calculator on the same data, for every model, tier, price step and
+// date.
 
 import { calcPrice, type Provider } from '@pydantic/genai-prices';
 import { expect, test } from 'vitest';
@@ -17,7 +18,10 @@ import {
 import { readPublished } from '../../../core/prices/list/read-published.ts';
 import { bookOf, TODAY_MS } from '../../prices.ts';
 
-/** Where Flyball's bill is meant to differ. The source of each is LiteLLM's model_prices_and_context_window.json. */
+/**
+ * Cases where Flyball's bill intentionally differs. The source for each is LiteLLM's
+ * model_prices_and_context_window.json.
+ */
 const CORRECTIONS: readonly (readonly [bills: RegExp, why: string])[] = [
   [
     /^aws \S*(?:claude-sonnet-4|gpt-5\.[45])\S* .* long$/,
@@ -87,7 +91,7 @@ const KINDS: readonly Kind[] = [
   ],
 ];
 
-/** Both sides of every step of a model. */
+/** Returns calls just below and just above each of a model's price thresholds. */
 function stepsOf(model: PublishedModel): readonly Kind[] {
   const starts = [...JSON.stringify(model).matchAll(/"start":(\d+)/g)].map(([, start]) => Number(start));
   return [...new Set(starts)]
@@ -159,7 +163,7 @@ test.each(CORRECTIONS)('the correction %s is still needed: %s', (bills) => {
   expect(DIFFERENT.some(({ bill }) => bills.test(bill))).toBe(true);
 });
 
-test('the built-in data passes the checks of an update, with no model left out', () => {
+test('the built-in data passes update validation with no model skipped', () => {
   const unusable = new Map();
   expect(readPublished(PROVIDERS, BUILT_IN.ids)).toEqual({
     kind: 'read',

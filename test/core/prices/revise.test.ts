@@ -13,7 +13,7 @@ const costing = (input: number) => ({
   web_searches_kcount: 10,
 });
 
-/** Anthropic's models, with `fields` changed in Sonnet 4.5, which costs $3, and with `first` before them. */
+/** Returns Anthropic's models with `fields` overridden in Sonnet 4.5 (which costs $3), and with `first` prepended. */
 function fileWith(fields: object | undefined, ...first: object[]): object[] {
   return publishedFile('anthropic', (models) => [
     ...first,
@@ -49,8 +49,8 @@ function revise(file: unknown, current = BUILT_IN) {
   return { data, book, changes, dollars: (model: string) => inputDollars(priceOf(book, model)) };
 }
 
-describe('a published file', () => {
-  test('that equals the prices in use changes nothing, in version 2 and in version 3', () => {
+describe('a published price file', () => {
+  test('changes nothing if it equals the current prices, in format versions 2 and 3', () => {
     const providers = fileWith({});
     expect([revise(providers).changes, revise({ units: {}, providers }).changes]).toEqual([[], []]);
   });
@@ -72,7 +72,7 @@ describe('a published file', () => {
     expect(inputDollars(book.find(SONNET)?.at(Date.parse('2027-02-01')))).toBe(6);
   });
 
-  test('cancels an announced price increase if its new models show that it is newer', () => {
+  test('cancels an announced price increase if its new models show that the file is more recent', () => {
     const file = publishedFile('google', (models) => [
       publishedModel('gemini-3.9-flash', costing(1)),
       ...withoutRise(models),
@@ -80,7 +80,7 @@ describe('a published file', () => {
     expect(inputDollars(revise(file).book.find('gemini-3.8-flash')?.at(NEW_YEAR_MS))).toBe(0.75);
   });
 
-  test('gives a seller its own entry even without a search price', () => {
+  test('adds a seller-specific entry even if the entry has no search price', () => {
     const entry = publishedModel('gpt-5.4', { input_mtok: 2.75, output_mtok: 16.5, cache_read_mtok: 0.275 });
     const { book } = revise(publishedFile('azure', (models) => [entry, ...models]));
     expect(inputDollars(priceOf(book, 'gpt-5.4', 'azure'))).toBe(2.75);
@@ -104,36 +104,28 @@ describe('a model keeps its price, with a warning,', () => {
   ];
 
   test.each<[string, object | undefined, string]>([
-    ['if it vanishes', undefined, 'no longer listed'],
-    ['if it falls below a tenth', { prices: costing(0.29) }, 'or lower (published: $0.29 / $15)'],
-    ['if it rises more than tenfold', { prices: costing(31) }, 'price of input'],
-    ['if it will fall so later', { prices: later(costing(0.01)) }, 'price of input'],
-    ['if it will be free later', { prices: later({}) }, 'price of input'],
-    [
-      'if it is free now, and not later',
-      { prices: [{ prices: {} }, later(costing(3))[1]] },
-      'price of input',
-    ],
-    [
-      'if it loses the price of searches',
-      { prices: { input_mtok: 3, output_mtok: 15 } },
-      'price of searches',
-    ],
+    ['if it is removed', undefined, 'no longer listed'],
+    ['if its price falls below a tenth', { prices: costing(0.29) }, 'or lower (published: $0.29 / $15)'],
+    ['if its price rises more than tenfold', { prices: costing(31) }, 'price of input'],
+    ['if a future price falls below a tenth', { prices: later(costing(0.01)) }, 'price of input'],
+    ['if a future price is zero', { prices: later({}) }, 'price of input'],
+    ['if it is free now but not later', { prices: [{ prices: {} }, later(costing(3))[1]] }, 'price of input'],
+    ['if it loses its search price', { prices: { input_mtok: 3, output_mtok: 15 } }, 'price of searches'],
     ['if cache writes become free', { prices: { ...costing(3), cache_write_mtok: 0 } }, 'cache writes'],
-    ['if its rule takes every dated name', { match: { contains: '-2025' } }, 'any name'],
+    ['if its match rule covers every dated name', { match: { contains: '-2025' } }, 'any name'],
     ['if it loses its output price', { prices: { input_mtok: 3 } }, 'price of output'],
     [
-      'if a step falls so',
+      'if a long-context price falls below a tenth',
       { prices: { ...costing(3), input_mtok: { base: 3, tiers: [{ start: 9, price: 0 }] } } },
       'price of input',
     ],
     [
-      'if a tier falls so',
+      'if a tier price falls below a tenth',
       { price_variants: [{ when: { service_tier: 'flex' }, prices: costing(0) }] },
       'price of input',
     ],
     [
-      'if it has an unknown price',
+      'if it has an unknown price field',
       { prices: { ...costing(4), thinking_mtok: 9 } },
       'thinking_mtok is unknown',
     ],
@@ -143,7 +135,7 @@ describe('a model keeps its price, with a warning,', () => {
       'condition',
     ],
     ['if its pattern could be slow', { match: { regex: '^(a+)+$' }, prices: costing(4) }, 'could be slow'],
-    ['if its pattern is none', { match: { regex: '(' }, prices: costing(4) }, 'not valid'],
+    ['if its pattern is invalid', { match: { regex: '(' }, prices: costing(4) }, 'not valid'],
     ['if its rule matches any name', { match: { regex: '.' }, prices: costing(4) }, 'any name'],
   ])('%s', (_rule, fields, why) => {
     const { changes, dollars } = revise(fileWith(fields));
@@ -174,7 +166,7 @@ describe('a model keeps its price, with a warning,', () => {
     expect([changes[0]?.kind, dollars]).toEqual(['refused', 1.5]);
   });
 
-  test('if several updates would bring it below a tenth of the built-in one', () => {
+  test('if successive updates would lower it below a tenth of the built-in price', () => {
     const first = revise(fileWith({ prices: { ...costing(0.7), cache_write_mtok: 3 } }));
     expect([
       first.dollars(SONNET),
@@ -188,37 +180,37 @@ test.each([
   ['claude-opus-9', { input_mtok: 5 }],
   ['claude-nova-1', {}],
   ['claude-opus-9', costing(750_000)],
-])('the new model %s at %j, an outlier in its family, keeps its guessed price', (name, prices) => {
+])('the new model %s keeps its guessed price when %j is an outlier in its family', (name, prices) => {
   const { changes, dollars } = revise(fileWith({}, publishedModel(name, prices)));
   expect([changes[0]?.kind, dollars(name)]).toEqual(['refused', undefined]);
 });
 
 test.each<[string, unknown, string]>([
-  ['is no list', { models: {} }, 'no list of providers'],
+  ['is not a list', { models: {} }, 'no list of providers'],
   ['is empty', [], 'none of the providers'],
   ['has a negative price', fileWith({ prices: costing(-1) }), `anthropic/${SONNET}: input_mtok is no amount`],
-  ['has a price as a text', fileWith({ prices: { input_mtok: '3' } }), 'input_mtok is no amount'],
+  ['has a price given as a string', fileWith({ prices: { input_mtok: '3' } }), 'input_mtok is no amount'],
   ['has a model without prices', fileWith({ prices: undefined }), 'prices must be an object'],
   [
-    'has a wrong date',
+    'has an invalid date',
     fileWith({ prices: [{ constraint: { start_date: '2027-13-01' }, prices: {} }] }),
     'date',
   ],
-  ['would move the screen', fileWith({ id: '\u001b[2J' }), 'plain characters'],
+  ['contains terminal escape sequences', fileWith({ id: '\u001b[2J' }), 'plain characters'],
   [
     'has all prices in another unit',
     publishedFile('anthropic', (models) => models.map((model) => ({ ...model, prices: costing(3e-6) }))),
     'more than 10 times too high or too low',
   ],
   [
-    'has all prices at an eighth',
+    'has all prices reduced to an eighth',
     JSON.parse(JSON.stringify(fileWith({})), (key, value) =>
       typeof value === 'number' && /_mtok$|^base$|^price$/.test(key) ? value / 8 : value,
     ),
     'would cost less than half',
   ],
   [
-    'is older than the prices in use',
+    'is older than the current prices',
     publishedFile('openai', (models) => models.map((model) => ({ ...model, price_variants: [] }))),
     'older than the prices in use',
   ],

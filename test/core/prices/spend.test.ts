@@ -12,7 +12,7 @@ const ESTIMATE: TokenEstimate = {
   outputBounded: true,
 };
 
-test('learned and typical use the base input price, strict the highest, and known the lowest', () => {
+test('learned and typical spend use the base input price, strict spend the highest, and known spend the lowest', () => {
   expect(spendOf(PLAIN_PRICE, ESTIMATE)).toEqual({
     learned: 100 * 2 + 20 * 10,
     strict: 150 * 3 + 500 * 10,
@@ -38,7 +38,7 @@ test('cache prices never put strict spend below the base spend, or known spend a
   expect(knownLearned).toBe(10 * 2);
 });
 
-test('strict prices input at the one-hour cache write rate', () => {
+test('strict spend prices input at the one-hour cache write rate', () => {
   const price = { ...PLAIN_PRICE, hourCacheWriteMicrosPerMTok: 4_000_000 };
   expect(spendOf(price, ESTIMATE).strict).toBe(150 * 4 + 500 * 10);
 });

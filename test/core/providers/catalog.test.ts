@@ -18,7 +18,7 @@ it('has a unique name for each provider, which cannot be mistaken for a route of
   expect(names.filter((name) => !NAME.test(name) || /^(?:v\d+|run|upstream)$|[.A-Z]/.test(name))).toEqual([]);
 });
 
-it('names exactly the providers that have code, and lists the default host of each', () => {
+it('lists exactly the providers that have an implementation, with the default host of each', () => {
   expect(BUILT_IN_NAMES.toSorted()).toEqual(BUILT_IN_PROVIDERS.map(({ name }) => name).toSorted());
   const defaults = BUILT_IN_PROVIDERS.flatMap(({ url }) => (url?.protocol === 'https:' ? url.hostname : []));
   expect(defaults.filter((host) => !FIXED.names.includes(host))).toEqual([]);
@@ -35,7 +35,7 @@ it('captures single public hosts, never a whole domain or the host of a built-in
   expect(hosts.filter((host) => FIXED.find(host)?.kind !== 'catalog')).toEqual([]);
 });
 
-it('has a row for every API that genai-prices knows', async () => {
+it('has an entry for every API in genai-prices', async () => {
   const urls = [
     ...builtInSites().flatMap(({ hosts }) => hosts),
     ...CATALOG.flatMap(({ urls: own }) => own),
@@ -51,7 +51,7 @@ it('has a row for every API that genai-prices knows', async () => {
   expect(missing.map(({ id }) => id)).toEqual([]);
 });
 
-it("captures a workspace only if the environment names it, and no other account's", () => {
+it('captures a workspace host only if the environment configures that account', () => {
   const added = (env: Record<string, string>) =>
     [...new Set(new GovernedHosts(env).names)].filter((host) => !FIXED.names.includes(host));
   expect(added(ACCOUNTS)).toEqual(['dbc-1.cloud.databricks.com']);

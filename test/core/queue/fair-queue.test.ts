@@ -102,7 +102,7 @@ describe('a fair queue', () => {
     expect(served / 3_000 / share).toBeLessThan(1.2);
   });
 
-  it('estimates the cost ahead of a new call, to within one call per party', () => {
+  it('estimates the cost queued ahead of a new call to within one call per party', () => {
     const anyCaller = fc.nat({ max: 4 }).map((at) => caller(`p${at}`, { weight: 2 ** at }));
     const anyBatches = fc.array(fc.tuple(anyCaller, fc.integer({ min: 1, max: 40 }), fc.nat({ max: 20 })), {
       maxLength: 8,
@@ -134,7 +134,7 @@ describe('a fair queue', () => {
     expect(line.calls.amountBefore(newCall, 1)).toBe(3 + 4 + 8 + 16);
   });
 
-  it('remembers a bounded number of subjects, however many pass through it', () => {
+  it('tracks a bounded number of subjects, however many it has served', () => {
     const line = new Line();
     for (let i = 0; i < MAX_RESTING; i++) {
       line.join(caller(`p${i}`));
@@ -144,7 +144,7 @@ describe('a fair queue', () => {
   });
 });
 
-describe('a tree of tags', () => {
+describe('TagTree', () => {
   it('matches a reference list for the minimum, prefix queries and suffix sums', () => {
     const small = fc.nat({ max: 20 });
     const anyTags = fc.array(fc.record({ at: small, weight: small, extra: small, stays: fc.boolean() }), {

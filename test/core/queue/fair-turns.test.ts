@@ -40,7 +40,7 @@ describe('in a fair queue', () => {
     expect([line.calls.amount, line.calls.head]).toEqual([0, undefined]);
   });
 
-  it('a returning call goes before the others of its session', () => {
+  it('a retried call is served before the other calls in its session', () => {
     const line = new Line();
     line.join('aa');
     const returning = line.join('a', { isReturning: true });
@@ -62,7 +62,10 @@ describe('in a fair queue', () => {
     expect(line.serve()).toBe('abab');
   });
 
-  it.each([true, false])('a call that leaves out of turn delays no other call (served: %s)', (wasServed) => {
+  it.each([
+    true,
+    false,
+  ])('a call that is removed out of turn delays no other call (served: %s)', (wasServed) => {
     const line = new Line();
     line.join('a', { amount: 100 });
     line.serve();
@@ -85,7 +88,7 @@ describe('a new party', () => {
   it.each([
     [31, 'na'],
     [32, 'an'],
-  ])("precedes others' second calls only if there are few parties: after a round of %i others, %s", (others, order) => {
+  ])("is served before others' second calls only if there are few parties (%i other parties: order %s)", (others, order) => {
     const line = crowded(others);
     line.serve(1 + others);
     line.join('n');
@@ -109,7 +112,7 @@ describe('a new party', () => {
 });
 
 describe('a fair queue remembers', () => {
-  it('a party, its user and its session while they have no call', () => {
+  it('a party, its user and its session while they have no queued call', () => {
     const line = new Line();
     line.join('aa');
     const resting = [() => line.serve(1), () => line.serve(1), () => line.join('a')].map((play) => {
@@ -131,14 +134,14 @@ describe('a fair queue remembers', () => {
   });
 });
 
-describe('a tree of tags stays shallow', () => {
+describe('TagTree stays balanced', () => {
   const depthOf = (tag: Tag<number> | undefined): number =>
     tag === undefined ? 0 : 1 + Math.max(depthOf(tag.left), depthOf(tag.right));
 
   it.each([
     ['rising', 1],
     ['falling', -1],
-  ])('with 1,000 tags in %s order, and when those at its top are removed', (_, direction) => {
+  ])('with 1,000 tags inserted in %s order, and after its top nodes are removed', (_, direction) => {
     const tree = new TagTree<number>();
     const tags = Array.from({ length: 1_000 }, (_, order) =>
       tree.add(order, { at: direction * order, order }),

@@ -69,7 +69,7 @@ function expectFairOrder(steps: readonly Step[]): void {
 }
 
 describe('a queue of held calls', () => {
-  it('serves a retry on time before other calls of its subject, and never before other subjects', () => {
+  it('serves an on-time retry before other calls of the same subject, but never before other subjects', () => {
     const queue = new HoldQueue();
     const greedy = [1, 2, 3].map(() => createHeld('greedy'));
     const modest = createHeld('modest');
@@ -85,11 +85,11 @@ describe('a queue of held calls', () => {
     expect(served).toEqual([modest, returning, ...greedy]);
   });
 
-  it('is in the order of start-time fair queueing', () => {
+  it('orders calls by start-time fair queueing', () => {
     fc.assert(fc.property(fc.array(anyStep, { maxLength: 60 }), expectFairOrder), { numRuns: 500 });
   });
 
-  it('serves a subject with many calls and one with a single call in turn', () => {
+  it('alternates between a subject with many calls and one with a single call', () => {
     const queue = new HoldQueue();
     const many = Array.from({ length: 10 }, () => createHeld('many'));
     for (const held of many) queue.join(0, held, 5, 1);
@@ -99,7 +99,7 @@ describe('a queue of held calls', () => {
     expect(queue.head(0)).toBe(single);
   });
 
-  it('gives a subject that returns no credit for the time it was away', () => {
+  it('gives a returning subject no credit for its idle time', () => {
     const queue = new HoldQueue();
     const busy = Array.from({ length: 6 }, () => createHeld('busy'));
     for (const held of busy) queue.join(0, held, 10, 1);
@@ -143,7 +143,7 @@ describe('a queue of held calls', () => {
     expect(() => queue.move(1, old, 5, 1)).toThrow('not held');
   });
 
-  it('lets no call jump to the front of a queue until another has had its turn there', () => {
+  it('lets a second call jump to the front of a queue only after another call has had its turn', () => {
     const queue = new HoldQueue();
     const [first, second, fair] = [createHeld('a'), createHeld('b'), createHeld('c')];
     for (const held of [first, second]) queue.join(1, held, 1, 1);
@@ -166,7 +166,7 @@ describe('a queue of held calls', () => {
     expect([queue.slots(), queue.nextWakeMs()]).toEqual([[], Number.POSITIVE_INFINITY]);
   });
 
-  it('returns exactly the expired calls and wakes by the next deadline', () => {
+  it('returns exactly the expired calls and schedules a wake-up by the next deadline', () => {
     fc.assert(
       fc.property(
         fc.array(fc.record({ deadlineMs: fc.nat({ max: 100 }), leaves: fc.boolean() }), { maxLength: 30 }),

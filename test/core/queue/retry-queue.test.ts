@@ -48,7 +48,7 @@ describe('the retry queue', () => {
       const promised = reference.promise(0, wanted, 500);
       expect(looked).toEqual([promised, promised]);
     }
-    // A retried on time and was denied anyway: it must not wait behind its own promise.
+    // Caller A retried on time and was still denied. It must not queue behind its own promised retry.
     expect(line.preview(0, want(A, 2, 2_000), 2_000)).toBe(4_001);
     expect(line.promise(0, want(A, 2, 2_000), 2_000)).toBe(4_001);
     const late = 7_500 + PROMISE_EXPIRY_MS + 1;
@@ -59,8 +59,8 @@ describe('the retry queue', () => {
     const line = new RetryQueue();
     line.promise(0, want(A, 2, 0), 0);
     line.promise(0, want(B, 5, 0), 0);
-    // A call without a promise took A's units. B has not been deferred yet, and retries at 7,500. The bucket has enough
-    // at 4,000, and the wait must guarantee that.
+    // An unscheduled call took caller A's units. B has not been postponed yet and retries at 7,500. The bucket has
+    // enough at 4,000, and the wait must guarantee that.
     expect(line.promise(0, want(A, 2, 2_000), 2_000)).toBe(4_001);
   });
 
@@ -76,11 +76,11 @@ describe('the retry queue', () => {
     line.promise(0, want(A, 5, 0), 0);
     expect(line.promise(0, want(B, 2, 0), 0)).toBe(7_200);
     expect(line.promise(0, want(A, 5, 5_000), 5_000)).toBe(12_500);
-    // B fits before A, but then A, which was already deferred, would find too little at 12,500.
+    // Caller B would fit before A, but then A, which was already postponed once, would find too few units at 12,500.
     expect(line.promise(0, want(B, 2, 7_200), 7_200)).toBe(12_200 + 2_200);
   });
 
-  it('delays no caller a second time if calls are served faster than times can be announced', () => {
+  it('delays no caller a second time if calls are served faster than the resolution of retry times', () => {
     // The bucket holds one call, and refills it in 1.4 ms.
     const wantOne = (callerHash: number, emptyAtMs: number): RetryRequest => {
       const earliestMs = Math.ceil(emptyAtMs + 1.4);
@@ -90,7 +90,8 @@ describe('the retry queue', () => {
     const line = new RetryQueue();
     expect([A, B].map((hash) => line.promise(0, wantOne(hash, 0), 0))).toEqual([2, 4]);
     expect(line.promise(0, wantOne(A, 2), 2)).toBe(6);
-    // B could pass at 5. The bucket is full at 4.3 and stops refilling until then: at 6 it would be short for A.
+    // Caller B could be allowed at 5 ms. But the bucket is full at 4.3 ms and stops refilling, so at 6 ms it would have
+    // too little for A.
     expect(line.promise(0, wantOne(B, 2.9), 4)).toBe(8);
   });
 
@@ -133,7 +134,7 @@ describe('the retry queue of a bucket that frees units one at a time', () => {
   it('gives a postponed caller priority over the others', () => {
     const line = new RetryQueue();
     for (const hash of [A, B, C]) line.promise(0, wantOne(hash), 5_000);
-    // A call without a promise took the unit promised to A, and it is in use until 20,000.
+    // An unscheduled call took the unit promised to caller A, and occupies it until 20,000.
     const taken = {
       ...room,
       nowMs: 10_000,
@@ -144,7 +145,7 @@ describe('the retry queue of a bucket that frees units one at a time', () => {
     };
     expect(line.promise(0, { ...wantOne(A, 14_000), room: taken }, 10_000)).toBe(14_000);
     line.keep(0, A, 14_000);
-    // B was due at the same time. It is deferred once, to after A and before C.
+    // Caller B was due at the same time. It is postponed once, to after A and before C.
     const later = {
       ...taken,
       nowMs: 14_000,

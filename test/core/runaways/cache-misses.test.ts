@@ -55,7 +55,7 @@ const HIT = { read: 100_000 };
 const WRITTEN = { inputTokens: 0, cacheWriteTokens: 100_000 };
 const FOR_AN_HOUR = { ...WRITTEN, hourCacheWriteTokens: 100_000 };
 
-it('the third miss reports all three, and each later one its own loss', () => {
+it('the third cache miss reports the loss of all three, and each later miss reports only its own', () => {
   expect(play(times(5, () => ({})))).toEqual([
     undefined,
     undefined,
@@ -71,24 +71,28 @@ it('notifies again whenever the loss grows tenfold', () => {
 });
 
 it.each<[string, Turn[], number]>([
-  ['rewritten each time, at the price of a write', times(4, () => ({ usage: WRITTEN })), 3 * 345_000],
-  ['of which only the start is read', times(4, () => ({ read: 80_000 })), 3 * 54_000],
-  ['that grows, without its new tokens', times(4, (at) => ({ tokens: 10_000 * (at + 1) })), 162_000],
-  ['missed by every second call', times(7, (at) => (at % 2 ? {} : HIT)), 810_000],
-  ['cached for an hour', times(4, () => ({ afterMs: 600_000, usage: FOR_AN_HOUR })), 3 * 570_000],
-])('the loss of a prefix %s', (_, turns, micros) => {
+  [
+    'that is rewritten each time, at the cache write price',
+    times(4, () => ({ usage: WRITTEN })),
+    3 * 345_000,
+  ],
+  ['that is only partly read from the cache', times(4, () => ({ read: 80_000 })), 3 * 54_000],
+  ['that grows, excluding its new tokens', times(4, (at) => ({ tokens: 10_000 * (at + 1) })), 162_000],
+  ['that misses on every second call', times(7, (at) => (at % 2 ? {} : HIT)), 810_000],
+  ['that is cached for an hour', times(4, () => ({ afterMs: 600_000, usage: FOR_AN_HOUR })), 3 * 570_000],
+])('computes the loss for a prefix %s', (_, turns, micros) => {
   expect(lost(turns)).toBe(micros);
 });
 
 it.each<[string, (at: number) => Turn]>([
   ['below the minimum size of a cache entry', () => ({ tokens: 4_095 })],
-  ['of which a few tokens are not read', () => ({ tokens: 20_000, read: 16_000 })],
-  ['of which less than a tenth is not read', () => ({ read: 90_001 })],
-  ['after the lifetime of the cache', () => ({ afterMs: 300_000 })],
-  ['after the lifetime of the longer cache', () => ({ afterMs: 3_600_000, usage: FOR_AN_HOUR })],
+  ['with only a few uncached tokens', () => ({ tokens: 20_000, read: 16_000 })],
+  ['with less than a tenth uncached', () => ({ read: 90_001 })],
+  ['sent after the cache has expired', () => ({ afterMs: 300_000 })],
+  ['sent after the longer cache has expired', () => ({ afterMs: 3_600_000, usage: FOR_AN_HOUR })],
   ['after a compaction', (at) => ({ tokens: 100_000 - at })],
   ['after a change of model', (at) => ({ scope: at % 2 })],
-  ['that miss now and then', (at) => (at % 3 ? HIT : {})],
+  ['that miss only occasionally', (at) => (at % 3 ? HIT : {})],
   [
     'for a model without a cache price',
     () => ({ usage: WRITTEN, price: { ...PRICE, cachedInputMicrosPerMTok: 3e6 } }),
@@ -100,7 +104,7 @@ it.each<[string, (at: number) => Turn]>([
   expect(lost(times(20, turn))).toBe(0);
 });
 
-it('of two conversations that look alike, the larger one causes no loss in the smaller', () => {
+it('the larger of two similar conversations causes no false loss in the smaller one', () => {
   const rule = new CacheMisses();
   const losses = times(9, () => ({})).flatMap((_, at) =>
     [10_000 * (at + 1), 10_000 * (at + 1) + 9_000].map((tokens) => {
@@ -117,7 +121,7 @@ it('of two conversations that look alike, the larger one causes no loss in the s
   expect(losses.filter(Boolean)).toEqual([]);
 });
 
-it('the loss never exceeds what the uncached input cost above the price of a read', () => {
+it('the loss never exceeds the extra cost of the uncached input over the cache read price', () => {
   const turn = fc.tuple(fc.nat(200_000), fc.nat(100)).map(([tokens, percent]) => ({
     tokens,
     read: Math.floor((tokens * percent) / 100),
@@ -136,7 +140,7 @@ it.each([
   [100, { tools: 1 }, true],
   [100, { media: 1 }, true],
   [100, { references: 1 }, true],
-])('a request of %i bytes with %j may miss the cache: %s', (bytes, more, expected) => {
+])('decides whether a request of %i bytes with %j can count as a cache miss: %s', (bytes, more, expected) => {
   const text = { proseBytes: bytes, codeBytes: 0, nonAsciiBytes: 0, messages: 1, media: 0, tools: 0 };
   expect(mayMissCache(bytes, { ...text, ...more })).toBe(expected);
 });

@@ -28,7 +28,10 @@ const growing = (users: number, factor: number): Crowd => ({
 const isDaytime = (day: number): boolean => day % 1 >= 0.375 && day % 1 < 0.75;
 const OFFICE: Crowd = { users: 200, perDay: (day) => (isDaytime(day) && day % 7 < 5 ? 3_000 : 50) };
 
-/** The days after the change on which notices are sent. The seeds begin at each half day of the week. */
+/**
+ * Returns the days after the traffic change on which notices are sent. Each seed starts at a different half day of the
+ * week.
+ */
 function play(crowds: readonly Crowd[], seed: number): number[] {
   let state = seed;
   const random = (): number => {
@@ -64,8 +67,12 @@ describe('a creep notice is sent', () => {
   it.each<[string, number, Crowd[]]>([
     ['200 users who each call 10 % more a day', 11, [growing(200, 1.1)]],
     ['500 new users with two calls a day each', 3, [steady(200, 1_000), later(500, 1_000)]],
-    ['a trickle day and night beside an office', 7, [OFFICE, later(500, 1_500)]],
-    ['a crowd beside a user who always was heavy', 2, [steady(1, 3_000), steady(50, 300), later(500, 600)]],
+    ['a round-the-clock trickle alongside office-hours traffic', 7, [OFFICE, later(500, 1_500)]],
+    [
+      'many new callers alongside a consistently heavy user',
+      2,
+      [steady(1, 3_000), steady(50, 300), later(500, 600)],
+    ],
   ])('for %s within %d days', (_, days, crowds) => {
     for (const seed of SEEDS) {
       const [first] = play(crowds, seed);
@@ -82,7 +89,7 @@ describe('a creep notice is sent', () => {
 it.each<[string, Crowd[]]>([
   ['steady use from a cold start', [steady(200, 1_000)]],
   ['a few calls a day', [steady(200, 3)]],
-  ['an office with its nights and weekends', [OFFICE]],
+  ['office-hours traffic with quiet nights and weekends', [OFFICE]],
   [
     'a weekly job that ran on the first day',
     [steady(200, 300), { users: 200, perDay: (_, since) => ((since + CHANGE) % 7 < 0.5 ? 2_000 : 0) }],
@@ -90,8 +97,8 @@ it.each<[string, Crowd[]]>([
   ['a week of holidays', [{ users: 200, perDay: (_, since) => (since >= 0 && since < 9 ? 50 : 1_000) }]],
   ['growth of 2 % a day', [growing(200, 1.02)]],
   ['one user who becomes heavy', [steady(200, 500), later(1, 3_000)]],
-  ['two who do beside four others', [steady(4, 1_000), later(2, 3_000)]],
-  ['a tool that everybody begins to use', [later(200, 1_000)]],
+  ['two of six users who become heavy', [steady(4, 1_000), later(2, 3_000)]],
+  ['a tool that all users adopt', [later(200, 1_000)]],
 ])('sends no notice for %s', (_, crowds) => {
   expect(SEEDS.flatMap((seed) => play(crowds, seed))).toEqual([]);
 });
@@ -111,11 +118,11 @@ describe('after four quiet days', () => {
     ['agents and sessions of one user', false, (name) => ({ agent: name, session: name })],
     ['users of another tool', false, (user) => ({ user, tool: 'mail' })],
     ['users of another upstream', false, (user) => ({ user, upstream: 'other' })],
-  ])('300 %s count as usage creep: %s', (_, expected, vary) => {
+  ])('decides whether 300 %s count as usage creep: %s', (_, expected, vary) => {
     expect(isNotified(learn(), (name) => ({ ...toolCall('search', 'ann'), ...vary(name) }))).toBe(expected);
   });
 
-  it('a tool is forgotten once too many others were called', () => {
+  it('a tool is evicted once too many other tools have been called', () => {
     const watch = learn();
     for (let at = 0; at < 2 * MAX_TARGETS; at += 1) watch.count(toolCall(`t${at}`, 'ann'), 4 * DAY_MS);
     expect(isNotified(watch, (user) => toolCall('search', user))).toBe(false);

@@ -14,12 +14,12 @@ it.each([
   'asks for the time',
   'denied, asks with other words',
   'answers of one word',
-] as const)('%s: slowed within 10 calls, stopped within 20', (kind) => {
+] as const)('a runaway (%s) is slowed within 10 calls and stopped within 20', (kind) => {
   expect(Math.max(...wasted(kind, 'slowed'))).toBeLessThanOrEqual(10);
   expect(Math.max(...wasted(kind, 'stopped'))).toBeLessThanOrEqual(20);
 });
 
-it('the same failing edit with other calls between is slowed within 15 calls and stopped within 30, at the median', () => {
+it('a repeated failing edit interleaved with other calls is slowed within a median of 15 calls and stopped within 30', () => {
   expect(median(wasted('same failing edit', 'slowed'))).toBeLessThanOrEqual(15);
   expect(percentile(wasted('same failing edit', 'slowed'), 95)).toBeLessThanOrEqual(30);
   expect(median(wasted('same failing edit', 'stopped'))).toBeLessThanOrEqual(30);
@@ -28,7 +28,7 @@ it('the same failing edit with other calls between is slowed within 15 calls and
 it.each([
   'slowed',
   'stopped',
-] as const)('agents that spawn agents are %s within 20 calls and a dollar', (until) => {
+] as const)('recursively spawned agents are %s within 20 calls and one dollar', (until) => {
   const wastes = play(RUNAWAYS['agents begin agents'], until);
   expect(
     percentile(
@@ -44,7 +44,7 @@ it.each([
   ).toBeLessThanOrEqual(1);
 });
 
-it('a model that ignores the waits of a denied tool is slowed within 20 calls, stopped within 40', () => {
+it("a model that ignores a denied tool's retry delay is slowed within 20 calls and stopped within 40", () => {
   expect(Math.max(...wasted('ignores the wait for a tool', 'slowed'))).toBeLessThanOrEqual(20);
   expect(Math.max(...wasted('ignores the wait for a tool', 'stopped'))).toBeLessThanOrEqual(40);
 });

@@ -32,13 +32,13 @@ it('denies the fifth early retry and blocks that call for two minutes', () => {
 it.each([
   [600_000, 'deny 120000'],
   [600_001, 'hold 30000'],
-])('counts early retries over ten minutes: the fifth after %i ms', (nowMs, met) => {
+])('counts early retries within a ten-minute window (fifth retry after %i ms)', (nowMs, met) => {
   const ladder = new Ladder();
   hammer(ladder, 4);
   expect(hammer(ladder, 1, { nowMs })).toEqual([met]);
 });
 
-it('never penalizes callers that honour their waits, even while others wait with the same call', () => {
+it('never penalizes callers that honour their retry delay, even while others wait with an identical call', () => {
   const ladder = new Ladder();
   for (const waitMs of [20_000, 10_000]) ladder.denied(CALL, waitMs, 0);
   for (let nowMs = 10_000; nowMs < 200_000; nowMs += 10_000) {
@@ -57,7 +57,7 @@ it('does not penalize concurrent identical calls while they are denied', () => {
   expect(met.flat()).toEqual(['hold']);
 });
 
-it('without holds, ignores retries that a hold would have prevented', () => {
+it('when holds are disabled, ignores retries that a hold would have prevented', () => {
   const ladder = new Ladder();
   const met = Array.from({ length: 71 }, (_, second) => {
     ladder.denied(CALL, 59_000, second * 1_000);
@@ -66,7 +66,7 @@ it('without holds, ignores retries that a hold would have prevented', () => {
   expect(met.flat()).toEqual([0, 5, 10, 40, 70]);
 });
 
-it('does not treat a retry after an early hold timer as concurrent', () => {
+it('does not treat a retry as concurrent when its hold timer fired early', () => {
   const ladder = new Ladder();
   hammer(ladder, 1);
   ladder.released(CALL);

@@ -19,14 +19,19 @@ describe('the action for runaways', () => {
     planAnomaly(specs.map(toPolicy), { labels: {}, namespaceLabels: {} }, 7, 'process');
 
   it.each([
-    ['is the strongest', [acting('Throttle'), acting('Quarantine'), acting('Alert')], 'Quarantine', 'p1'],
     [
-      'is of the first that has it',
+      'is the strongest of all policies',
+      [acting('Throttle'), acting('Quarantine'), acting('Alert')],
+      'Quarantine',
+      'p1',
+    ],
+    [
+      'comes from the first policy that sets it',
       [acting('Alert'), acting('Throttle'), acting('Throttle')],
       'Throttle',
       'p1',
     ],
-    ['is Alert in Shadow', [acting('Quarantine', { mode: 'Shadow' })], 'Alert', 'p0'],
+    ['is Alert in Shadow mode', [acting('Quarantine', { mode: 'Shadow' })], 'Alert', 'p0'],
   ])('%s', (_, specs, action, name) => {
     expect(planOf(specs)).toEqual({ action, policy: { namespace: 'agents', name, revision: 7 } });
   });
@@ -50,7 +55,7 @@ describe('a quarantine', () => {
   it.each([
     [undefined, { runaway: '0000000a' }],
     ['team', { namespace: 'team', runaway: '0000000a' }],
-  ])('in namespace %s stops only that runaway, for ten minutes', (namespace, target) => {
+  ])('stops only the runaway agent, for ten minutes, in namespace %s', (namespace, target) => {
     expect(toQuarantineAction(quarantine, namespace, 5_000)).toStrictEqual({
       kind: 'stop',
       target,

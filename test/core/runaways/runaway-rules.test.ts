@@ -22,7 +22,7 @@ function acts(
 describe('the no-progress rule', () => {
   const loop = (calls: number): HashedCall[] => range(calls).map((length) => turn(length, 'same'));
 
-  it('adds a note from 4 calls, holds from 8, stops at 16, then resets', () => {
+  it('adds a note from the 4th call, holds from the 8th, stops at the 16th, then resets', () => {
     expect(acts(loop(21))).toBe('....nnnnhhhhhhhhs...n');
   });
 
@@ -45,7 +45,7 @@ describe('the no-progress rule', () => {
     expect(acts(failing)).toBe('........n.......n.......n');
   });
 
-  it('does not tell an agent with merely similar results that it has nothing new', () => {
+  it('does not tell an agent that it has no new results when they are merely similar', () => {
     const rules = new RunawayRules();
     const verdict = range(9)
       .map((length) => rules.judge(turn(length, `${length} failed`), 0, true))
@@ -131,7 +131,7 @@ describe('retry storm detection', () => {
     [500, 5_000, 5_000],
     [529, 86_400_000, 600_000],
     [400, undefined, 0],
-  ])('ten %i responses with a wait of %s cause a pause of %i ms', (status, retryAfterMs, pauseMs) => {
+  ])('pauses after ten %i responses (requested wait: %s) for %i ms', (status, retryAfterMs, pauseMs) => {
     expect(pauseAt(fail(new RunawayRules(), range(10), status, retryAfterMs), 10)).toBe(pauseMs);
   });
 
@@ -148,7 +148,7 @@ describe('retry storm detection', () => {
     expect(pauseAt(rules, 10)).toBe(30_000);
   });
 
-  it('lets one call through after each pause, until the client has kept quiet for a minute', () => {
+  it('lets one call through after each pause, until the client has been idle for a minute', () => {
     const rules = fail(new RunawayRules(), range(10));
     for (const atMs of [30_010, 60_010, 90_010]) {
       expect(pauseAt(fail(rules, [atMs - 1]), atMs)).toBe(0);
@@ -207,7 +207,7 @@ describe('subagent explosion detection', () => {
       false,
       'a began 8 agents in 10 minutes. With Throttle each call of new ones would wait a minute until T.',
     ],
-  ] as const)('reports the consequence: %s, nested %s, enforced %s', (act, isNested, isEnforced, said) => {
+  ] as const)('describes the action taken (action: %s, nested: %s, enforced: %s)', (act, isNested, isEnforced, said) => {
     const verdict = {
       rule: 'explosion',
       act,

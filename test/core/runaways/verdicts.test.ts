@@ -58,11 +58,11 @@ describe('a loop', () => {
   });
 
   it.each<[string, (at: number) => Partial<NewItem>, string]>([
-    ['the same failure in other words', (at) => ({ failure: 9, wording: at }), '....nn'],
+    ['the same failure, reworded', (at) => ({ failure: 9, wording: at }), '....nn'],
     ['the same failure for other items', () => ({ failure: 9, wording: 1 }), '......'],
-    ['other failures', (at) => ({ failure: at, wording: at }), '......'],
+    ['different failures', (at) => ({ failure: at, wording: at }), '......'],
     ['no failure', (at) => ({ wording: at }), '......'],
-  ])('of differing calls is detected only with a reworded failure: %s', (_, change, letters) => {
+  ])('is detected among differing calls only if they share a reworded failure: %s', (_, change, letters) => {
     const calls = range(6).map((at) => turn(at, { same: at, ...change(at) }));
     expect(acts(new RunawayRules(), calls)).toBe(letters);
   });
@@ -94,7 +94,7 @@ describe('a subagent explosion', () => {
   it.each([
     [600_000, { ...EXPLOSION, act: 'stop', isFirst: true, forMs: 600_000 }],
     [600_001, undefined],
-  ])('is detected at the 40th agent within ten minutes: after %i ms', (afterMs, verdict) => {
+  ])('is detected only if the 40th agent starts within ten minutes (after %i ms)', (afterMs, verdict) => {
     const rules = new RunawayRules();
     expect(acts(rules, agents(39), 1_000)).toBe('.'.repeat(39));
     expect(rules.judge(by(40), 1_000 + afterMs, true)).toEqual(verdict);
@@ -108,21 +108,21 @@ describe('a subagent explosion', () => {
     expect(rules.judge(by(40), 1_000, false)).toEqual(verdict);
   });
 
-  it("that holds calls takes precedence over a loop's note, but not over its hold", () => {
+  it("takes precedence over a loop's note, but not over its hold, when it holds calls", () => {
     const rules = new RunawayRules();
     acts(rules, agents(40), 0, false);
     const met = loop(9).map((call) => rules.judge(by(40, call), 0, false)?.rule);
     expect(met).toEqual([...Array(8).fill('explosion'), 'nothing_new']);
   });
 
-  it("that stops the agent takes precedence over a loop's hold", () => {
+  it("takes precedence over a loop's hold when it stops the agent", () => {
     const rules = new RunawayRules();
     acts(rules, [...agents(39), ...loop(9)]);
     expect(rules.judge(by(40, turn(10)), 0, true)).toMatchObject({ rule: 'explosion', act: 'stop' });
   });
 });
 
-describe('a wait that was announced', () => {
+describe('a retry delay sent to a client', () => {
   const withWaits = (...waitsMs: number[]): Ladder => {
     const ladder = new Ladder();
     for (const waitMs of waitsMs) ladder.denied(1, waitMs, 0);
@@ -134,17 +134,17 @@ describe('a wait that was announced', () => {
     expect([24_999, 25_000].map((nowMs) => withWaits(20_000, 10_000).isIdle(nowMs))).toEqual([false, true]);
   });
 
-  it('counts as honoured by a call that is 100 ms early', () => {
+  it('counts as honoured if the retry is 100 ms early', () => {
     expect([9_899, 9_900].map((nowMs) => actAt(withWaits(10_000), nowMs))).toEqual(['hold', undefined]);
   });
 
-  it('lets one call pass, within 5 s of its end', () => {
+  it('lets one call through within 5 s after it ends', () => {
     const ladder = withWaits(10_000, 60_000);
     expect([actAt(ladder, 15_000), actAt(ladder, 15_000)]).toEqual([undefined, 'hold']);
     expect(actAt(withWaits(10_000, 60_000), 15_001)).toBe('hold');
   });
 
-  it('and ignored is reported only with the first denial', () => {
+  it('is reported as ignored only on the first denial', () => {
     const ladder = withWaits(60_000);
     const areFirst = range(6).map((nowMs) => ladder.judge(1, nowMs, 1, true)?.isFirst);
     expect(areFirst).toEqual([false, false, false, false, true, false]);

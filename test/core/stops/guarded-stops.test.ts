@@ -13,11 +13,11 @@ it('ignores a stop that was lifted before startup', () => {
 });
 
 it.each([
-  ['a resume', [STOP, RESUME]],
-  ['an earlier end', [STOP, { ...STOP, untilMs: 1 }]],
-  ['an empty file', []],
-  ['a line from the future', [STOP, actionOf({ agent: 'other' }, { atMs: 1e12 })]],
-])('%s lifts no stop', (_, acts) => {
+  ['a resume action', [STOP, RESUME]],
+  ['an earlier end time', [STOP, { ...STOP, untilMs: 1 }]],
+  ['empty content', []],
+  ['a future-dated line', [STOP, actionOf({ agent: 'other' }, { atMs: 1e12 })]],
+])('%s in the stops file does not lift a guarded stop', (_, acts) => {
   const guarded = new GuardedStops([STOP]);
   guarded.follow(acts);
   expect(guarded.stops).toContain(STOP);
@@ -40,7 +40,7 @@ it('a lifted stop stays lifted despite stale reads, until it is reissued', () =>
 
 it.each([
   60_000, 60_001,
-])("a stop replaces its target's existing stop unless it ends sooner: at %i", (untilMs) => {
+])("a new stop replaces its target's existing stop unless the new one ends sooner (ends at %i ms)", (untilMs) => {
   const [other, again] = [actionOf({ agent: 'other' }), { ...STOP, untilMs, reason: 'again' }];
   const guarded = new GuardedStops([other, STOP]);
   guarded.follow([other, STOP, again]);

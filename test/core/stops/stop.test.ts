@@ -29,7 +29,7 @@ describe('a stop', () => {
     [{ agent: 'coder', user: 'bob' }, false],
     [{ session: 's2' }, false],
     [{ tool: '*' }, false],
-  ])('of %o applies to a model call: %s', (target, holds) => {
+  ])('with the target %o applies to a model call: %s', (target, holds) => {
     expect(findStop([actionOf(target)], CALL, 0) !== undefined).toBe(holds);
   });
 
@@ -39,12 +39,12 @@ describe('a stop', () => {
     ['label:team=research,tag:job=*', false],
     ['label:team=sales', false],
     ['claim:team=unknown', false],
-  ])('on the key %s applies to an untagged call from research: %s', (key, holds) => {
+  ])('on the key %s applies to an untagged call from the research team: %s', (key, holds) => {
     const call = { ...CALL, keys: { 'label:team': 'research', 'tag:job': 'unknown' } };
     expect(findStop([actionOf({ key })], call, 0) !== undefined).toBe(holds);
   });
 
-  it('on a tool applies under each of its names', () => {
+  it("on a tool matches any of the tool's names", () => {
     const calls = ['Send_Email', 'mcp__mail__send_email', 'send_fax'].map((name) => arriving(name));
     const stops = [actionOf({ tool: 'send_email' })];
     expect(calls.map((call) => findStop(stops, call, 0) !== undefined)).toEqual([true, true, false]);
@@ -59,7 +59,7 @@ describe('a stop', () => {
     ]);
   });
 
-  it('puts its author, end time, reason and whether the call ran in the denial', () => {
+  it('produces a denial with its author, end time, reason and whether the call ran', () => {
     const stop = actionOf({}, { untilMs: Date.UTC(2027, 0, 31, 18), reason: 'it loops' });
     expect(toMessage(denyStopped(stop, 'STOPPED'))).toBe(
       'Stopped by ann until 2027-01-31T18:00:00Z: it loops. The call was not executed. Do not repeat it while the stop lasts: report it.',
@@ -107,12 +107,12 @@ describe('stop actions', () => {
     { target: [] },
     { until: 'soon' },
     { act: 'pause' },
-  ])('with %o are ignored and stop nothing', (change) => {
+  ])('are ignored if they have %o', (change) => {
     expect(parseAction({ ...toActionData(actionOf({})), ...change })).toBeUndefined();
   });
 });
 
-describe('the stops of a policy', () => {
+describe('stops defined in a policy', () => {
   it('are parsed with their end time and may be empty', () => {
     const stops = [{ allCalls: true, until: '2027-01-01T01:00:00+01:00', reason: 'x' }, { agent: 'a' }];
     expect(policyWith({ stops }).stops).toEqual([
@@ -129,7 +129,7 @@ describe('the stops of a policy', () => {
     [{ stops: [{ agent: 'a', until: '2027-02-30T00:00:00Z' }] }, 'spec.stops[0].until', 'with its zone'],
     [{ stops: [{ agent: 'a', until: '2027-01-31T18:00:00' }] }, 'spec.stops[0].until', 'with its zone'],
     [{ stops: [{ agent: 'a' }], mode: 'Shadow' }, 'spec.stops', 'mode Enforce'],
-  ])('are not valid as %j', (spec, path, says) => {
+  ])('are rejected when written as %j', (spec, path, says) => {
     expect(problemsOf(parsePolicy(withSpec(spec)))).toMatchObject([
       { path, message: expect.stringContaining(says) },
     ]);

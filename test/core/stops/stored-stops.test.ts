@@ -19,16 +19,16 @@ describe('a stored action', () => {
     expect([ACT, actionOf(ACT.target)].map(toActionData)).toStrictEqual([DATA, bare]);
   });
 
-  it.each([{ by: undefined }, { reason: 1 }, { at: 'now' }, { at: 0 }])('with %o is ignored', (change) => {
+  it.each([
+    { by: undefined },
+    { reason: 1 },
+    { at: 'now' },
+    { at: 0 },
+  ])('is ignored if it has %o', (change) => {
     expect(parseAction({ ...DATA, ...change })).toBeUndefined();
   });
 
-  it.each([
-    '',
-    'team=a',
-    'label:team',
-    'label:team=a,',
-  ])('with the key "%s" is ignored and stops nothing', (key) => {
+  it.each(['', 'team=a', 'label:team', 'label:team=a,'])('is ignored if it has the key "%s"', (key) => {
     expect(parseAction({ ...DATA, target: { key } })).toBeUndefined();
   });
 
@@ -54,7 +54,7 @@ describe('a stored list of stops', () => {
     '{"revision":1}',
     '{"revision":"1","stops":[]}',
     '{"revision":1.5,"stops":[]}',
-  ])('is not treated as empty if it contains %s', (text) => {
+  ])('is not mistaken for an empty list if it contains %s', (text) => {
     expect(parseStopList(text)).toBeUndefined();
   });
 });

@@ -28,7 +28,7 @@ describe('logged calls', () => {
     ]);
   });
 
-  it('that never settle expire without usage and do not block others', () => {
+  it('expire without usage if they never settle, and do not block others', () => {
     const { join, taken } = createJoin({ maxMs: 50 });
     join.started('lost', observed(0));
     join.started('over', observed(10));
@@ -67,7 +67,7 @@ describe('logged calls', () => {
     join.ended('1', USE);
     join.started('4', observed(4, { user: 'ann', model: 'm2' }));
     join.finish();
-    // By agent, user, tool, model; tools have no model, and models no tool.
+    // The columns are agent, user, tool and model. Tool calls have no model, and model calls have no tool.
     expect(taken.map(({ atOnce }) => atOnce)).toEqual([
       [1, 1, 0, 1],
       [2, 1, 0, 2],

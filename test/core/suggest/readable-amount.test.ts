@@ -15,7 +15,7 @@ describe('a readable amount', () => {
     [1_234, 1_300],
     [9_901, 10_000],
     [20_000, 20_000],
-  ])('for %d is %d', (amount, readable) => {
+  ])('rounds %d to %d', (amount, readable) => {
     expect(roundUp(amount)).toBe(readable);
   });
 

@@ -69,14 +69,14 @@ describe('suggested limits', () => {
   });
 
   it('have a burst that covers all six ten-second windows in 99 of 100 minutes', () => {
-    // Of 600 windows three are busy: half a percent of them, but one minute in 33.
+    // Three of 600 windows are busy. That is 0.5 % of the windows, but one minute in 33.
     const calls = Array.from({ length: 600 }, (_, i) =>
       Array.from({ length: i % 200 === 0 ? 20 : 1 }, () => ({ atMs: i * 10_000 })),
     ).flat();
     expect(ratesOf(suggest(calls), 'requests-per-agent')).toEqual([[38, 30]]);
   });
 
-  it('use hours or days only if the log spans two, and never allow less than per minute', () => {
+  it('use hourly or daily windows only if the log spans at least two, and never allow less than the per-minute limit', () => {
     const calls = steady(240, 3);
     expect(ratesOf(suggest(calls, { spanMs: 119 * MINUTE_MS }), 'requests-per-agent')).toHaveLength(1);
     const [minute, hour, ...more] = ratesOf(

@@ -19,7 +19,7 @@ test.each(FINAL_STATES)('%s is a terminal state', (state) => {
   expect(renew(task, 'running', LEASE_MS) ?? replay(task) ?? end(task, WORKER_LOST, 1)).toBeUndefined();
 });
 
-test('a worker counts as dead when its lease expires, or immediately for its successor', () => {
+test('a worker counts as dead when its lease expires, or immediately when its successor starts', () => {
   const task = sampleTask(1, 0);
   expect(isAbandoned(task, WORKER, 0)).toBe(false);
   expect(isAbandoned(task, OTHER, LEASE_MS - 1)).toBe(false);
@@ -27,7 +27,7 @@ test('a worker counts as dead when its lease expires, or immediately for its suc
   expect(isAbandoned(task, { ...WORKER, instance: 'run-2' }, 0)).toBe(true);
 });
 
-test('a lease is renewed every ten seconds, and with each new state', () => {
+test('a lease is renewed every ten seconds and on each state change', () => {
   const task = sampleTask(1, 0);
   expect(renew(task, 'running', 9_999)).toBeUndefined();
   expect(renew(task, 'running', 10_000)).toMatchObject({ leaseEndMs: 70_000, updatedMs: 0 });
@@ -44,7 +44,7 @@ test('retention starts when a task ends', () => {
   expect(retentionOf(sampleTask(1, 0), 23 * 3_600_000)).toBe('kept');
 });
 
-test('one worker at a time notifies, at intervals that double up to ten minutes', () => {
+test('only one worker at a time sends notifications, at intervals that double up to ten minutes', () => {
   let task = sampleTask(1, 0, { state: 'succeeded', callback: 'http://127.0.0.1/', leaseEndMs: 0 });
   const seconds = Array.from({ length: 8 }, () => {
     task = claim(task, WORKER, task.leaseEndMs) ?? task;

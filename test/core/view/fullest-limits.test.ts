@@ -25,7 +25,7 @@ function standingsByKey(rule: LimitRule): KeyStanding[] {
   }));
 }
 
-it("reports each policy's fullest limit without user names, despite thousands of fuller keys elsewhere", () => {
+it("reports each policy's most utilized limit without user names, even if other policies have thousands of fuller keys", () => {
   const { limits } = toFullestLimits({ revision: 1, rules: [...USE.keys()], standingsByKey });
   expect(limits.map(({ policy, limit, usedPercent }) => `${policy} ${limit} ${usedPercent}`)).toEqual([
     'agents/crowd calls 99',

@@ -1,4 +1,4 @@
-// Listing keys blocks the process, and views, metrics and notices all do it.
+// Listing keys must be fast: it blocks the event loop, and views, metrics and notices all do it.
 
 import { expect, it } from 'vitest';
 import { allowedOf, createDecider, tokenRequest } from '../decide/obedient-callers.ts';
@@ -29,7 +29,7 @@ function createKeys(tokensOf: (key: number) => number) {
 it.each([
   ['below', 10],
   ['above', 90],
-])('lists keys %s their warning level without a scan of all open calls for each', (_, tokens) => {
+])('lists keys %s their warning level without scanning all open calls for each key', (_, tokens) => {
   const { calls, list } = createKeys(() => tokens);
   let reads = 0;
   for (const { chain } of calls) {

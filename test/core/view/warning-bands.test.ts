@@ -4,13 +4,13 @@ import { WarningBands } from '../../../core/view/standing.ts';
 describe('WarningBands', () => {
   it.each([
     [
-      'a band is reached once',
+      'reports a band only once',
       [40, 50, 60, 79, 80, 99, 100],
       [undefined, 50, undefined, undefined, 80, 95, undefined],
     ],
-    ['bands that are jumped over are not reported', [10, 97], [undefined, 95]],
-    ['a bucket that recovered below a band reports it again', [85, 60, 85], [80, undefined, 80]],
-    ['a bucket that recovered below all bands starts anew', [50, 10, 50], [50, undefined, 50]],
+    ['does not report skipped bands', [10, 97], [undefined, 95]],
+    ['reports a band again after the bucket recovers below it', [85, 60, 85], [80, undefined, 80]],
+    ['resets once the bucket recovers below all bands', [50, 10, 50], [50, undefined, 50]],
   ])('%s', (_rule, used, expected) => {
     const bands = new WarningBands();
     expect(used.map((percent) => bands.reach(7, [50, 80, 95], percent))).toEqual(expected);

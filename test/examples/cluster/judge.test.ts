@@ -11,15 +11,15 @@ function calls(count: number, fromMs: number, everyMs: number): number[] {
 
 describe('a limit', () => {
   it.each<[rule: string, arrivalsMs: number[], over: number]>([
-    ['that is used up and no more is kept', [...calls(10, 1_000, 0), ...calls(100, 1_100, 100)], 0],
+    ['passes when it is fully used but not exceeded', [...calls(10, 1_000, 0), ...calls(100, 1_100, 100)], 0],
     ['allows its burst again after a pause', [...calls(10, 1_000, 0), ...calls(10, 2_000, 0)], 0],
-    ['is exceeded by a larger burst, though few calls came in all', calls(13, 5_000, 0), 3],
+    ['is exceeded by a larger burst, even if the total is small', calls(13, 5_000, 0), 3],
     ['is exceeded by a higher rate', calls(200, 1_000, 50), 90],
   ])('%s', (_rule, arrivalsMs, over) => {
     expect(judge(arrivalsMs, PERIOD)).toEqual({ allowed: 110, over });
   });
 
-  it('allows less from when it was lowered', () => {
+  it('applies a lowered amount from the time of the change', () => {
     const lowered: Period = { ...PERIOD, terms: [PERIOD.terms[0], { fromMs: 6_000, perSecond: 5 }] };
     expect(judge(calls(5, 6_000, 0), lowered)).toEqual({ allowed: 85, over: 0 });
     expect(judge(calls(10, 6_000, 0), lowered)).toEqual({ allowed: 85, over: 5 });

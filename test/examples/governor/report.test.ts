@@ -1,4 +1,4 @@
-// Verdict, page and picture of `make demo-governor`, on invented data.
+// Tests the verdict, HTML report and terminal chart of `make demo-governor` on synthetic data.
 
 import { describe, expect, it } from 'vitest';
 import { sumUp } from '../../../examples/demo/verdict.ts';
@@ -77,7 +77,7 @@ function verdictOf(change: Partial<Books>): string {
 
 describe('the verdict', () => {
   it.each([
-    ['all is well', {}],
+    ['all criteria are met', {}],
     ['Critical loses a second of a long phase', withJobs(FRAUD, first(1, WEAK), { outcome: 'late' })],
     ['the database is slow for 4 s', slowFor(4)],
   ])('passes when %s', (_, change) => {
@@ -86,7 +86,11 @@ describe('the verdict', () => {
 
   it.each([
     ['Critical loses a tenth in one phase', withJobs(FRAUD, first(1, RUSH), { outcome: 'shed' }), 'Critical'],
-    ['Critical did nothing alone', withJobs(FRAUD, ALONE, { outcome: 'late' }), 'Critical'],
+    [
+      'Critical completes nothing while running alone',
+      withJobs(FRAUD, ALONE, { outcome: 'late' }),
+      'Critical',
+    ],
     ['Background is not shed', withJobs(MEMES, RUSH, { outcome: 'done' }), 'Background: jobs shed'],
     [
       'Background starves',
@@ -99,12 +103,16 @@ describe('the verdict', () => {
       withJobs(MEMES, first(15, RECOVERED), { outcome: 'shed' }),
       'database: serves all',
     ],
-    ['the loop goes on', { bills: [{ atMs: END_MS, calls: 10, costMicros: 1 }] }, 'loop'],
+    ['the loop continues', { bills: [{ atMs: END_MS, calls: 10, costMicros: 1 }] }, 'loop'],
     ['there was no loop', { bills: [] }, 'loop'],
-    ['a byte comes late', withJobs(MEMES, first(1, LOOP), { lastByteMs: STOPPED.fromMs + 1_001 }), 'stop'],
-    ['no stream was open to be stopped', { stop: { atMs: STOPPED.fromMs, openStreams: 0 } }, 'stop'],
+    ['a byte arrives late', withJobs(MEMES, first(1, LOOP), { lastByteMs: STOPPED.fromMs + 1_001 }), 'stop'],
+    [
+      'no stream was open when the stop was issued',
+      { stop: { atMs: STOPPED.fromMs, openStreams: 0 } },
+      'stop',
+    ],
     ['no stop was issued', { stop: undefined }, 'stop'],
-    ['a job breaks', withJobs(MEMES, first(1, LOOP), { outcome: 'failed' }), 'jobs that failed'],
+    ['a job fails', withJobs(MEMES, first(1, LOOP), { outcome: 'failed' }), 'jobs that failed'],
   ])('reports a single failure when %s', (_, change, what) => {
     expect(verdictOf(change)).toMatch(new RegExp(`^FAILED: ${what}[^;]*$`));
   });

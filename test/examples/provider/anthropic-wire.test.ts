@@ -48,7 +48,7 @@ test('a stream has the events of the real API in order, with cumulative usage at
   expect(await readBill(fixture.provider)).toEqual([INPUT_TOKENS, 2]);
 });
 
-test('a stream carries a ping, which the SDK hides', async () => {
+test('a stream includes a ping event, which the SDK hides', async () => {
   const { text } = await exchangeRaw(fixture.provider.url, {
     path: '/v1/messages',
     body: { ...request, stream: true },

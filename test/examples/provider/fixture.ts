@@ -15,7 +15,7 @@ export const OUTPUT_TOKENS = 24;
 export type Fixture = {
   /** Replaced before each test, closed after it. */
   provider: Provider;
-  /** Without retries. */
+  /** An OpenAI client with retries disabled. */
   openai: OpenAI;
   anthropic: Anthropic;
 };

@@ -66,7 +66,7 @@ test('embeddings and token counts match the other providers', async () => {
   expect(await readBill(fixture.provider)).toEqual([3, 0]);
 });
 
-test.each(['v1', 'v1beta'])('models can be listed by version %s of the API', async (apiVersion) => {
+test.each(['v1', 'v1beta'])('lists models under API version %s', async (apiVersion) => {
   const httpOptions = { baseUrl: fixture.provider.geminiBaseUrl, apiVersion };
   const { models } = new GoogleGenAI({ apiKey: 'made-up-key', httpOptions });
   expect((await collect(await models.list())).map(({ name }) => name)).toContain(`models/${MODEL}`);
@@ -92,11 +92,11 @@ describe('like Google, the mock rejects', () => {
   const hello = [{ role: 'user', parts: [{ text: 'hello' }] }];
 
   test.each([
-    ['a field that the API does not have', { contents: hello, max_tokens: 5 }, 'Unknown name "max_tokens"'],
-    ['no contents', {}, 'contents is not specified'],
-    ['a role of another API', { contents: [{ ...hello[0], role: 'assistant' }] }, 'use a valid role'],
-    ['a content without parts', { contents: [{ role: 'user' }] }, 'parts must not be empty'],
-    ['a cap of 0', { contents: hello, generationConfig: { maxOutputTokens: 0 } }, 'must be positive'],
+    ['an unknown field', { contents: hello, max_tokens: 5 }, 'Unknown name "max_tokens"'],
+    ['missing contents', {}, 'contents is not specified'],
+    ['a role from another API', { contents: [{ ...hello[0], role: 'assistant' }] }, 'use a valid role'],
+    ['content without parts', { contents: [{ role: 'user' }] }, 'parts must not be empty'],
+    ['an output cap of 0', { contents: hello, generationConfig: { maxOutputTokens: 0 } }, 'must be positive'],
     ['nine candidates', { contents: hello, generationConfig: { candidateCount: 9 } }, 'in the range [1, 9)'],
   ])('%s', async (_name, body, message) => {
     const answer = await post('generateContent', body);

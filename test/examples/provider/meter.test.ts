@@ -80,13 +80,13 @@ test.each([
   }
 });
 
-test('dollars follow the price list, cached tokens by their own price', async () => {
+test('bills by the price list, with a separate price for cached tokens', async () => {
   const request = { model: ANTHROPIC_MODEL, max_tokens: 5, messages: MESSAGES };
   const options = {
     headers: { 'x-provider-cache-read-tokens': '2', 'x-provider-cache-write-tokens': '3' },
   };
   await fixture.anthropic.messages.create(request, options);
-  // 5 at 1, 2 at 0.1, 3 at 1.25, 5 at 5 micro-dollars: 33.95.
+  // In micro-dollars: 5 tokens at 1, 2 at 0.1, 3 at 1.25 and 5 at 5 add up to 33.95.
   expect(fixture.provider.meter.total().costMicros).toBe(34);
   await fixture.anthropic.messages.create(request, options);
   expect(fixture.provider.meter.total().costMicros).toBe(68);
@@ -99,7 +99,7 @@ test('uses the price of the longest matching name, and bills nothing for unprice
     ['unknown', 0],
   ] as const) {
     await fixture.openai.chat.completions.create({ model, messages: MESSAGES, max_tokens: 5 });
-    // 10 in and 5 out: 62.5 and 12.5 micro-dollars.
+    // 10 input and 5 output tokens cost 62.5 and 12.5 micro-dollars at the two prices.
     expect(fixture.provider.meter.total().costMicros).toBe(costMicros);
     fixture.provider.meter.reset();
   }
@@ -139,7 +139,7 @@ test('identifies accounts by either key header, and path and account subtotals m
   expect(fixture.provider.meter.total({ account: 'a', path: '/v1/messages' }).calls).toBe(1);
 });
 
-test('another process reads the same report over HTTP and can reset it, unmetered', async () => {
+test('another process can read and reset the report over HTTP without being metered', async () => {
   await fetch(`${fixture.provider.openaiBaseUrl}/chat/completions`, { method: 'POST', headers, body: chat });
   await fixture.provider.meter.idle();
   const report: MeterReport = fixture.provider.meter.report();

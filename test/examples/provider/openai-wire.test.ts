@@ -41,7 +41,7 @@ test('with include_usage, usage is null except in a final chunk without choices'
   expect(last?.choices).toEqual([]);
   expect(last?.usage).toMatchObject({ prompt_tokens: INPUT_TOKENS, completion_tokens: OUTPUT_TOKENS });
   const others = chunks.slice(0, -1);
-  // One for the role, one for the finish reason.
+  // Two extra chunks: one for the role and one for the finish reason.
   expect(others).toHaveLength(OUTPUT_TOKENS + 2);
   expect(others.every((chunk) => chunk.usage === null && chunk.choices.length === 1)).toBe(true);
   expect(others.at(-1)?.choices[0]?.finish_reason).toBe('stop');
@@ -76,21 +76,21 @@ test.each([true, false])('n choices are generated and billed n times (stream: %s
 });
 
 test.each([
-  { name: 'the old cap', caps: { max_tokens: 5 }, output: 5, finish: 'length' },
-  { name: 'the new cap', caps: { max_completion_tokens: 5 }, output: 5, finish: 'length' },
+  { name: 'max_tokens', caps: { max_tokens: 5 }, output: 5, finish: 'length' },
+  { name: 'max_completion_tokens', caps: { max_completion_tokens: 5 }, output: 5, finish: 'length' },
   {
-    name: 'the new cap of two',
+    name: 'max_completion_tokens when both caps are set',
     caps: { max_tokens: 1, max_completion_tokens: 9 },
     output: 9,
     finish: 'length',
   },
   {
-    name: 'a cap of just the length',
+    name: 'a cap equal to the natural length',
     caps: { max_tokens: OUTPUT_TOKENS },
     output: OUTPUT_TOKENS,
     finish: 'stop',
   },
-])('$name ends the response', async ({ caps, output, finish }) => {
+])('the response length is limited by $name', async ({ caps, output, finish }) => {
   const answer = await fixture.openai.chat.completions.create({
     model: OPENAI_MODEL,
     messages: MESSAGES,
@@ -101,16 +101,16 @@ test.each([
 });
 
 test.each<[name: string, request: Partial<OpenAI.ChatCompletionCreateParamsNonStreaming>, tokens: number]>([
-  ['each started 4 bytes', { messages: [{ role: 'user', content: '12345' }] }, 3 + 4 + 2],
-  ['no text', { messages: [{ role: 'user', content: '' }] }, 3 + 4],
+  ['every 4 bytes, rounded up', { messages: [{ role: 'user', content: '12345' }] }, 3 + 4 + 2],
+  ['an empty message', { messages: [{ role: 'user', content: '' }] }, 3 + 4],
   ['UTF-8 bytes, not characters', { messages: [{ role: 'user', content: '速度計' }] }, 3 + 4 + 3],
   [
-    'each message by itself',
+    'each message separately',
     { messages: ['a', 'b', 'c'].map((content) => ({ role: 'user', content })) },
     3 + 3 * (4 + 1),
   ],
   [
-    'the texts of parts together',
+    'the combined text of all parts',
     {
       messages: [
         {
@@ -142,7 +142,7 @@ test.each<[name: string, request: Partial<OpenAI.ChatCompletionCreateParamsNonSt
     { messages: MESSAGES, tools: [{ type: 'function', function: { name: 'f' } }] },
     INPUT_TOKENS + Math.ceil('[{"type":"function","function":{"name":"f"}}]'.length / 4),
   ],
-])('input counts %s', async (_name, request, tokens) => {
+])('counts input tokens for %s', async (_name, request, tokens) => {
   const answer = await fixture.openai.chat.completions.create({
     model: OPENAI_MODEL,
     messages: MESSAGES,

@@ -1,4 +1,4 @@
-// The provider as a whole: determinism, behaviour by request, lifecycle.
+// General tests of the mock provider: determinism, per-request behaviour and lifecycle.
 
 import OpenAI from 'openai';
 import { expect, test } from 'vitest';

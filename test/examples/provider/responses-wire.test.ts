@@ -21,7 +21,7 @@ test('a non-streamed response reports the expected tokens, and the meter bills t
   expect(await readBill(fixture.provider)).toEqual([INPUT_TOKENS, OUTPUT_TOKENS]);
 });
 
-test('input may be items, and instructions are one more message', async () => {
+test('input may be a list of items, and instructions count as an extra message', async () => {
   const { usage } = await fixture.openai.responses.create({
     model: OPENAI_MODEL,
     instructions: 'Be brief.',
@@ -30,7 +30,7 @@ test('input may be items, and instructions are one more message', async () => {
   expect(usage?.input_tokens).toBe(INPUT_TOKENS + 4 + 3);
 });
 
-test('a stream ends with the whole response, and each word is billed as it is sent', async () => {
+test('a stream ends with the complete response, and each word is billed as it is sent', async () => {
   const events = await collect(await fixture.openai.responses.create({ ...ASKED, stream: true }));
   expect(events.map(({ sequence_number }) => sequence_number)).toEqual(events.map((_, index) => index));
   expect(events.filter(({ type }) => type === 'response.output_text.delta')).toHaveLength(OUTPUT_TOKENS);
@@ -96,6 +96,6 @@ test.each([
   await expect(fixture.openai.responses.create(asked)).rejects.toMatchObject({ status });
 });
 
-test('an unknown response id is not found', async () => {
+test('an unknown response id returns not found', async () => {
   await expect(fixture.openai.responses.retrieve('resp_unknown')).rejects.toMatchObject({ status: 404 });
 });

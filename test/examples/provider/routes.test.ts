@@ -45,7 +45,7 @@ describe('other routes', () => {
     expect(fixture.provider.meter.total({ path: '/tools/search' }).calls).toBe(1);
   });
 
-  test('an unknown path is 404 and counted as other', async () => {
+  test('an unknown path returns 404 and is counted as "other"', async () => {
     expect((await fetch(`${fixture.provider.url}/v1/nothing`)).status).toBe(404);
     expect(fixture.provider.meter.total({ path: 'other' }).answersByStatus).toEqual({ 404: 1 });
   });
@@ -59,7 +59,7 @@ describe('errors', () => {
     { status: 429, error: 'RateLimitError', types: ['requests', 'rate_limit_error'] },
     { status: 500, error: 'InternalServerError', types: ['server_error', 'api_error'] },
     { status: 529, error: 'InternalServerError', types: ['server_error', 'overloaded_error'] },
-  ] as const)('$status is the native error of both SDKs and is not billed', async (row) => {
+  ] as const)('status $status raises the native error in both SDKs and is not billed', async (row) => {
     const headers = {
       'x-provider-status': String(row.status),
       'x-provider-headers': '{"retry-after":"7","x-should-retry":"false"}',
@@ -118,7 +118,7 @@ describe('errors', () => {
     ['x-provider-fault', 'abort:x'],
     ['x-provider-fault', 'abort:-1'],
     ['x-provider-constructor', '1'],
-  ])('%s: %s is 400 and names the header', async (name, value) => {
+  ])('the invalid header `%s: %s` returns a 400 that names the header', async (name, value) => {
     const answer = await fetch(`${fixture.provider.url}/tools/t`, { headers: { [name]: value } });
     expect(answer.status).toBe(400);
     expect(await answer.json()).toMatchObject({ error: { message: expect.stringMatching(`^${name}: `) } });

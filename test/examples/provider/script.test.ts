@@ -33,7 +33,7 @@ async function startModel(path: string, common: object, answer: readonly Block[]
   };
 }
 
-describe("Anthropic's messages", () => {
+describe('Anthropic messages', () => {
   const resultOf = ({ id }: { id: string }) => ({ type: 'tool_result', tool_use_id: id, content: 'ok' });
   const text = { type: 'text', text: 'a notice' };
   const history = (said: object[], results: object[]) => ({
@@ -44,7 +44,7 @@ describe("Anthropic's messages", () => {
     return { ...model, said: (await model.ask({ messages: [USER] })).content };
   };
 
-  it('need one result for each call, before any other content', async () => {
+  it('require one result for each tool call, before any other content', async () => {
     const { allows, denies, said } = await start();
     const [a, b] = [resultOf(said[1]), resultOf(said[3])];
     await allows(history(said, [b, a, text]));
@@ -68,7 +68,7 @@ describe("Anthropic's messages", () => {
     await denies(history([a, b], results), 'lacks its thinking');
   });
 
-  it('may have no empty part', async () => {
+  it('must not contain an empty part', async () => {
     const { denies } = await start();
     await denies(history([], [text]), 'has no content');
     await denies(history([{ type: 'text', text: '\n\n' }], [text]), 'is blank');
@@ -80,7 +80,7 @@ describe("Anthropic's messages", () => {
 describe('chat completions', () => {
   const start = () => startModel('/v1/chat/completions', { messages: [USER] });
 
-  it('need one result for each call, right after it', async () => {
+  it('require one result directly after each tool call', async () => {
     const { ask, allows, denies } = await start();
     const { message } = (await ask({})).choices[0];
     const [a, b] = message.tool_calls.map(({ id }: { id: string }) => ({ role: 'tool', tool_call_id: id }));
@@ -100,7 +100,7 @@ describe('chat completions', () => {
   it.each([
     ['off', '0000011'],
     ['on', '0101000'],
-  ])('with interleaved calls %s stream their deltas in the order %s', async (setting, order) => {
+  ])('stream tool call deltas correctly with interleaving %s (order %s)', async (setting, order) => {
     const response = await (await start()).post(
       { stream: true },
       { 'x-provider-interleaved-calls': setting },
@@ -109,7 +109,7 @@ describe('chat completions', () => {
   });
 });
 
-describe('responses', () => {
+describe('Responses API requests', () => {
   const resultOf = ({ type, call_id }: { type: string; call_id: string }) => ({
     type: `${type}_output`,
     call_id,
@@ -126,7 +126,7 @@ describe('responses', () => {
     return { ...model, id, output, results: output.slice(1).map(resultOf) };
   };
 
-  it('need one result of the same type for each call', async () => {
+  it('require one result of the matching type for each tool call', async () => {
     const { allows, denies, id, output, results } = await start(true);
     const [a, b] = results;
     await allows({ input: [USER, ...output, a, b] });
@@ -137,7 +137,7 @@ describe('responses', () => {
     await denies({ input: [...output, a, b, b] }, 'is used twice');
   });
 
-  it('need reasoning together with the item that followed it', async () => {
+  it('must include a reasoning item together with the item that followed it', async () => {
     const { denies, output, results } = await start(true);
     const [reasoning, a, b] = output;
     await denies({ input: [reasoning, b, a, ...results] }, 'lacks the item that followed it');
@@ -148,7 +148,7 @@ describe('responses', () => {
     );
   });
 
-  it('can be referred to by their ids, and by no others', async () => {
+  it('can refer to stored items only by their real ids', async () => {
     const { allows, denies, id, output, results } = await start(true);
     await allows({ input: results, previous_response_id: id });
     await allows({ input: [...output.map(referTo), ...results] });
@@ -159,7 +159,7 @@ describe('responses', () => {
     await denies({ input: [{ ...USER, id: 'msg_'.repeat(17) }] }, 'not valid for a message');
   });
 
-  it('that are not stored must be sent in full', async () => {
+  it('must send unstored items in full', async () => {
     const { allows, denies, id, output, results } = await start(false);
     const [reasoning, ...calls] = output;
     await allows({ input: [...output, ...results] });
@@ -172,7 +172,7 @@ describe('responses', () => {
   });
 });
 
-describe("Gemini's contents", () => {
+describe('Gemini contents', () => {
   const history = (parts: object[], results: string[]) => ({
     contents: [
       GEMINI_USER,
@@ -186,7 +186,7 @@ describe("Gemini's contents", () => {
     return { ...model, a, b };
   };
 
-  it('need one result for each call, in their order', async () => {
+  it('require one result for each tool call, in the same order', async () => {
     const { allows, denies, a, b } = await start();
     await allows(history([a, b], ['a', 'b']));
     await denies(history([a, b], ['a']), 'the results [a]');
@@ -195,7 +195,7 @@ describe("Gemini's contents", () => {
     await denies(history([], ['a']), 'must not be empty');
   });
 
-  it("need the original signature or Google's dummy signature on the first call", async () => {
+  it("require the original signature or Google's dummy signature on the first tool call", async () => {
     const { allows, denies, a, b } = await start();
     await allows(history([{ ...b, thoughtSignature: 'skip_thought_signature_validator' }], ['b']));
     await denies(history([b, a], ['b', 'a']), 'lacks its signature');

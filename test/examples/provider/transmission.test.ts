@@ -54,7 +54,7 @@ describe('pacing', () => {
     expect(fixture.provider.meter.total()).toMatchObject({ calls: 2, cut: 1, inputTokens: INPUT_TOKENS });
   });
 
-  test('events are generated one after the other, with the delay between them', async () => {
+  test('events are generated sequentially with the configured delay between them', async () => {
     const stream = send(STREAM, { 'event-delay-ms': '600000' });
     expect(countEvents(await stream.until('data: '))).toBe(1);
     expect(fixture.provider.meter.total().outputTokens).toBe(0);
@@ -142,7 +142,7 @@ describe('headers and trailers', () => {
     expect(readChunks(bytes).rest).toBe('0\r\nx-provider-trailer: done\r\n\r\n');
   });
 
-  test('a header flood fills a mebibyte, more than the HTTP client of the SDKs accepts', async () => {
+  test("a header flood sends one mebibyte, which is more than the SDKs' HTTP client accepts", async () => {
     const [head, body] = split((await send(PLAIN, { fault: 'header-flood' }).ended).text);
     expect(head.length).toBeGreaterThan(1_048_576);
     expect(JSON.parse(body)).toMatchObject({ object: 'chat.completion' });
@@ -152,7 +152,7 @@ describe('headers and trailers', () => {
     await expect(flooded).rejects.toMatchObject({ cause: { code: 'UND_ERR_HEADERS_OVERFLOW' } });
   });
 
-  test('a Content-Length that is too large: the connection closes before the body is complete', async () => {
+  test('with an overstated Content-Length, the connection closes before the body is complete', async () => {
     const exchange = exchangeRaw(fixture.provider.url, {
       path: PATH,
       body: PLAIN,
@@ -164,7 +164,7 @@ describe('headers and trailers', () => {
     expect(header(head, 'connection')).toBe('close');
   });
 
-  test('a Content-Length that is too small: the rest follows on a connection that stays open', async () => {
+  test('with an understated Content-Length, the extra bytes are sent and the connection stays open', async () => {
     const exchange = exchangeRaw(fixture.provider.url, {
       path: PATH,
       body: PLAIN,
@@ -216,7 +216,7 @@ describe('connection faults', () => {
     });
   });
 
-  test('a cut after the last event withholds only the body terminator', async () => {
+  test('a disconnect after the last event omits only the body terminator', async () => {
     const { text } = await send(STREAM, { fault: 'abort:9999' }).ended;
     expect(text).toMatch(/data: \[DONE\]\n\n\r\n$/);
   });
@@ -267,7 +267,7 @@ describe('broken events', () => {
     await expect(collect(stream)).rejects.toBeInstanceOf(SyntaxError);
   });
 
-  test('a long line is one event of 10 MB that the SDK still understands', async () => {
+  test('the long-line fault sends one 10 MB event that the SDK can still parse', async () => {
     const stream = await fixture.openai.chat.completions.create(STREAM, {
       headers: { 'x-provider-fault': 'long-line' },
     });

@@ -51,7 +51,7 @@ function createKeeper(keys = new MemoryKeys()) {
   };
 }
 
-it('one approval releases only one call across two sidecars, and requests survive a replica stop', async () => {
+it('one approval releases only one call across two sidecars, and requests survive a replica shutdown', async () => {
   const { sidecars, replicas, person } = await startFleet(
     payments(['{name: a, unit: Concurrency, per: [pod], max: 9}']),
   );
@@ -143,10 +143,14 @@ it("an approved top-up reaches the budget's owner even if the replica fails afte
 });
 
 it.each([
-  ['another unit than its rule has', { rule: 'RateLimitPolicy/a/p/day/Requests/agent/Day' }, 'no question'],
-  ['a rule of no known kind', { rule: 'Other/b/p/day/USD/agent/Day' }, 'another namespace'],
   [
-    'the key of another namespace in a budget of the cluster',
+    "a unit that differs from its rule's",
+    { rule: 'RateLimitPolicy/a/p/day/Requests/agent/Day' },
+    'no question',
+  ],
+  ['an unknown rule kind', { rule: 'Other/b/p/day/USD/agent/Day' }, 'another namespace'],
+  [
+    "another namespace's key in a cluster budget",
     { rule: 'ClusterRateLimitPolicy/p/day/USD/tenant/Day', key: ['trusted', '', 'b'] },
     'another namespace',
   ],

@@ -61,7 +61,7 @@ class World {
     return this.sidecars.reduce((sum, { provider }) => sum + provider.meter.report().total.calls, 0);
   }
 
-  /** The sidecars call in turn, until `upTo` calls are metered or each is denied for the budget. */
+  /** The sidecars take turns calling until `upTo` calls are metered or the budget denies all of them. */
   async spend(upTo: number): Promise<void> {
     const denied = new Set<Governed>();
     const round = async (): Promise<unknown> => {

@@ -80,9 +80,9 @@ describe('a backup', () => {
   });
 
   it.each([
-    ['cut off', (text: string) => text.slice(0, text.trimEnd().lastIndexOf('\n')), 'cut off or changed'],
+    ['truncated', (text: string) => text.slice(0, text.trimEnd().lastIndexOf('\n')), 'cut off or changed'],
     ['edited', (text: string) => text.replace('1000', '9000'), 'cut off or changed'],
-    ['something else', () => 'hello', 'is no backup'],
+    ['not a backup file', () => 'hello', 'is no backup'],
   ])('is rejected when it is %s', async (_, damage, problem) => {
     const text = damage(formatBackup(await save()));
     expect(() => parseBackup(text, 'file')).toThrow(problem);
@@ -144,7 +144,7 @@ describe('a restore', () => {
   it.each([
     ['the same period', HOUR_MS, { all: 375, 'each ann': 52, 'each bob': 100, 'each eve': 130 }],
     ['the next period', DAY_MS, { all: 375, 'each ann': 38, 'each bob': 38, 'each eve': 60 }],
-  ])("charges the stated amount and the sidecars' possible shares, in %s", async (_, laterMs, expected) => {
+  ])("charges the stated amount and the sidecars' possible shares when it runs in %s", async (_, laterMs, expected) => {
     const claim = await put(lost, claimKey(SHARD), '');
     const records = Object.entries({ ann: 20, bob: 95, eve: 130 }).map(
       ([user, used]): UseRecord => ({
@@ -171,15 +171,15 @@ describe('a restore', () => {
 
   const chunk = { holder: 'h', periodEndMs: START_MS + DAY_MS, leasedTotal: 50, returned: 0, most: 50 };
   it.each([
-    ['forgets the chunk of a cluster', 'AllClusters', { chunk }, []],
-    ['keeps the use if the scope has become one cluster', 'Cluster', { chunk, used: 950 }, [1_000]],
+    ["discards a cluster's leased chunk", 'AllClusters', { chunk }, []],
+    ['keeps the usage if the scope has changed to one cluster', 'Cluster', { chunk, used: 950 }, [1_000]],
     [
       'adds only the percentage at a hub',
       'AllClusters',
       { accounts: [{ ...chunk, cluster: 'eu', leasedBefore: 0, spent: 0 }] },
       [150],
     ],
-  ])('of a multi-cluster budget, %s', async (_, scope, totals, expected) => {
+  ])('for a multi-cluster budget, %s', async (_, scope, totals, expected) => {
     const documents = readDocuments([POLICY.replace('"Day"', `"Day","scope":"${scope}"`)]);
     await new Registry(lost, clock).publish({ documents, by: 'ann', conditions: [] });
     const claim = await put(lost, claimKey(SHARD), '');

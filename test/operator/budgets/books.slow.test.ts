@@ -65,7 +65,7 @@ async function startFleet(ownerStore = createMemoryStore(clock, world.keys)) {
 const leaseOf = (name = ''): string =>
   JSON.parse(world.keys.read(memberKey(name)).entries[0]?.value ?? '').lease;
 
-/** Waits until a new owner has closed its reconciliation, and so saved these calls as settled. */
+/** Waits until a new owner has finished reconciling, which saves these calls as settled. */
 async function untilReconciled(wallMs: number) {
   const [record] = await until(
     () => readSavedUse(store, SHARD),
@@ -74,7 +74,7 @@ async function untilReconciled(wallMs: number) {
   return record;
 }
 
-it('an owner whose etcd lease expires keeps its exact count, even if another replica joins again first', async () => {
+it('an owner whose etcd lease expires keeps its exact count, even if another replica rejoins first', async () => {
   let canJoin = true;
   const own = createMemoryStore(clock, world.keys);
   const lease: Store['lease'] = (...given) =>
@@ -112,7 +112,7 @@ it("a crashed owner's write-ahead amount scales with usage and appears in the hi
   );
 });
 
-it('a restore costs the stated percentage, and a running sidecar reports what it has spent since', async () => {
+it('a restore writes off the stated percentage, and a running sidecar reports its spending since the backup', async () => {
   const first = await world.start(POLICY);
   const sidecar = await startControlled([first.address]);
   await spend(sidecar);

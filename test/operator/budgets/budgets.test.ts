@@ -72,7 +72,7 @@ it('a denied sidecar resumes immediately after a reset', async () => {
   expect(await spend(sidecar)).toBeGreaterThan(0);
 });
 
-it('an action on a budget that is not active is rejected, and its id stays free', async () => {
+it('an action on an inactive budget is rejected, and its id can be reused', async () => {
   const replica = await world.start(POLICY);
   const act = budgetAct(BUCKET, { kind: 'add', units: 1 });
   const wrong = { ...act, bucket: { ...BUCKET, ruleId: 'ClusterRateLimitPolicy/other/all/Requests//Total' } };

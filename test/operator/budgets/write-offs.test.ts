@@ -1,4 +1,4 @@
-// How shares that were lost with a sidecar become lines of the history, events and notices.
+// Tests how shares that are lost with a sidecar appear in the budget history, events and notices.
 
 import { expect, it } from 'vitest';
 import { toGiveBacks } from '../../../cli/budgets/budget-words.ts';
@@ -26,7 +26,7 @@ const PERIOD_END_MS = clock.wallMs() + 1_000;
 const metrics = createInstruments(CONTROL_METRICS, createTelemetry(clock));
 const toCommand = (words: string): string => `flyball ${words}`;
 
-/** $1.25 of one key of `team/money/day`, unless `more` says otherwise. */
+/** Returns a lost share of $1.25 for one key of `team/money/day`. `more` overrides its fields. */
 function lostShare(unitAndPer: string, value: string, more: Partial<KeyLoss> = {}): KeyLoss {
   const ruleId = `RateLimitPolicy/team/money/day/${unitAndPer}/Day`;
   return {
@@ -98,12 +98,12 @@ it.each([
   ['USD/user', "o'neil", 1, "add team/money/day --user 'o'\\''neil' 0.000001"],
   ['ComputeSeconds/agent', 'coder', 2_999, 'add team/money/day --agent coder 2'],
   ['ComputeSeconds/agent', 'coder', 999, undefined],
-])('the command that refunds a share of %s of %s of %i steps is %s', (unitAndPer, value, units, words) => {
+])('builds the refund command for a lost %s share (key %s, %i base units): %s', (unitAndPer, value, units, words) => {
   const { writeOffs } = record([lostShare(unitAndPer, value, { units })]);
   expect(writeOffs.map((each) => toGiveBackWords(each)?.replace(/ --id back-\w+$/, ''))).toEqual([words]);
 });
 
-it('the history offers no command once the period is over', () => {
+it('the history offers no refund command once the period has ended', () => {
   const { writeOffs } = record([lostShare('USD/agent', 'coder')]);
   const rules = writeOffs.map(({ act }) => act.bucket.ruleId);
   const offered = [PERIOD_END_MS - 1, PERIOD_END_MS].map(
@@ -112,13 +112,13 @@ it('the history offers no command once the period is over', () => {
   expect(offered).toEqual([1, 0]);
 });
 
-it('the history offers no command once an edit has reset the budget', () => {
+it('the history offers no refund command once an edit has reset the budget', () => {
   const { writeOffs } = record([lostShare('USD/agent', 'coder')]);
   const edited = ['RateLimitPolicy/team/money/day/USD/agent/Hour'];
   expect(toGiveBacks(writeOffs, clock.wallMs(), edited).size).toBe(0);
 });
 
-it('the policy gets a Kubernetes event with the command', () => {
+it('the policy gets a Kubernetes event with the refund command', () => {
   expect(eventsOf([lostShare('USD/agent', 'coder')])).toEqual([
     [
       expect.objectContaining({ kind: 'RateLimitPolicy', namespace: 'team', name: 'money', uid: 'own' }),
@@ -138,7 +138,7 @@ it.each([
   ['a claim', [lostShare('USD/claim:email', 'ann')], '$1.25'],
   ['a tag', [lostShare('USD/tag:customer', 'ann')], '$1.25'],
   ['several keys', [lostShare('USD/agent', 'ann'), lostShare('USD/agent', 'ben')], '$2.50'],
-])('the one event about %s names no key, and points to the history', (_, shares, amount) => {
+])('a write-off for %s emits one event that omits the key and points to the history', (_, shares, amount) => {
   const messages = eventsOf(shares).map(([, { message }]) => message);
   expect(messages).toEqual([expect.stringContaining(amount)]);
   expect(messages[0]).toContain('kubectl flyball budget history');

@@ -4,7 +4,9 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import type { Authority } from '../../certificate.ts';
 import type { Folder } from '../../folder.ts';
 
-/** Writes the directory of `--hub-tls` for a cluster, and returns its path. `trusted` has signed the hub's certificate. */
+/**
+ * Writes a cluster's `--hub-tls` folder and returns its path. `trusted` is the CA that signed the hub's certificate.
+ */
 export async function writeHubTls(
   folder: Folder,
   cluster: string,

@@ -64,7 +64,7 @@ async function openLink(cluster: string, { address }: WorldReplica, signer = aut
   );
   onTestFinished(() => link?.close());
   const draw = (changes: Partial<Draw> = {}) => link?.draw({ ...EMPTY, ...changes });
-  /** Draws until there is a warning with this text. */
+  /** Sends lease requests until a warning with this text is logged. */
   const expectWarning = (text: string, changes?: Partial<Draw>): Promise<void> =>
     expect.poll(async () => [await draw(changes), ...warnings].slice(1).join(), PATIENCE).toContain(text);
   return { draw, warnings, expectWarning };
@@ -82,7 +82,7 @@ it("follows a hub replica's redirect to the shard's owner", async () => {
   await expect.poll(() => draw({ shard }), PATIENCE).toMatchObject({ chunks: [] });
 });
 
-it('a budget that the hub does not have is logged once', async () => {
+it('a budget that is unknown to the hub is logged once', async () => {
   const { draw, warnings, expectWarning } = await openLink('eu', hub);
   await expectWarning('the hub has no such budget', { chunks: [REPORT] });
   await draw({ chunks: [REPORT] });
@@ -103,7 +103,7 @@ it.each([
   await (await openLink('eu', hub)).expectWarning(text, { chunks: [{ ...REPORT, ...change }] });
 });
 
-it('a certificate of another CA is refused, although it has the name of a cluster', async () => {
+it("a certificate from another CA is rejected, even if it has a known cluster's name", async () => {
   const other = await createAuthority();
   onTestFinished(() => other.remove());
   const { draw, expectWarning } = await openLink('eu', hub, other);
@@ -131,7 +131,7 @@ it.each([
   ['give both --hub', { hubUrl: new URL('https://127.0.0.1:1') }],
   ['as https://', { hubUrl: new URL('http://127.0.0.1:1'), hubTls: folder.path }],
   ['cannot be read', { hubUrl: new URL('https://127.0.0.1:1'), hubTls: folder.pathOf('none') }],
-])('a replica does not start with wrong settings: %s', async (text, settings) => {
+])('a replica does not start with invalid settings: %s', async (text, settings) => {
   await expect(new ControlWorld().start(POLICY, { settings })).rejects.toThrow(text);
 });
 

@@ -82,7 +82,10 @@ async function spend(sidecar: Governed, upTo = 2 * LIMIT): Promise<string> {
   return 'spent';
 }
 
-/** Both clusters spend. The hub is restored from a backup that is `lost` calls of `us` old, while `us` is cut off. */
+/**
+ * Both clusters spend. Then, while `us` is partitioned, the hub is restored from a backup that lacks the last `lost`
+ * calls from `us`.
+ */
 async function restoreWithoutUs(lost: number) {
   const world = await createWorld();
   const first = await world.startHub('eu,us');
@@ -137,7 +140,7 @@ it('a restored hub leases nothing until each cluster has reported, and the total
   await expect.poll(top, PATIENCE).toMatch(new RegExp(`^eu .*/all .* ${meterOf(eu.sidecar)} +0 `, 'm'));
 });
 
-it('a restored hub continues without a cluster that is written off, and refuses it', {
+it('a restored hub resumes leasing once a lost cluster is removed from --clusters, and then rejects that cluster', {
   timeout: 600_000,
 }, async () => {
   const { world, hub, eu, us } = await restoreWithoutUs(0);

@@ -10,7 +10,7 @@ import {
 } from '../../../operator/membership/cluster-layout.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
 
-/** All `members` run, and the last one owns shard 7. */
+/** Returns a cluster in which all `members` are running and the last one owns shard 7. */
 function clusterOf(...members: readonly string[]): Cluster {
   const entries = [
     ...members.map((name) => ({ key: memberKey(name), value: '{"address":"a"}' })),
@@ -44,7 +44,7 @@ async function startOutage() {
   return { world, publisher, owner, read: async () => (await store.read(OUTAGES_PREFIX)).entries };
 }
 
-it("the publisher sees another replica's outage until it ends, which takes two writes", async () => {
+it("the publisher sees another replica's outage until it ends, at a cost of two writes", async () => {
   const { world, publisher, owner, read } = await startOutage();
   const written = await read();
   world.outage = { shards: [7], durationMs: 60_000, problem: 'refused' };
@@ -55,7 +55,7 @@ it("the publisher sees another replica's outage until it ends, which takes two w
   await expect.poll(() => publisher.problems.size).toBe(0);
 });
 
-it('the outage of a replica that has left does not count, and is deleted', async () => {
+it('the outage record of a departed replica is ignored and deleted', async () => {
   const { world, publisher, read } = await startOutage();
   world.cluster = clusterOf('publisher');
   expect(publisher.problems.size).toBe(0);

@@ -7,7 +7,7 @@ import { createCertificate } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
 import { freePorts } from '../store/etcd.ts';
 
-it('a member reports that it has no data, and frees its port for etcd while a peer is connecting', async () => {
+it('a member reports that it has no data, and releases its port to etcd even while a peer is connecting', async () => {
   const folder = createFolder();
   onTestFinished(() => folder.remove());
   const { certFile, keyFile } = await createCertificate(folder, 'tls', 'IP:127.0.0.1');

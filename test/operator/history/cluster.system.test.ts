@@ -72,7 +72,7 @@ async function expectBooks(replicas: readonly Replica[], sidecars: readonly Gove
         outputTokens,
       })),
     );
-    // A sidecar rounds each call up, the provider only their sum.
+    // A sidecar rounds up each call's cost, whereas the provider rounds only the total.
     for (const [at, { costMicros, calls }] of books.entries()) {
       expect(rows[at]?.spendMicros).toBeGreaterThanOrEqual(Math.max(1, costMicros));
       expect(rows[at]?.spendMicros).toBeLessThan(costMicros + calls);

@@ -138,7 +138,7 @@ async function play(world: World): Promise<StoredHistory> {
 describe('under message loss, duplication and failures', () => {
   const seeds = [0, 1].map((at) => 10 * Number(process.env.SEED ?? 1) + at);
 
-  it.each(seeds)('every sum counts once, in its hour and under its names (seed %i)', async (seed) => {
+  it.each(seeds)('every sum is counted once, under the correct hour and names (seed %i)', async (seed) => {
     const world = new World(seed);
     const reader = await play(world);
     const by = ['hourMs', 'namespace', 'agent', 'session'] as const;
@@ -149,7 +149,7 @@ describe('under message loss, duplication and failures', () => {
     );
   });
 
-  it.each(seeds)('each agent keeps its total, however little space there is (seed %i)', async (seed) => {
+  it.each(seeds)("each agent's total is preserved, however small the size limit (seed %i)", async (seed) => {
     const world = new World(seed, SMALL);
     const reader = await play(world);
     await world.fold();

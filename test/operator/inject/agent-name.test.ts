@@ -20,15 +20,15 @@ const namesOf = (metadata: Metadata, naming: 'stable' | 'per-run') => agentNames
 it.each<[string, Metadata, string]>([
   ['a Deployment', owned('ReplicaSet', 'coder-6d4cf56db6', { 'pod-template-hash': '6d4cf56db6' }), 'coder'],
   ['an Argo Rollout', owned('ReplicaSet', 'coder-7b9c', { 'rollouts-pod-template-hash': '7b9c' }), 'coder'],
-  ['a ReplicaSet alone', owned('ReplicaSet', 'coder-blue'), 'coder-blue'],
+  ['a standalone ReplicaSet', owned('ReplicaSet', 'coder-blue'), 'coder-blue'],
   ['a StatefulSet', owned('StatefulSet', 'memory'), 'memory'],
   ['a Job', owned('Job', 'import-2'), 'import-2'],
   ['a CronJob', owned('Job', 'nightly-29437620'), 'nightly'],
   ['a CronJob whose name looks generated', owned('Job', 'sync-https-29437620'), 'sync-https'],
   ['a StatefulSet whose name looks generated', owned('StatefulSet', 'sync-https'), 'sync-https'],
   ['a Job whose last word has five letters', owned('Job', 'daily-audit'), 'daily-audit'],
-  ['a RayCluster that a person named', owned('RayCluster', 'research'), 'research'],
-  ['a Sandbox that a person named', owned('Sandbox', 'ann-helper', TEMPLATE), 'ann-helper'],
+  ['a user-named RayCluster', owned('RayCluster', 'research'), 'research'],
+  ['a user-named Sandbox', owned('Sandbox', 'ann-helper', TEMPLATE), 'ann-helper'],
   ['no workload', { name: 'alone' }, 'alone'],
   ['no workload and no name yet', { generateName: 'alone-' }, 'alone'],
   ['a name that is too long', { name: `${'x'.repeat(62)}.y` }, 'x'.repeat(62)],
@@ -41,17 +41,17 @@ it.each<[string, Metadata, string]>([
   ['a generated Job', owned('Job', 'import-x7k2p'), 'import'],
   ['an Argo Workflow', owned('Workflow', 'report-9fjq2'), 'report'],
   ['a CronWorkflow', owned('Workflow', 'report-1798509600'), 'report'],
-  ['a runner of ARC', owned('EphemeralRunner', RUNNER, SCALE_SET), 'ci'],
-  ['a runner without the label of its scale set', owned('EphemeralRunner', RUNNER), 'ci'],
+  ['an ARC runner', owned('EphemeralRunner', RUNNER, SCALE_SET), 'ci'],
+  ['a runner without its scale set label', owned('EphemeralRunner', RUNNER), 'ci'],
   ['the job pod of a runner', { name: `${RUNNER}-workflow`, labels: { 'runner-pod': RUNNER } }, 'ci'],
   ['a RayJob', owned('RayCluster', 'eval-x7k2p'), 'eval'],
-  ['a RayJob of an earlier KubeRay', owned('RayCluster', 'eval-raycluster-x7k2p'), 'eval'],
+  ['a RayJob from an earlier KubeRay', owned('RayCluster', 'eval-raycluster-x7k2p'), 'eval'],
   ['a generated RayJob', owned('RayCluster', 'eval-9fjq2-x7k2p'), 'eval'],
   ['a warm Sandbox', owned('Sandbox', 'python-pool-x7k2p', TEMPLATE), 'sandbox-9f3a61c2'],
   ['a claimed Sandbox', owned('Sandbox', 'sandbox-claim-1234abcd', TEMPLATE), 'sandbox-9f3a61c2'],
   ['a Sandbox named by a UUID', owned('Sandbox', UUID, TEMPLATE), 'sandbox-9f3a61c2'],
   ['a Sandbox without a template', owned('Sandbox', `coder-${UUID}`), 'coder'],
-])('a run of %s has a stable name, and its earlier name as an alias', (_workload, metadata, agent) => {
+])('a run of %s gets a stable agent name, with its legacy name as an alias', (_workload, metadata, agent) => {
   const earlier = metadata.ownerReferences?.[0]?.name ?? metadata.name;
   expect(namesOf(metadata, 'stable')).toEqual({ agent, alias: earlier });
   expect(namesOf(metadata, 'per-run')).toEqual({ agent: earlier });

@@ -65,7 +65,7 @@ it('rejects a pod with an unknown mode and lists the valid modes', () => {
 });
 
 it.each<[string, Partial<Container>]>([
-  ['written out', { env: Object.entries(DATA['configMap/own']).map(([name, value]) => ({ name, value })) }],
+  ['literal', { env: Object.entries(DATA['configMap/own']).map(([name, value]) => ({ name, value })) }],
   ['in valueFrom', { env: [fromOwn('NODE_OPTIONS'), fromOwn('PYTHONPATH')] }],
   ['in envFrom', { envFrom: [{ configMapRef: { name: 'own' } }] }],
   [
@@ -81,7 +81,7 @@ it.each<[string, Partial<Container>]>([
   }
 });
 
-it('Node starts, and loads the hook, if envFrom has no NODE_OPTIONS', () => {
+it('Node starts and loads the hook when envFrom provides no NODE_OPTIONS', () => {
   const { agent } = inject(podOf('hooks', { envFrom: [{ secretRef: { name: 'keys' } }] }));
   const { path } = folderOf({ 'preload.cjs': 'process.title = "hooked"' });
   const NODE_OPTIONS = agent?.env.NODE_OPTIONS?.replace(POD_HOOK_FOLDER, path);
@@ -120,7 +120,7 @@ it('in mode `all` with the forward proxy, HTTPS goes to the capture port and HTT
 it.each([
   CA_IN_IMAGE,
   { name: 'ALL_PROXY', value: 'socks5://proxy.corp' },
-])('in mode `all`, a container that would lose its $name gets only the hooks, as the status reports', (variable) => {
+])('in mode `all`, a container whose $name would be overridden gets only the hooks, and the status reports it', (variable) => {
   const { agent, annotations } = inject(podOf('all', { env: [CORPORATE, variable] }));
   expect(agent?.env).toMatchObject({
     ...HOOKS,
@@ -140,7 +140,7 @@ it("the private CA annotation substitutes for the image's CAs", () => {
   ]);
 });
 
-it("the sidecar gets a container's keys for AWS, to sign an edited call to Bedrock again", () => {
+it("the sidecar gets a container's AWS credentials so that it can re-sign a modified Bedrock call", () => {
   const env = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'].map((name) => ({ name, value: 'key' }));
   expect(inject(podOf('hooks', { env })).sidecar?.env).toHaveProperty('FLYBALL_1_AWS_SECRET_ACCESS_KEY');
   expect(inject(podOf('off', { env })).sidecar?.env).not.toHaveProperty('FLYBALL_1_AWS_SECRET_ACCESS_KEY');
@@ -166,7 +166,7 @@ function keeping(container: Partial<Container> = {}, annotations = {}): Pod {
   };
 }
 
-it('base-urls: keep captures all, and sets no base URL', () => {
+it('`base-urls: keep` uses capture mode `all` and sets no base URL', () => {
   const env = [{ name: 'ANTHROPIC_BASE_URL', value: 'https://gateway.example' }];
   const { agent, sidecar, warnings } = inject(keeping({ env, command: ['codex'] }));
   expect(Object.entries(agent?.env ?? {}).filter(([name]) => /BASE/.test(name))).toEqual([
@@ -187,8 +187,8 @@ it.each<[string, Partial<Container>, object]>([
   ['a named upstream', {}, { 'flyball.dev/upstreams': 'openai=https://gateway.example/v1' }],
   ['an address without TLS', { env: [{ name: 'OPENAI_BASE_URL', value: 'http://gateway/v1' }] }, {}],
   ['a host in NO_PROXY', { env: [{ name: 'NO_PROXY', value: '.openai.com' }] }, {}],
-  ['a Java that cannot get the proxy', { args: ['-Djavax.net.ssl.trustStore=/own.jks'] }, {}],
-  ['a container that cannot get the proxy', { env: [CA_IN_IMAGE] }, {}],
+  ['a JVM that cannot use the proxy', { args: ['-Djavax.net.ssl.trustStore=/own.jks'] }, {}],
+  ['a container that cannot use the proxy', { env: [CA_IN_IMAGE] }, {}],
 ])('base-urls: keep still sets the base URL for %s', (_, container, annotations) => {
   expect(inject(keeping(container, annotations)).agent?.env.OPENAI_BASE_URL).toMatch(
     /^http:\/\/127.0.0.1:15580\//,

@@ -66,7 +66,7 @@ it.each([
   expect(injection.kind === 'injected' && injection.warnings).toHaveLength(warnings);
 });
 
-it('the manifest of a Job with generateName names its agent as the webhook does', () => {
+it('injecting a Job manifest with generateName gives the same agent name as the webhook', () => {
   const job =
     '{apiVersion: batch/v1, kind: Job, metadata: {generateName: import-}, spec: {template: {spec: {containers: [{name: a}]}}}}';
   const [sidecar] = parse(injectText(job).text).spec.template.spec.initContainers;
@@ -105,7 +105,7 @@ it.each<[installation: string | undefined, annotation: string | undefined, reque
   [undefined, '0.5', '50m', '500m'],
   ['1', '500m', '50m', '500m'],
   ['1', '20m', '20m', '20m'],
-])('with CPU limits of %s for the installation and %s for the pod, the sidecar gets %s and %s', (...row) => {
+])('with an installation CPU limit of %s and a pod annotation of %s, the sidecar gets request %s and limit %s', (...row) => {
   const [cpuLimit, annotation, request, limit] = row;
   const annotations = annotation === undefined ? {} : { 'flyball.dev/sidecar-cpu-limit': annotation };
   const pod: Pod = { metadata: { annotations }, spec: { containers: [{ name: 'agent' }] } };
@@ -179,34 +179,34 @@ describe('pod selection for injection', () => {
 describe('a pod that requests a sidecar', () => {
   it.each<[string, Asked, string]>([
     [
-      'is told what is wrong with its annotations',
+      'gets an error for invalid annotations',
       { annotations: { 'flyball.dev/agent': 'a/b', 'flyball.dev/upstreams': 'mail' } },
       'refused: the annotation flyball.dev/agent: the value "a/b" is not a name; use letters, digits, ".", "_" and "-", at most 63; ' +
         'the annotation flyball.dev/upstreams: the value "mail" is not of the form NAME=URL; write for example mail=http://127.0.0.1:9000',
     ],
     [
-      'is told of an annotation that means nothing',
+      'gets a message about an unknown annotation',
       { annotations: { 'flyball.dev/upstream': 'mail=http://mail' } },
       'injected: the annotation flyball.dev/upstream means nothing; did you mean flyball.dev/upstreams?',
     ],
     [
-      'is told of an upstream that its sidecar would not start with',
+      'gets a message about an upstream that would prevent its sidecar from starting',
       { annotations: { 'flyball.dev/upstreams': 'oai=https://api.openai.com/v1' } },
       'refused: the annotation flyball.dev/upstreams: the value "oai=https://api.openai.com/v1" cannot be used: ' +
         'the upstream oai is api.openai.com: name it openai, so that its tokens are counted',
     ],
     [
-      'is told of a CPU limit that Kubernetes would not know',
+      'gets a message about a CPU limit that Kubernetes would reject',
       { annotations: { 'flyball.dev/sidecar-cpu-limit': 'half' } },
       'refused: the annotation flyball.dev/sidecar-cpu-limit: the value "half" is not an amount; write an amount of Kubernetes, such as 50m or 256Mi',
     ],
     [
-      'is told of values without quotes',
+      'gets a message about unquoted values',
       { annotations: { 'flyball.dev/inject': true as unknown as string } },
       'refused: the annotation flyball.dev/inject: the value true is no text; write it in quotes',
     ],
     [
-      'is left as it is where its proxy cannot be known',
+      'keeps its proxy setting if the value cannot be determined',
       {
         spec: {
           containers: [{ name: 'agent', env: [{ name: 'HTTPS_PROXY', value: 'http://$(USER)@proxy' }] }],
@@ -215,23 +215,27 @@ describe('a pod that requests a sidecar', () => {
       'injected: calls of the container agent to any provider are not governed, because HTTPS_PROXY is made of other variables; take it whole from a Secret',
     ],
     [
-      'is told that its containers can read the token of the sidecar',
+      "is warned that its containers can read the sidecar's token",
       { spec: { shareProcessNamespace: true } },
       'injected: containers that see the processes of the sidecar can read its token and stop it; leave shareProcessNamespace and hostPID out',
     ],
     [
-      'gets none on the network of its node',
+      'gets no sidecar with hostNetwork',
       { spec: { hostNetwork: true } },
       'skipped: with hostNetwork its ports would be those of the node; leave hostNetwork out',
     ],
-    ['gets none on Windows', { spec: { os: { name: 'windows' } } }, 'skipped: there is none for Windows'],
     [
-      'gets none that only shows a static pod',
+      'gets no sidecar on Windows',
+      { spec: { os: { name: 'windows' } } },
+      'skipped: there is none for Windows',
+    ],
+    [
+      'gets no sidecar if it mirrors a static pod',
       { annotations: { 'kubernetes.io/config.mirror': 'x' } },
       'skipped: a static pod is made by its node, and only shown here',
     ],
     [
-      'must not use its name for another container',
+      "must not use the sidecar's name for another container",
       { spec: { containers: [{ name: 'flyball' }] } },
       'refused: a container is called flyball, as the sidecar is: rename it',
     ],

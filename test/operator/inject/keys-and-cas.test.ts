@@ -47,7 +47,7 @@ describe('a provider API key', () => {
     [{}, 1],
     [{ 'flyball.dev/capture': 'hooks' }, 0],
     [{ 'flyball.dev/upstreams': 'openai=openai+https://api.deepseek.com/v1' }, 0],
-  ])('for a catalog provider with annotations %j triggers %i warnings', (annotations, count) => {
+  ])('for a catalog provider, with annotations %j, triggers %i warning(s)', (annotations, count) => {
     const { warnings } = inject(annotations, [{ env: [fromSecret('DEEPSEEK_API_KEY', 'token')] }]);
     expect(warnings).toEqual(
       Array(count).fill(expect.stringMatching(/direct calls to deepseek are not governed/)),
@@ -83,7 +83,7 @@ describe('a provider API key', () => {
       { envFrom: [{ prefix: 'MY_', secretRef: { name: 'llm' } }] },
       { MY_OPENAI_API_KEY: KEY_PLACEHOLDER, MY_token: KEY_PLACEHOLDER, MY_OTHER: 'kept' },
     ],
-  ])('%s is a placeholder in a container with %j', (annotation, container, expected) => {
+  ])('from the annotation %s is replaced with a placeholder in a container with %j', (annotation, container, expected) => {
     const { agents, warnings } = inject(keys(annotation), [container]);
     const others = Object.entries(agents[0] ?? {}).filter(
       ([name]) => !/^FLYBALL_|_BASE|^no_proxy$/i.test(name),
@@ -130,7 +130,7 @@ describe('a provider API key', () => {
   it.each([
     ['http://gateway/v1', 'openai.1=/var/run/flyball-keys/llm/token'],
     ['http://$(HOST)/v1', ''],
-  ])('for the gateway %s is not sent to the provider itself', (url, files) => {
+  ])('is not sent to the provider when it belongs to the gateway %s', (url, files) => {
     const { told } = inject(keys('openai=llm/token'), [env({ OPENAI_BASE_URL: url })]);
     expect(told.FLYBALL_PROVIDER_KEYS).toBe(files);
   });
@@ -168,7 +168,7 @@ describe('a provider API key', () => {
       { name: 'files', secret: { secretName: 'llm' } },
       'because its calls there do not go through the sidecar',
     ],
-  ])('that a container keeps triggers a warning: %j', (container, volume, why) => {
+  ])('triggers a warning if a container can still read it: %j', (container, volume, why) => {
     const { warnings } = inject(keys('openai=llm/token'), [container], [volume]);
     expect(warnings.filter((warning) => warning.includes('still has'))).toEqual([
       `the container agent-0 still has the key for openai, ${why}`,
@@ -180,7 +180,7 @@ describe('a provider API key', () => {
     ['sk-PASTED', 'must name one Secret for each provider'],
     ['openai=llm/../PASTED', 'must name one Secret for each provider'],
     ['sk-PASTED=llm', 'names an unknown provider; write openai, anthropic or another name'],
-  ])('%s is rejected without being quoted', (value, problem) => {
+  ])('is rejected without being printed: %s', (value, problem) => {
     const { injection } = decide(keys(value), [{}]);
     expect(injection).toEqual({ kind: 'refused', problem: expect.stringContaining(problem) });
     expect(JSON.stringify(injection)).not.toContain('PASTED');
@@ -210,7 +210,7 @@ describe('private CAs', () => {
     [{ SSL_CERT_FILE: '/usr/share/ca/company.pem' }, 'one/bundle/ca.crt'],
     [{ SSL_CERT_DIR: '/etc/ssl/certs:/usr/share/ca' }, 'one/bundle/ca.crt'],
     [{ SSL_CERT_DIR: '/opt/ca' }, 'ca'],
-  ])('of %j are found in their volume, which the sidecar may only read', (values, path) => {
+  ])('are located in their volume, which is mounted read-only in the sidecar: %j', (values, path) => {
     const { told, sidecar, agents, warnings } = inject({}, [{ ...env(values), volumeMounts }]);
     const [name] = path.split('/');
     expect([told.FLYBALL_POD_CAS, warnings]).toEqual([`/var/run/flyball-ca/${path}`, []]);
@@ -233,7 +233,7 @@ describe('private CAs', () => {
     [env({ SSL_CERT_FILE: 'ca.pem' }), 'is no absolute path'],
     [env({ SSL_CERT_FILE: '$(HOME)/ca.pem' }), 'is not written out in env'],
     [{ env: [fromSecret('SSL_CERT_FILE', 'path')] }, 'is not written out in env'],
-  ])('of %j cannot be inherited, and a warning names the annotation that fixes this', (fields, why) => {
+  ])('trigger a warning that names the annotation to set when they cannot be inherited: %j', (fields, why) => {
     const container = { ...fields, volumeMounts };
     expect(inject({}, [container]).warnings).toEqual([
       expect.stringMatching(`because SSL_CERT_FILE ${why}; .* flyball.dev/upstream-ca$`),

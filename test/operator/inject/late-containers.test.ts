@@ -44,23 +44,23 @@ function normalized({ metadata, spec }: Pod) {
 }
 
 it.each<[string, Pod, Partial<Container>]>([
-  ['nothing special', podOf(), {}],
-  ['a gateway of its own', podOf({}, { env: gateway('a') }), { env: gateway('b') }],
-  ['the gateway and the key of the agent', podOf(KEYS, { env: gateway('a') }), { env: gateway('a') }],
-  ['a key that the sidecar holds', podOf(KEYS), {}],
-  ['an address that cannot be known', podOf({}, { env: gateway('$(A)') }), { env: gateway('$(B)') }],
-  ['CAs of its own', podOf({}, trusting('one')), trusting('two')],
-  ['the CAs of the agent', podOf({}, trusting('one')), trusting('one')],
+  ['no special settings', podOf(), {}],
+  ['its own gateway', podOf({}, { env: gateway('a') }), { env: gateway('b') }],
+  ["the agent's gateway and key", podOf(KEYS, { env: gateway('a') }), { env: gateway('a') }],
+  ['a key that is stored in the sidecar', podOf(KEYS), {}],
+  ['an address that cannot be determined', podOf({}, { env: gateway('$(A)') }), { env: gateway('$(B)') }],
+  ['its own CAs', podOf({}, trusting('one')), trusting('two')],
+  ["the agent's CAs", podOf({}, trusting('one')), trusting('one')],
   ['capture', podOf({ 'flyball.dev/capture': 'all' }), {}],
   ['the forward proxy', podOf({ 'flyball.dev/forward-proxy': 'true' }), {}],
-])('a container with %s that is added later is injected like an original one', (_case, pod, change) => {
+])('a container with %s that a later webhook adds is injected like the original containers', (_case, pod, change) => {
   const late = { ...DAPRD, ...change };
   const after = injected(withContainer(injected(pod), late));
   expect(normalized(after)).toEqual(normalized(injected(withContainer(pod, late))));
   expect(injectSidecar(after, PLACE, SETTINGS).kind).toBe('skipped');
 });
 
-it("a key is not sent to a late container's gateway", () => {
+it('an API key is not sent to the gateway of a container that is added later', () => {
   const { spec } = injected(withContainer(injected(podOf(KEYS)), { ...DAPRD, env: gateway('b') }));
   const [sidecar, , daprd] = [...(spec.initContainers ?? []), ...spec.containers].map(namedVariables);
   expect(sidecar?.FLYBALL_PROVIDER_KEYS).toMatch(/^openai=[^,]+$/);
@@ -68,7 +68,7 @@ it("a key is not sent to a late container's gateway", () => {
   expect(daprd?.OPENAI_API_KEY).toBeUndefined();
 });
 
-it('a late init container is governed only if it starts after the sidecar', () => {
+it('an init container that is added later is governed only if it starts after the sidecar', () => {
   const pod = injected(podOf());
   const initContainers = [{ name: 'vault-agent-init' }, ...(pod.spec.initContainers ?? []), DAPRD];
   const [before, , after] =
@@ -77,7 +77,7 @@ it('a late init container is governed only if it starts after the sidecar', () =
   expect(after?.env).toContainEqual(expect.objectContaining({ name: 'OPENAI_BASE_URL' }));
 });
 
-it('the proxy of a mesh, a pod whose sidecar was written by hand, and every pod under `skip` stay as they are', () => {
+it('a service mesh proxy, a pod with a hand-written sidecar, and all pods under `skip` are left unchanged', () => {
   const pod = injected(podOf({ 'flyball.dev/forward-proxy': 'true' }));
   const byHand = { containers: [DAPRD], initContainers: [{ name: 'flyball', restartPolicy: 'Always' }] };
   expect([

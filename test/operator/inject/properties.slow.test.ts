@@ -102,7 +102,7 @@ function destination(env: Record<string, string>, variable: string): string {
     /\/+$/,
     '',
   );
-  return provider === 'anthropic' ? address.replace(/\/v1$/, '') : address; // Its SDK adds the version.
+  return provider === 'anthropic' ? address.replace(/\/v1$/, '') : address; // This provider's SDK appends the API version.
 }
 
 describe('for every pod', () => {
@@ -114,7 +114,7 @@ describe('for every pod', () => {
     );
   });
 
-  it('nothing but the documented variables and annotations changes', () => {
+  it('only the documented variables and annotations change', () => {
     fc.assert(
       fc.property(pods, (pod) => {
         const after = injected(pod);
@@ -149,7 +149,7 @@ describe('for every pod', () => {
         const after = injected(pod);
         const sidecar = environmentOf(after.spec.initContainers?.[0] as Container, cluster);
         const upstreams = allUpstreams(sidecar, Number(sidecar.FLYBALL_CONTAINERS ?? 0));
-        if (upstreams.kind === 'invalid') return; // It does not start, and forwards nothing.
+        if (upstreams.kind === 'invalid') return; // Such a sidecar does not start, so it forwards nothing.
         const before = containersOf(pod).map((container) => environmentOf(container, cluster));
         const now = containersOf(after).map((container) => environmentOf(container, cluster));
         for (const variable of BASE_URLS) {

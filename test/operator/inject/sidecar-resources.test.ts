@@ -1,4 +1,5 @@
-// The amounts that docs/kubernetes/install.md#cpu-and-memory-of-sidecars promises. test/operator/kube/api-server/resources.system.test.ts asks a real API server whether it admits them.
+// Checks the amounts documented in docs/kubernetes/install.md#cpu-and-memory-of-sidecars.
+// test/operator/kube/api-server/resources.system.test.ts checks that a real API server admits them.
 
 import { describe, expect, it } from 'vitest';
 import { injectSidecar } from '../../../operator/inject/injection.ts';
@@ -37,48 +38,48 @@ function inject(spec: PodSpec, limits: Items = []) {
 
 describe('a sidecar', () => {
   it.each<[string, PodSpec, Items, requests: string, limits: string]>([
-    ['has what the installation wants', BARE, [], '50m 128Mi', '- 512Mi'],
-    ['has the CPU limit of its agent', agent('100m -', '0.5 -'), [], '50m 128Mi', '500m 512Mi'],
-    ['has no CPU limit above one core', agent('1 -', '8 -'), [], '50m 128Mi', '1 512Mi'],
-    ['has no CPU limit below 250m', agent('10m -', '20m -'), [], '50m 128Mi', '250m 512Mi'],
+    ["gets the installation's default resources", BARE, [], '50m 128Mi', '- 512Mi'],
+    ["gets its agent's CPU limit", agent('100m -', '0.5 -'), [], '50m 128Mi', '500m 512Mi'],
+    ['gets a CPU limit of at most one core', agent('1 -', '8 -'), [], '50m 128Mi', '1 512Mi'],
+    ['gets a CPU limit of at least 250m', agent('10m -', '20m -'), [], '50m 128Mi', '250m 512Mi'],
     [
-      'has no CPU limit where one container has none',
+      'gets no CPU limit if any container has none',
       { ...agent('1 -', '2 -'), initContainers: [{ name: 'fetch' }] },
       [],
       '50m 128Mi',
       '- 512Mi',
     ],
-    ['keeps its pod Guaranteed', agent('- -', '4 1G'), [], '250m 512Mi', '250m 512Mi'],
+    ['preserves the Guaranteed QoS class', agent('- -', '4 1G'), [], '250m 512Mi', '250m 512Mi'],
     [
-      'keeps a pod Guaranteed that is so by defaults',
+      'preserves a Guaranteed QoS class that comes from defaults',
       BARE,
       [{ type: 'Container', default: { cpu: 1, memory: '1Gi' }, defaultRequest: { cpu: 1, memory: '1Gi' } }],
       '250m 512Mi',
       '250m 512Mi',
     ],
     [
-      'stays below the maximum of containers',
+      'stays below the LimitRange container maximum',
       agent('50m 64Mi', '100m 128Mi'),
       [{ type: 'Container', max: { cpu: '200m', memory: '256Mi' } }],
       '50m 128Mi',
       '200m 256Mi',
     ],
     [
-      'stays above the minimum of containers',
+      'stays above the LimitRange container minimum',
       agent('200m 1Gi', '- -'),
       [{ type: 'Container', min: { cpu: '200m', memory: '1Gi' } }],
       '200m 1Gi',
       '- 1Gi',
     ],
     [
-      'requests what the ratio demands',
+      'requests enough to satisfy the LimitRange ratio',
       agent('500m 1Gi', '1 2Gi'),
       [{ type: 'Container', maxLimitRequestRatio: { cpu: 2, memory: 3 } }],
       '500m 171Mi',
       '1 512Mi',
     ],
     [
-      'takes what the maximum of pods leaves',
+      'fits within the remainder of the LimitRange pod maximum',
       agent('100m 256Mi', '900m 768Mi'),
       [{ type: 'Pod', max: { cpu: 1, memory: '1Gi' } }],
       '50m 128Mi',
@@ -89,15 +90,20 @@ describe('a sidecar', () => {
   });
 
   it.each<[string, Resources, Items, Resources]>([
-    ['grow by it', resourcesOf('1 1Gi', '2 2Gi'), [], resourcesOf('1050m 1152Mi', '2050m 2560Mi')],
+    [
+      "grow by the sidecar's resources",
+      resourcesOf('1 1Gi', '2 2Gi'),
+      [],
+      resourcesOf('1050m 1152Mi', '2050m 2560Mi'),
+    ],
     ['stay Guaranteed', resourcesOf('- -', '1 1Gi'), [], resourcesOf('1050m 1536Mi', '1050m 1536Mi')],
     [
-      'are shared where the pod may not grow',
+      'stay the same if a LimitRange prevents growth',
       resourcesOf('- -', '1 1Gi'),
       [{ type: 'Pod', max: { cpu: 1, memory: '1Gi' } }],
       resourcesOf('1 1Gi', '1 1Gi'),
     ],
-  ])('in a pod with pod-level resources: they %s', (_, resources, limits, pod) => {
+  ])('is added to a pod with pod-level resources, which %s', (_, resources, limits, pod) => {
     expect(inject({ ...BARE, resources }, limits)).toEqual({
       sidecar: resourcesOf('50m 128Mi', '- 512Mi'),
       pod,
@@ -107,7 +113,7 @@ describe('a sidecar', () => {
   it.each([
     ['Container', '100Mi', '512Mi'],
     ['Pod', '200Mi', '612Mi'],
-  ])('that would run out of memory is not started: a %s of at most %s', (type, memory, enough) => {
+  ])('is rejected if a LimitRange leaves it too little memory (%s maximum of %s)', (type, memory, enough) => {
     expect(inject(agent('- -', '- 100Mi'), [{ type, max: { memory } }])).toEqual({
       kind: 'refused',
       problem:

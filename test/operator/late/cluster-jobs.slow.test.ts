@@ -26,7 +26,10 @@ const [OWNER = '', OTHER = ''] =
 /** What the owner's store does with a write that deletes a correction. */
 type Fault = 'none' | 'request lost' | 'reply lost';
 
-/** Two replicas, and two jobs of a sidecar that has shut down since. The second stays open, so no refund is clamped. */
+/**
+ * Starts two replicas, and two jobs from a sidecar that then shuts down. The second job stays open, so no refund is
+ * clamped.
+ */
 async function startCluster() {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
@@ -78,7 +81,7 @@ async function untilSpent(
   return (await until(read, ({ queued, spent }) => queued === 0 && spent === micros)).spent;
 }
 
-it('settles a job that another sidecar fetches, in the budget and in the history', async () => {
+it('a job fetched by another sidecar is settled in both the budget and the usage history', async () => {
   const { world, own, owner, other, connect, id, cost, estimate } = await startCluster();
   await untilSpent(world, [owner, other], 2 * estimate);
   const collectors = [await connect('one'), await connect('two')];

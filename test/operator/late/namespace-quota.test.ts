@@ -5,7 +5,7 @@ function fill(quota: NamespaceQuota, namespace: string, entries: number, value =
   for (let at = 0; at < entries; at++) quota.set(`${namespace}/${at}`, value);
 }
 
-it('counts a large entry several times, and forgets a deleted one', () => {
+it('counts a large entry as several entries, and stops counting a deleted one', () => {
   const quota = new NamespaceQuota();
   fill(quota, 'a', 1_024, 'x'.repeat(4 * 4_096));
   expect(quota.usedFraction('a/')).toBe(1);

@@ -24,29 +24,29 @@ const two = new Map([
 
 describe('a replica', () => {
   it.each<[string, Partial<ClaimView>, readonly ReplicaClaim[], readonly ReplicaClaim[]]>([
-    ['alone takes everything', {}, CLAIMS, []],
-    ['that is not listed counts itself in', { members: new Map() }, CLAIMS, []],
-    ['takes nothing that somebody has', { held: all }, [], []],
+    ['claims everything when it is the only member', {}, CLAIMS, []],
+    ['counts itself as a member even if it is not listed', { members: new Map() }, CLAIMS, []],
+    ['claims nothing that another replica holds', { held: all }, [], []],
     [
-      'takes its own shards, and publishes if nobody does',
+      'claims its own shards, and becomes the publisher if there is none',
       { members: two },
       [...shardsOf('a', ['a', 'b']), 'publisher'],
       [],
     ],
     [
-      'gives a newcomer its shards, and goes on publishing',
+      'hands a new member its shards and remains the publisher',
       { members: two, held: all, own: all },
       [],
       shardsOf('b', ['a', 'b']),
     ],
     [
-      'gives nothing to a newcomer that may be gone soon',
+      'hands nothing to a member that has only just joined',
       { members: new Map([...two, ['b', JUST_NOW]]), held: all, own: all },
       [],
       [],
     ],
     [
-      'leaves to a newcomer what nobody has',
+      "leaves a new member's unclaimed shards for it to claim",
       { members: new Map([...two, ['b', JUST_NOW]]) },
       [...shardsOf('a', ['a', 'b']), 'publisher'],
       [],

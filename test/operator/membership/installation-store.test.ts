@@ -34,8 +34,8 @@ const stored = (key: string) => keys.read(key).entries[0]?.value;
 const remove = (key: string) => keys.write([], [{ kind: 'delete', key }]);
 const wait = () => vi.advanceTimersByTimeAsync(10_000);
 
-describe('a store of one installation', () => {
-  it('serves all of its replicas, and refuses one that starts at the same time elsewhere', async () => {
+describe('a store that belongs to one installation', () => {
+  it("accepts that installation's replicas, and rejects a replica that starts concurrently in another", async () => {
     const [first, other, peer] = [open('a'), open('b'), open('a')];
     const seen: string[] = [];
     other.watch(KEY, () => seen.push('other'));
@@ -49,7 +49,7 @@ describe('a store of one installation', () => {
     expect([peer.health.kind, other.health.kind]).toEqual(['well', 'foreign']);
   });
 
-  it('is not taken by a refused replica while its owner restores a backup', async () => {
+  it('cannot be claimed by a rejected replica while its owner restores a backup', async () => {
     const [owner, other] = [open('a'), open('b')];
     await wait();
     await owner.close();
@@ -71,7 +71,7 @@ describe('a store of one installation', () => {
     await expect(put(store, '3')).rejects.toThrow('another installation (b)');
   });
 
-  it('stays with the running replicas of an earlier version, which wrote no id', async () => {
+  it('remains owned by running replicas of an earlier version that wrote no installation id', async () => {
     keys.write([], [{ kind: 'put', key: memberKey('a-old'), value: '{"address":"a:1"}' }]);
     await expect(put(open('b'), '2')).rejects.toThrow('another installation (replica a-old)');
     await put(open('a'), '1');

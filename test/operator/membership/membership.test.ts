@@ -89,7 +89,7 @@ describe('a replica', () => {
       expect(cluster?.holders.get(claim)).toMatchObject({ replica: 'a', epoch });
   });
 
-  it('that joins gets its shards after the others release them', async () => {
+  it('gets its shards after joining, once the others release them', async () => {
     const a = join('a');
     await until(
       () => a.own.size,
@@ -124,7 +124,7 @@ describe('a replica', () => {
     await old.close();
   });
 
-  it('that leaves releases all its claims, which the others take over immediately', async () => {
+  it('releases all its claims when it leaves, and the others take them over immediately', async () => {
     const a = join('a');
     const b = join('b');
     await until(
@@ -140,7 +140,7 @@ describe('a replica', () => {
     );
   });
 
-  it('whose store lease expires loses all claims and rejoins with higher epochs', async () => {
+  it('loses all claims when its store lease expires, and rejoins with higher epochs', async () => {
     const a = join('a');
     await until(
       () => a.own.size,
@@ -158,7 +158,7 @@ describe('a replica', () => {
     for (const [claim, epoch] of a.own) expect(epoch).toBeGreaterThan(before.get(claim) ?? 0);
   });
 
-  it('loses a claim that is deleted by hand, and takes it again', async () => {
+  it('reacquires a claim that was deleted manually', async () => {
     const a = join('a');
     await until(
       () => a.own.size,
@@ -190,7 +190,7 @@ describe('a replica', () => {
     expect(impostor.own.size).toBe(0);
   });
 
-  it('that sees only itself tries every claim but gets none that another replica holds', async () => {
+  it('tries every claim when it sees no other members, but gets none that another replica holds', async () => {
     const a = join('a');
     await until(
       () => a.own.size,
@@ -220,7 +220,7 @@ describe('a replica', () => {
     expect([b.own.size, a.own.size, a.events]).toEqual([0, CLAIMS.length, []]);
   });
 
-  it('is listed again when it is deleted by hand', async () => {
+  it('registers again when its member key is deleted manually', async () => {
     const a = join('a');
     await until(
       () => a.own.size,

@@ -33,7 +33,7 @@ const textOf = (...agents: Partial<AgentActivity>[]): string =>
     50,
   );
 
-describe('the agents of a replica', () => {
+describe('the agents tracked by a replica', () => {
   it("are aggregated across their sidecars, in the sidecars' namespace", () => {
     const board = new ActivityBoard();
     board.post({ instance: '1', namespace: 'team' }, STREAM, textOf({ decisions: [denial(3), denial(1)] }));

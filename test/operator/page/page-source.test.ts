@@ -33,7 +33,7 @@ function greet(address: string): ControlClient {
 }
 
 describe('the web UI state', () => {
-  it('has the limits of both replicas and the agents of all sidecars, at each replica', async () => {
+  it('includes the limits of both replicas and the agents of all sidecars, on every replica', async () => {
     const names = REPLICAS.map((replica) =>
       [...'abcdefghijklmnop'].find(
         (policy) => preferredOwner(shardOf({ namespace: 'default', policy }), REPLICAS) === replica,
@@ -78,7 +78,7 @@ describe('the web UI state', () => {
     }
   });
 
-  it('counts a sidecar as silent while it reports nothing or is cut off, and as behind while it has older policies', async () => {
+  it('shows a sidecar as silent while it sends no reports or is disconnected, and as behind while it has older policies', async () => {
     const replica = await world.start(named('test'));
     await startControlled([replica.address]);
     const other = greet(replica.address);
@@ -124,7 +124,7 @@ describe('the web UI history', () => {
       ]);
   });
 
-  it('has the calls of a sidecar that stops before its next report is due', async () => {
+  it('includes the calls of a sidecar that stops before its next report is due', async () => {
     const replica = await world.start(named('test').replace('limit: 2', 'limit: 1000000'));
     // On a stalled machine, a sidecar may exit before its report arrives.
     const callOnce = async () => {
@@ -163,7 +163,7 @@ describe('web UI actions', () => {
     expect((await pageSource.acts()).answers).toMatchObject([{ by: 'ann' }]);
   });
 
-  it('say who created, changed and deleted which policy', async () => {
+  it('show who created, changed and deleted each policy', async () => {
     const replica = await world.start(named('first'));
     const edits = async () => (await replica.pageSource.acts()).policies;
     await until(edits, ({ length }) => length === 1);

@@ -45,7 +45,7 @@ async function startFetching(body: string | number) {
   };
 }
 
-describe('the daily fetch', () => {
+describe('the daily price fetch', () => {
   it('runs once a day on one replica and does not download unchanged prices', async () => {
     const { server, priceAfter, logged } = await startFetching(miniAt(1));
     expect([await priceAfter(0), await priceAfter(23), await priceAfter(1)]).toEqual([1, 1, 1]);
@@ -57,7 +57,7 @@ describe('the daily fetch', () => {
 
   it.each([
     ['an error', 503, 'its status is 503'],
-    ['a file that was cut off', miniAt(2).slice(0, 9_000), 'cut off'],
+    ['a truncated file', miniAt(2).slice(0, 9_000), 'cut off'],
     ['an endless file', ' '.repeat(2 ** 24 + 1), 'larger than 16 MiB'],
   ])('changes nothing after %s, logs the cause without the query string, and retries in an hour', async (_what, body, why) => {
     const { server, priceAfter, logged } = await startFetching(body);

@@ -41,7 +41,7 @@ const problemOf = (lines: readonly string[]) => {
 const at = (revision: number) => record.findIndex((line) => readEntry(line)?.revision === revision);
 
 describe('the registry audit log', () => {
-  it('passes verification as written and reports its latest entry', () => {
+  it('passes verification when unmodified, and reports its latest entry', () => {
     expect(verifyAuditLog(record)).toEqual({
       kind: 'unbroken',
       entries: 4,
@@ -57,21 +57,21 @@ describe('the registry audit log', () => {
       'entry 3 does not follow from entry 2',
     ],
     [
-      'the newest was edited',
+      'the newest entry was edited',
       record.with(at(4), (record[at(4)] ?? '').replace('alice', 'mallory')),
       'entry 4 was changed',
     ],
     ['an entry was deleted', record.toSpliced(at(2), 1), 'entry 2 is missing'],
-    ['the newest was deleted', record.toSpliced(at(4), 1), 'entry 4 is missing'],
+    ['the newest entry was deleted', record.toSpliced(at(4), 1), 'entry 4 is missing'],
     ['all entries were deleted', record.slice(at(4) + 1), 'entry 1 is missing'],
     [
-      'two entries changed places',
+      'two entries were swapped',
       record.with(at(2), record[at(3)] ?? '').with(at(3), record[at(2)] ?? ''),
       'entry 2 is not in its place: entry 3 is',
     ],
     ['the head was deleted', record.slice(0, -1), 'the head is missing'],
     [
-      'the head was put back',
+      'the head was rolled back',
       record.with(-1, (record.at(-1) ?? '').replace('"revision":4', '"revision":3')),
       'the head names entry 3, and entry 4 is newer',
     ],
@@ -81,7 +81,7 @@ describe('the registry audit log', () => {
       'the text of RateLimitPolicy/default/a as of entry 2',
     ],
     [
-      'an active policy was exchanged',
+      'an active policy was replaced',
       record.with(-1, (record.at(-1) ?? '').replace('default/b', 'default/c')),
       'the head was changed',
     ],

@@ -20,7 +20,11 @@ const documentsOf = (count: number, bytes = 0) =>
   });
 
 it.each([
-  ['more than sidecars can receive at once', documentsOf(17, 2 ** 20), '17 policies have 17825928 bytes'],
+  [
+    'too large for sidecars to receive in one message',
+    documentsOf(17, 2 ** 20),
+    '17 policies have 17825928 bytes',
+  ],
   ['too many for the registry', documentsOf(20_000), '20000 policies are more than the registry takes'],
 ])('policies that are %s do not become active', (_what, documents, problem) => {
   expect(() => planPublication(undefined, documents, publisher)).toThrow(problem);

@@ -5,17 +5,17 @@ const VIEW: PublishView = { own: 'new', active: 'old', isEdited: false, others: 
 
 it.each<[string, Partial<PublishView>, string]>([
   ['are the active ones', { own: 'old' }, 'in-force'],
-  ['are the first', { active: undefined, isVouched: true }, 'publish'],
-  ['were edited while the replica ran', { isEdited: true, isVouched: true, others: ['old'] }, 'publish'],
-  ['were changed while nobody ran', {}, 'publish'],
+  ['are the first to be published', { active: undefined, isVouched: true }, 'publish'],
   [
-    'were changed at every replica, one after the other',
-    { isVouched: true, others: ['new', 'new'] },
+    'were edited while the replica was running',
+    { isEdited: true, isVouched: true, others: ['old'] },
     'publish',
   ],
-  ['differ from those of another replica, which are active', { isVouched: true, others: ['old'] }, 'differs'],
-  ['differed from those of a replica that is gone now', { isVouched: true }, 'differs'],
-  ['are not those of every other replica', { isVouched: true, others: ['new', 'third'] }, 'differs'],
-])('policies of a directory that %s', (_why, view, plan) => {
+  ['were changed while no replica was running', {}, 'publish'],
+  ['were changed on every replica in turn', { isVouched: true, others: ['new', 'new'] }, 'publish'],
+  ["differ from another replica's active policies", { isVouched: true, others: ['old'] }, 'differs'],
+  ['differed from those of a replica that has left', { isVouched: true }, 'differs'],
+  ['differ from those of some other replica', { isVouched: true, others: ['new', 'third'] }, 'differs'],
+])("chooses the publish plan when a folder's policies %s", (_why, view, plan) => {
   expect(planPublishing({ ...VIEW, ...view })).toBe(plan);
 });

@@ -19,7 +19,7 @@ const entries = () => world.keys.read(AUDIT_PREFIX).entries.map(({ value }) => r
 const become = (replica: WorldReplica, directory: string, revision: number) =>
   until(replica.view, (view) => view.directory === directory && view.policies?.revision === revision);
 
-describe('the policies of a directory', () => {
+describe('policies loaded from a folder', () => {
   it('are activated on first load and after edits, with the author recorded', async () => {
     const replica = await world.start(allow(1));
     await become(replica, 'in-force', 1);
@@ -31,7 +31,7 @@ describe('the policies of a directory', () => {
     ]);
   });
 
-  it('end up as the last of two rapid edits', async () => {
+  it('converge on the last of two rapid edits', async () => {
     const [replica, other] = [await world.start(allow(1)), await world.start(allow(1))];
     await become(other, 'in-force', 1);
     replica.edit(allow(2));
@@ -43,7 +43,7 @@ describe('the policies of a directory', () => {
     expect(JSON.stringify(world.keys.read('').entries)).toContain('limit\\":3');
   });
 
-  it('are reported as inactive while another replica has the active ones', async () => {
+  it("are reported as inactive while another replica's different policies are active", async () => {
     const first = await world.start(allow(1));
     await become(first, 'in-force', 1);
     const second = await world.start(allow(2));
@@ -69,7 +69,7 @@ describe('the policies of a directory', () => {
     await become(await world.start(allow(2)), 'in-force', 2);
   });
 
-  it('edited on a non-publisher become active once the publisher has the same edit', async () => {
+  it('become active after an edit on another replica once the publisher has the same edit', async () => {
     const [publisher, other] = [await world.start(allow(1)), await world.start(allow(1))];
     await become(other, 'in-force', 1);
     other.edit(allow(2));

@@ -1,4 +1,4 @@
-// No publication that was acknowledged is ever lost, and none happens twice.
+// Checks that no acknowledged publication is lost or applied twice.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';

@@ -1,4 +1,4 @@
-// The registry, on every store.
+// Tests the registry on every store implementation.
 
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
@@ -121,7 +121,7 @@ describe.each([
     expect(verifyAuditLog(await readAuditLog(store))).toMatchObject({ kind: 'unbroken', entries: 2 });
   });
 
-  it('lets one of several publishers win, and none whose claim is gone', async () => {
+  it('accepts only one of several concurrent publishers, and none that has lost its claim', async () => {
     // Make all replicas read before any writes. One that read after the winner's write would correctly publish the next
     // revision.
     const allHaveRead = Promise.withResolvers<void>();
@@ -201,21 +201,21 @@ describe.each([
     expect(await snapshot()).toEqual([]);
   });
 
-  describe('fails verification, and keeps what was active, when', () => {
+  describe('fails verification and keeps the active policies when', () => {
     const first = [documentOf('a')];
     const cases: readonly (readonly [string, string, () => Promise<void>])[] = [
       ['it was emptied', 'is empty, and was at revision 2', () => restore([])],
       [
-        'it was begun anew',
+        'it was recreated from scratch',
         'is another one',
         async () => {
           await restore([]);
           for (const name of ['x', 'y', 'z']) await open().publish(by([documentOf(name)]));
         },
       ],
-      ['an older copy was put back', 'went back from revision 2 to 1', () => restore(older)],
+      ['an older copy was restored', 'went back from revision 2 to 1', () => restore(older)],
       [
-        'an older copy was put back, and went on from there',
+        'an older copy was restored and then extended',
         'has another audit entry 2',
         async () => {
           await restore(older);
@@ -223,7 +223,7 @@ describe.each([
         },
       ],
       [
-        'only its head was put back',
+        'only its head was rolled back',
         'entries that are newer than its head',
         async () => {
           await store.write(

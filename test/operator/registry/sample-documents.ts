@@ -1,4 +1,4 @@
-// Policies as they are published.
+// Sample policy documents in their published form.
 
 /** A valid policy: at most this many calls a minute. */
 export function documentOf(name: string, limit = 10, namespace = 'default'): string {

@@ -42,7 +42,7 @@ describe("a shard's saved usage", () => {
     expect(await own().load(9)).toEqual({ saved, isFirst: false });
   });
 
-  it('reports only once that the shard never had an owner', async () => {
+  it('is marked as never owned only on the first load', async () => {
     expect(await own().load(9)).toEqual({ saved: [], isFirst: true });
     expect(await own().load(9)).toEqual({ saved: [], isFirst: false });
   });
@@ -60,12 +60,12 @@ describe("a shard's saved usage", () => {
     expect(await own().load(9)).toEqual({ saved: [ann], isFirst: false });
   });
 
-  it('can record that there is no other usage', async () => {
+  it('can be marked as complete, with no other usage outstanding', async () => {
     await own().handOver([]);
     expect(await own().load(9)).toEqual({ saved: [], isFirst: false, handedOver: [] });
   });
 
-  it('is not trusted by an owner that cannot ensure that it is the last reader', async () => {
+  it('is not loaded by a new owner that fails to record its takeover', async () => {
     await own().handOver([recordOf('ann', 3, 0)]);
     const write = (): Promise<never> => Promise.reject(new Problem('UNAVAILABLE', 'no answer'));
     await expect(own({ ...store, write }).load(9)).rejects.toThrow('no answer');
@@ -104,7 +104,7 @@ describe("a shard's saved usage", () => {
     expect((await own().load(9)).handedOver).toBeUndefined();
   });
 
-  it('is not touched by a former owner', async () => {
+  it('cannot be modified by a former owner', async () => {
     const former = own();
     await own().save({ forgotten: [], records: [recordOf('ann', 3)] });
     await expect(former.save({ forgotten: [], records: [recordOf('ann', 1)] })).rejects.toThrow(
@@ -136,7 +136,7 @@ describe("a shard's saved usage", () => {
   it.each([
     ['happened', true],
     ['was lost', false],
-  ])('is saved although a write %s without a response', async (_, happens) => {
+  ])('is saved even if a write gets no response (the write %s)', async (_, happens) => {
     let writes = 0;
     const table = own({
       ...store,
@@ -171,7 +171,7 @@ describe("a shard's saved usage", () => {
     '',
     '{}',
     '{"ruleId":"r","kind":"key","key":["a"],"payer":"","used":-1,"wallMs":1,"mostAllowed":1}',
-  ])('is rejected when another writer put %j into it', async (value) => {
+  ])('is rejected if another writer stored %j in it', async (value) => {
     keys.write([], [{ kind: 'put', key: '/flyball/v1/use/07/buckets/x', value }]);
     await expect(own().load(9)).rejects.toThrow(/07\/buckets\/x in etcd is not what flyball wrote/);
   });

@@ -1,4 +1,5 @@
-// A sidecar that reserves at the owners of one shard: the real sidecar side of core/lease on streams to all replicas.
+// A sidecar that sends reserve requests to the owners of one shard. It uses the real sidecar code from core/lease, with
+// streams to all replicas.
 
 import { createRequestCost } from '../../../core/call/cost.ts';
 import { type CostVector, createCostVector } from '../../../core/call/unit.ts';

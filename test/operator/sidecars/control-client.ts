@@ -56,7 +56,7 @@ export class ControlClient {
     const values = (): ValueOf<Case>[] =>
       this.heard
         .filter((message) => message.case === kind)
-        .map(({ value }) => value as ValueOf<Case>) // By its case.
+        .map(({ value }) => value as ValueOf<Case>) // The message was selected by its case.
         .filter(accept);
     return (await until(values, (found) => found.length > 0)).at(-1) as ValueOf<Case>;
   }

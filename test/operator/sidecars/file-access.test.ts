@@ -61,8 +61,8 @@ function filesOf(own: Certificate | undefined): TlsFiles {
 
 const tls = () => ({ tlsCert: server.certFile, tlsKey: server.keyFile });
 
-describe('a replica with a certificate authority for sidecars', () => {
-  it('accepts only certificates that it has signed', async () => {
+describe('a replica with a client CA for sidecars', () => {
+  it('accepts only certificates signed by that CA', async () => {
     const { address } = await world.start(POLICY, { settings: { ...tls(), tlsCa: authority.certFile } });
     await connect(address, filesOf(await authority.issue('sidecar'))).hear('welcome');
     for (const wrong of [undefined, await stranger.issue('sidecar')])
@@ -95,7 +95,7 @@ describe('a replica with a certificate authority for sidecars', () => {
 });
 
 describe('a replica with tokens', () => {
-  it('accepts only sidecars that send one of them', async () => {
+  it('accepts only sidecars that send a valid token', async () => {
     const tokenFile = folder.pathOf('tokens');
     const { address } = await world.start(POLICY, { settings: { ...tls(), tokenFile } });
     await connect(address, filesOf(undefined), TOKEN).hear('welcome');
@@ -113,30 +113,30 @@ const NOTHING: AccessSettings = {
   tokenFile: undefined,
 };
 
-describe('access to a replica', () => {
+describe('replica access control', () => {
   it.each<[string, () => Partial<AccessSettings>, RegExp]>([
     [
-      'an open address in plain text',
+      'a public address without TLS',
       () => ({ listen: { host: '0.0.0.0', port: 0 } }),
       /other machines.*--tls-cert/,
     ],
     [
-      'one for anybody',
+      'a public address without authentication',
       () => ({ listen: { host: '::', port: 0 }, ...tls() }),
       /anybody.*--tls-ca or --token-file/,
     ],
     [
-      'a name that others may reach',
+      'an externally reachable host name without protection',
       () => ({ listen: { host: 'control.example', port: 0 } }),
       /other machines/,
     ],
     ['a certificate without its key', () => ({ tlsCert: server.certFile }), /belong together/],
-    ['an authority without a certificate', () => ({ tlsCa: authority.certFile }), /--tls-ca needs/],
-    ['the key of another one', () => ({ ...tls(), tlsKey: stranger.keyFile }), /fit/],
-    ['a file that is not there', () => ({ tokenFile: folder.pathOf('missing') }), /cannot be read/],
-    ['a token that can be guessed', () => ({ tokenFile: folder.pathOf('short') }), /at least 16/],
+    ['a client CA without a server certificate', () => ({ tlsCa: authority.certFile }), /--tls-ca needs/],
+    ['a key that does not match the certificate', () => ({ ...tls(), tlsKey: stranger.keyFile }), /fit/],
+    ['a missing file', () => ({ tokenFile: folder.pathOf('missing') }), /cannot be read/],
+    ['a guessable token', () => ({ tokenFile: folder.pathOf('short') }), /at least 16/],
     ['a file without tokens', () => ({ tokenFile: folder.pathOf('empty') }), /at least 16/],
-  ])('is denied to %s', async (_what, settings, message) => {
+  ])('rejects %s', async (_what, settings, message) => {
     writeFileSync(folder.pathOf('short'), 'secret\n');
     writeFileSync(folder.pathOf('empty'), '\n');
     await expect(FileAccess.open({ ...NOTHING, ...settings() }, SILENT)).rejects.toThrow(message);

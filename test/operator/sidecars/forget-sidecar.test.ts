@@ -55,8 +55,10 @@ const granted = (sidecar: AskingSidecar) =>
     ({ kind }) => kind === 'granted',
   );
 
-describe('a sidecar that is forgotten', () => {
-  it.each([0, 1] as const)('has its shares released immediately, through replica %i', async (asked) => {
+describe('a forgotten sidecar', () => {
+  it.each([
+    0, 1,
+  ] as const)('has its shares released immediately when forgotten through replica %i', async (asked) => {
     const [dead, other] = [start('dead'), start('other')];
     await granted(dead);
     dead.disconnect();
@@ -69,7 +71,7 @@ describe('a sidecar that is forgotten', () => {
     expect(await forget(replicas[asked], 'dead')).toEqual({ outcome: 'unknown', sidecars: [] });
   });
 
-  it('but still alive is registered again when it connects', async () => {
+  it('is registered again if it is still alive and reconnects', async () => {
     const sidecar = start('alive');
     await granted(sidecar);
     sidecar.disconnect();

@@ -100,15 +100,15 @@ const count = async (metric: string): Promise<number> => {
 };
 const errors = (): Promise<number> => count('flyball_control_protocol_errors_total');
 
-describe('a sidecar that breaks the protocol receives the error, and loses its stream', () => {
+describe('a sidecar that violates the protocol receives an error and has its stream closed', () => {
   it.each<[string, (client: ControlClient) => void, string]>([
     [
-      'reports before its hello',
+      'sends a report before its hello',
       (client) => client.say({ case: 'report', value: {} }),
       'hello must come first',
     ],
-    ['says hello without a name', (client) => client.hello({ name: '' }), 'hello.name'],
-    ['says hello with a line break', (client) => client.hello({ agent: 'a\nb' }), 'hello.agent'],
+    ['sends a hello without a name', (client) => client.hello({ name: '' }), 'hello.name'],
+    ['sends a hello with a line break', (client) => client.hello({ agent: 'a\nb' }), 'hello.agent'],
   ])('when it %s', async (_what, act, text) => {
     const client = connect();
     act(client);
@@ -120,9 +120,9 @@ describe('a sidecar that breaks the protocol receives the error, and loses its s
   });
 
   it.each<[string, (client: ControlClient) => void, string]>([
-    ['says hello twice', (client) => client.hello(), 'hello came twice'],
+    ['sends two hellos', (client) => client.hello(), 'hello came twice'],
     [
-      'reports too many ends',
+      'reports too many ended calls',
       (client) => {
         const ends = Array(10_000).fill(create(AskEndSchema, { id: 1n }));
         client.say({ case: 'report', value: create(ShardReportSchema, { seq: 1n, ends }) });
@@ -130,7 +130,7 @@ describe('a sidecar that breaks the protocol receives the error, and loses its s
       'more entries than one may have',
     ],
     [
-      'reports more than a message may have',
+      'sends an oversized report',
       (client) => {
         const ends = Array(7_000).fill(create(AskEndSchema, { id: 1n, used: Array(9).fill(1) }));
         client.say({ case: 'report', value: create(ShardReportSchema, { seq: 1n, ends }) });
@@ -157,10 +157,10 @@ describe('a sidecar cannot impersonate another', () => {
     rules: [RULE],
   };
   it.each([
-    ['a share of another pod', { shares: [{ call: { ...call, pod: 'other' } }] }],
-    ['slots of another namespace', { slotShares: [{ call: { ...call, rules: [foreign] } }] }],
-    ['a share of another namespace', { shares: [{ call: { ...call, rules: [foreign] } }] }],
-    ['an equal part of another namespace', { equalParts: [{ rule: foreign }] }],
+    ["another pod's share", { shares: [{ call: { ...call, pod: 'other' } }] }],
+    ["another namespace's slots", { slotShares: [{ call: { ...call, rules: [foreign] } }] }],
+    ["another namespace's share", { shares: [{ call: { ...call, rules: [foreign] } }] }],
+    ["another namespace's equal allowance", { equalParts: [{ rule: foreign }] }],
   ])('in a report of %s', async (_what, said) => {
     const client = await join('thief');
     client.say({ case: 'report', value: create(ShardReportSchema, { seq: 1n, ...said }) });
@@ -168,8 +168,8 @@ describe('a sidecar cannot impersonate another', () => {
   });
 
   it.each([
-    ['of another tenant', { tenant: 'other', pod: 'thief' }],
-    ['of another pod', { tenant: 'default', pod: 'other' }],
+    ['from another tenant', { tenant: 'other', pod: 'thief' }],
+    ['from another pod', { tenant: 'default', pod: 'other' }],
   ])('in reserve requests for calls %s', async (_what, call) => {
     const client = await join('thief');
     const asks = [{ ...askOf(1, ''), call: createCall(call) }];
@@ -192,7 +192,7 @@ describe('a sidecar cannot impersonate another', () => {
         return { leases: [{ ...NO_LEASE, before }] };
       },
     ],
-  ])("in %s for another namespace's limits", async (_what, report) => {
+  ])("by naming another namespace's limits in the %s of a report", async (_what, report) => {
     const client = await join('thief');
     const said = {
       ...NOTHING,
@@ -217,7 +217,7 @@ describe('a sidecar cannot impersonate another', () => {
 });
 
 describe('a sidecar', () => {
-  it('gets nothing for a wrong epoch, a wrong session, or a report that it repeats', async () => {
+  it('gets no grants for a wrong epoch, a wrong session or a duplicate report', async () => {
     const client = await join('liar');
     const adopted = await adopt(client);
     const asks = [askOf(1, 'liar')];
@@ -236,7 +236,7 @@ describe('a sidecar', () => {
     expect(answers[0]?.limits[0]?.remaining).toBe(8);
   });
 
-  it('that floods a replica without reading does not delay others', async () => {
+  it('does not delay others by flooding a replica without reading replies', async () => {
     const flood = await join('flood');
     flood.pause();
     const report = toReportMessage({
@@ -250,7 +250,7 @@ describe('a sidecar', () => {
     expect(await count('flyball_control_reports_total{outcome="taken"}')).toBeLessThan(reports / 10);
   });
 
-  it('that sends very long policy errors does not lock out others', async () => {
+  it('does not lock out others by sending very long policy errors', async () => {
     const liar = await join('liar');
     await adopt(liar);
     liar.say({ case: 'policiesApplied', value: { revision: 1n, problem: '\0'.repeat(400_000) } });
@@ -258,12 +258,12 @@ describe('a sidecar', () => {
     await adopt(await join('good'));
   });
 
-  it('that keeps opening streams retains only the newest two', async () => {
+  it('keeps only its two newest streams if it keeps opening more', async () => {
     const [first] = [await join('many'), await join('many'), await join('many')];
     expect(await first.ended).toMatchObject({ code: status.UNAVAILABLE });
   });
 
-  it('that restarts repeatedly is eventually rejected', async () => {
+  it('is eventually rejected if it restarts repeatedly', async () => {
     const ends = Array.from({ length: 33 }, (_, i) => {
       const client = connect();
       client.hello({ instance: `run ${i}`, name: 'flood' });

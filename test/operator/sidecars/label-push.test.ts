@@ -74,7 +74,7 @@ it('pushes a label change to affected sidecars without an API request', async ()
   ]);
 });
 
-it('a sidecar gets no labels of a later pod with its name', async () => {
+it('a sidecar does not get the labels of a later pod with the same name', async () => {
   const { api, putPod, connect } = await startCluster(['a', 'b']);
   const [a, b] = [await connect('a'), await connect('b')];
   api.delete(`${NAMESPACE}/pods/a`);

@@ -126,14 +126,14 @@ describe('a sidecar that has exited', () => {
     expect(await join('b').expected()).toEqual([]);
   });
 
-  it('is not awaited if its next run connected first', async () => {
+  it('is not awaited if its replacement connected first', async () => {
     await list('gone', FAR);
     const { register, expected } = join('a');
     register.add(sidecarOf('next', 'pod', 'here'));
     expect(await expected()).not.toContain('far');
   });
 
-  it('keeps its fallback allowance at a member until its next run has connected there', async () => {
+  it('keeps its fallback allowance at a replica until its replacement connects to that replica', async () => {
     const [missing, next] = [{ ...FAR, lastSeenAtMs: clock.wallMs() }, sidecarOf('next', 'pod', 'here')];
     members.add('b');
     await list('b', missing);

@@ -45,7 +45,7 @@ const stored = async () => (await readRegisters(store)).flatMap(([, sidecars]) =
 const known = async (): Promise<string[]> => (await stored()).map(({ instance }) => instance).sort();
 
 describe('a sidecar', () => {
-  it('is registered once the store has it', async () => {
+  it('counts as registered once its record is stored', async () => {
     let isDone = false;
     const { register, registered } = open('a', {
       ...store,
@@ -64,7 +64,7 @@ describe('a sidecar', () => {
     expect([await known(), isDone]).toEqual([['one'], true]);
   });
 
-  it('that reconnects with newer policies has its record updated', async () => {
+  it('has its record updated when it reconnects with newer policies', async () => {
     const { register, registered } = open('a');
     register.add(sidecarOf('one'));
     await until(
@@ -127,7 +127,7 @@ describe('a sidecar', () => {
     await until(seenAt, ([at]) => at === undefined);
   });
 
-  it('that was declared dead stays unregistered until it connects, despite stale replica records', async () => {
+  it('stays unregistered after being declared dead until it reconnects, despite stale replica records', async () => {
     open('crashed').register.add(sidecarOf('one'));
     await until(known, (found) => found.length > 0);
     await store.write([], [{ kind: 'put', key: forgottenKey('one'), value: '' }]);
@@ -138,7 +138,7 @@ describe('a sidecar', () => {
     expect(await until(known, (found) => found.length > 0)).toEqual(['one', 'one']);
   });
 
-  it('that is connected counts as alive, even if it was declared dead', async () => {
+  it('counts as alive while connected, even if it was declared dead', async () => {
     const { register } = open('a');
     register.add(sidecarOf('one'));
     await until(known, (found) => found.length > 0);
@@ -165,7 +165,7 @@ it('registers thousands of simultaneous sidecars in a few writes', async () => {
   expect(writes).toBeLessThanOrEqual(2);
 });
 
-it('no sidecar can choose instances that make one entry too large to be written', async () => {
+it('sidecars cannot pick instance ids that make one entry too large to write', async () => {
   const { register, registered } = open('a');
   const chosen = Array.from({ length: 30_000 }, (_, i) => `run ${i}`).filter(
     (run) => hashString(run) % 64 === 0,
@@ -179,7 +179,7 @@ it('no sidecar can choose instances that make one entry too large to be written'
   );
 });
 
-it('the register of a replica that is gone is deleted after ten minutes', async () => {
+it("a departed replica's register is deleted after ten minutes", async () => {
   const { register } = open('gone');
   register.add(sidecarOf('one'));
   await until(known, (found) => found.length === 1);

@@ -61,7 +61,7 @@ async function loseStop() {
   return { backup, options };
 }
 
-it('a stop newer than the backup stays in force, even on a sidecar that connects after another stop', async () => {
+it('a stop newer than the backup stays active, even on a sidecar that connects after another stop is issued', async () => {
   const { backup, options } = await loseStop();
   const replica = await world.start(POLICY, { store: await restoreToNewEtcd(backup) });
   const admin = adminClient(new URL(`http://127.0.0.1:${replica.healthPort}`));
@@ -83,7 +83,7 @@ it('a stop newer than the backup stays in force, even on a sidecar that connects
   await untilStatus(late, 200);
 });
 
-it('after the restore of a backup without the key, the log says that stops must be repeated', async () => {
+it('after restoring a backup that lacks the signing key, the log warns that stops must be reissued', async () => {
   const { backup, options } = await loseStop();
   const entries = backup.entries.filter(({ key }) => !key.includes('/stops/'));
   const warnings: string[] = [];
@@ -152,7 +152,7 @@ it.each([
   [2, 1, 0],
   [1, 2, 0],
   [2, 0, 1],
-])('the newest list wins, so a stop that was lifted before the restore stays lifted: order %i %i %i', async (...order) => {
+])('the newest stop list wins, so a stop lifted before the restore stays lifted (order %i %i %i)', async (...order) => {
   const lost = await Plane.start();
   const inBackup = await lost.act(stop('kept'), stop('old'));
   const backup = await lost.backup();
@@ -196,7 +196,7 @@ it('a recovered stop survives a second restore of the same backup, and an expire
   expect(await second.agents()).toEqual(['a', 'b']);
 });
 
-it('a sidecar cannot forge or lift a stop, and its list is ignored a day after the restore', async () => {
+it('a sidecar cannot forge or lift a stop, and its stop list is ignored a day after the restore', async () => {
   const lost = await Plane.start();
   await lost.act(stop('kept'));
   const backup = await lost.backup();
@@ -219,7 +219,7 @@ it('a sidecar cannot forge or lift a stop, and its list is ignored a day after t
   expect(await restored.agents()).toEqual(['kept']);
 });
 
-it('a running replica writes its stops into an emptied etcd, and its lists still count after a restore', async () => {
+it('a running replica writes its stops back to an emptied etcd, and its stop lists stay valid after a restore', async () => {
   const plane = await Plane.start();
   const backup = await plane.backup();
   await plane.act(stop('a'));
@@ -253,7 +253,7 @@ it('a running replica recovers its stops even if a new stop reaches the emptied 
   expect(await plane.agents()).toEqual(['b', 'c']);
 });
 
-it('a recovery may exceed the bound on stops, and they can still be lifted', async () => {
+it('recovery may exceed the maximum number of stops, and the stops can still be lifted', async () => {
   const register = new StopRegister(createMemoryStore(createClock()), { wallMs: () => 5_000 });
   await register.act(stop('a'));
   await register.act(stop('b'));

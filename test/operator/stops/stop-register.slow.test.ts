@@ -63,7 +63,7 @@ it('a stop on a label applies to the sidecars that have it', async () => {
   await untilStatus(research, 200);
 });
 
-it('a stop at one replica applies to every sidecar of its namespace until it is lifted at another', async () => {
+it('a stop issued at one replica applies to every sidecar in its namespace until it is lifted at another', async () => {
   const [first, second] = [await world.start(POLICY), await world.start(POLICY)];
   const stopped = await startControlled([second.address], { workload: { tenant: 'a', pod: 'a' } });
   const other = await startControlled([second.address], { workload: { tenant: 'b', pod: 'b' } });
@@ -79,7 +79,7 @@ it('a stop at one replica applies to every sidecar of its namespace until it is 
   ]);
 });
 
-it('neither a lost control plane nor a restart of the sidecar lifts a stop', async () => {
+it('a stop survives a control plane outage and a sidecar restart', async () => {
   const replica = await world.start(POLICY);
   const options = { settings: { state: createState() } };
   const sidecar = await startControlled([replica.address], options);
@@ -120,7 +120,7 @@ it('a new sidecar denies stopped calls even if its replica receives policies bef
   expect(status).toBe(403);
 });
 
-it('a stop works while the policies of the replica are broken', async () => {
+it("a stop works while the replica's policies are invalid", async () => {
   const first = await world.start(POLICY);
   const sidecar = await startControlled([first.address]);
   const nothing = (): void => undefined;
@@ -133,7 +133,7 @@ it('a stop works while the policies of the replica are broken', async () => {
   await untilStatus(sidecar, 403);
 });
 
-it('concurrent actions do not overwrite each other, up to the bound', async () => {
+it('concurrent actions do not overwrite each other, up to the maximum number of stops', async () => {
   const keys = new MemoryKeys();
   const [one, other] = [createRegister(keys), createRegister(keys)];
   const outcomes = [];
@@ -149,7 +149,7 @@ it('concurrent actions do not overwrite each other, up to the bound', async () =
   expect(await one.act(actionOf({}))).toBe('done');
 });
 
-it("namespace permissions can lift an older version's quarantine, but not lift or replace its stop", async () => {
+it("a namespace admin can lift a quarantine stored by an older version, but cannot lift or replace that version's stops", async () => {
   const keys = new MemoryKeys();
   const [agent, runaway] = [
     { namespace: 'a', agent: 'x' },
@@ -209,7 +209,7 @@ it('on a cluster, a quarantine suggests the kubectl command', async () => {
   expect(sidecar.runaways.at(-1)).toMatch(/`kubectl flyball resume --namespace a --runaway \w{8}`/);
 });
 
-it('a quarantine of a sidecar is listed at the control plane, and lifted there', async () => {
+it('a quarantine issued by a sidecar can be listed and lifted at the control plane', async () => {
   const replica = await world.start(watching('Quarantine'));
   const sidecar = await startControlled([replica.address], { workload: { tenant: 'a' } });
   const keeper = keeperAt(replica);

@@ -110,7 +110,7 @@ describe('an etcd on IPv6', () => {
 });
 
 describe('an etcd that requires a password', () => {
-  it('is healthy although only its root user may compact it', async () => {
+  it('is reported as healthy even though only the root user can compact it', async () => {
     const { url } = await startWithUsers();
     const user = { name: 'flyball', password: new Secret('right') };
     const clock = createClock();
@@ -130,7 +130,7 @@ describe('an etcd that requires a password', () => {
       () => store.health.kind,
       (kind) => kind === 'well',
     );
-    // Each poll of etcd reads the clock, and each after the first compacts.
+    // The store reads the clock on each etcd poll, and compacts on each poll after the first.
     const first = readings;
     await until(
       () => kinds.add(store.health.kind),

@@ -42,14 +42,14 @@ const putOnceThere = (store: Store, key: string, value: string) =>
 const healthOf = (store: Store) => () => store.health.kind;
 const valuesOf = (reading: Reading | undefined) => reading?.entries.map(({ value }) => value).join();
 
-describe('a single-node etcd', () => {
+describe('the store on a single-node etcd', () => {
   let etcd: Etcd;
   beforeAll(async () => {
     etcd = await startEtcd();
   });
   afterAll(() => etcd.stop());
 
-  it('that stalls does not hang callers, and the watch resumes afterwards', async () => {
+  it('does not hang callers while etcd stalls, and resumes its watch afterwards', async () => {
     const store = open(etcd.url);
     const seen: Reading[] = [];
     onTestFinished(store.watch('/stalled/', (reading) => seen.push(reading)));
@@ -71,7 +71,7 @@ describe('a single-node etcd', () => {
     await until(healthOf(store), (kind) => kind === 'well');
   });
 
-  it('that stalls does not block process exit once the store is closed', async () => {
+  it('does not block process exit once closed, even while etcd stalls', async () => {
     const script = `
       const { createEtcdStore } = await import(${JSON.stringify(new URL('../../../operator/store/etcd-store.ts', import.meta.url).href)});
       const { createClock } = await import(${JSON.stringify(new URL('../../../lib/runtime/clock.ts', import.meta.url).href)});
@@ -91,7 +91,7 @@ describe('a single-node etcd', () => {
     expect(Number(stdout)).toBeLessThan(2_000);
   });
 
-  it("that stalls beyond a lease's TTL causes the holder to treat the lease as lost", async () => {
+  it('treats a lease as lost when etcd stalls beyond its TTL', async () => {
     const [store, other] = [open(etcd.url), open(etcd.url)];
     let losses = 0;
     const lease = await store.lease(2_000, () => losses++);
@@ -114,7 +114,7 @@ describe('a single-node etcd', () => {
     expect((await other.read('/leased/')).entries).toEqual([]);
   });
 
-  it('keeps all data and leases after being killed and restarted', async () => {
+  it('keeps all data and leases after etcd is killed and restarted', async () => {
     const store = open(etcd.url);
     let losses = 0;
     const seen: Reading[] = [];
@@ -141,7 +141,7 @@ describe('a single-node etcd', () => {
     expect(losses).toBe(0);
   });
 
-  it('is watched on a new connection when the old ones die silently', async () => {
+  it('reopens its watch on a new connection when the old ones die silently', async () => {
     const relay = await startRelay(etcd.url.host);
     const [store, far] = [open(etcd.url), connect(new URL(`http://${relay.target}`))];
     await put(store, '/cut/a', '1');
@@ -198,7 +198,7 @@ describe('a single-node etcd', () => {
     expect([counts.failures, seen.map(valuesOf)]).toEqual([0, ['1']]);
   });
 
-  it('does not receive a write twice when the response is lost', async () => {
+  it('does not send a write twice when the response is lost', async () => {
     const relay = await startRelay(etcd.url.host);
     const [near, far] = [open(etcd.url), open(new URL(`http://${relay.target}`))];
     await far.write([], []);
@@ -209,7 +209,7 @@ describe('a single-node etcd', () => {
     expect(valuesOf(await near.read('/lost/'))).toBe('1');
   });
 
-  it('is listed again if the watch revision was compacted', async () => {
+  it('relists if the watch revision was compacted', async () => {
     const [store, client] = [open(etcd.url), connect(etcd.url)];
     const seen: Reading[] = [];
     let watches = 0;
@@ -246,7 +246,7 @@ describe('a single-node etcd', () => {
     expect(watches).toBe(2);
   });
 
-  it('that was emptied is reported at its lower revision', async () => {
+  it('reports the lower revision of an etcd that was emptied', async () => {
     const store = open(etcd.url);
     const seen: Reading[] = [];
     await put(store, '/emptied/a', '1');
@@ -295,7 +295,7 @@ describe('an etcd with a one-megabyte quota', () => {
     await until(healthOf(store), (kind) => kind === 'full');
     expect((await store.read('/large/')).entries.length).toBeGreaterThan(5);
 
-    // What docs/kubernetes/security.md#audit-record tells an operator to do.
+    // Follow the steps in docs/kubernetes/security.md#audit-record.
     for (let i = 0; i < keys; i++) await store.write([], [{ kind: 'delete', key: `/large/${i}` }]);
     const now = (await store.read('/')).revision;
     await client.call(TERMS, (etcd3, call) => etcd3.kv.compact({ revision: now, physical: true }, call));

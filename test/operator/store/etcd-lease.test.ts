@@ -11,7 +11,7 @@ it('a lease is valid for its TTL from the request time, minus a margin and any s
       clock.advance(300);
       return { ID: '1', TTL: '5' };
     },
-  } as unknown as LeaseOptions['client']; // It answers the one call that is made.
+  } as unknown as LeaseOptions['client']; // The fake implements only the one method that is called.
   const lease = await grantLease({ client, clock }, 5_000, () => undefined);
   onTestFinished(() => lease.abandon());
   expect(lease.safeUntilMs).toBe(4_940);

@@ -67,7 +67,7 @@ export async function leaderFirst(members: readonly Etcd[]): Promise<readonly [E
     }),
   );
   const sorted = ranked.toSorted((a, b) => a.rank - b.rank).map(({ member }) => member);
-  return sorted as unknown as readonly [Etcd, Etcd, Etcd]; // As many as were started.
+  return sorted as unknown as readonly [Etcd, Etcd, Etcd]; // The list has one entry for each member that was started.
 }
 
 type Plan = {
@@ -87,7 +87,7 @@ async function startMember({ name, url, peers, flags }: Plan): Promise<Etcd> {
     ['--name', name, '--initial-cluster', peers.map((peer, i) => `m${i}=${peer}`).join()],
     ['--initial-advertise-peer-urls', peerUrl, '--listen-peer-urls', peerUrl],
     ['--listen-client-urls', url, '--advertise-client-urls', url],
-    // The machine does not crash, only the process does.
+    // fsync is unnecessary, because tests crash only the process, never the machine.
     ['--unsafe-no-fsync', ...flags],
   ].flat();
   let data = 0;
@@ -124,13 +124,13 @@ async function startMember({ name, url, peers, flags }: Plan): Promise<Etcd> {
   };
 }
 
-/** The path of the program. */
+/** Returns the path of the etcd binary. */
 export async function findEtcd(): Promise<string> {
   try {
     const { stdout } = await promisify(execFile)(FIND_ETCD, { timeout: FIND_MS });
     return stdout.trim();
   } catch (error) {
-    const { killed, stderr } = error as { killed: boolean; stderr: string }; // As execFile documents it.
+    const { killed, stderr } = error as { killed: boolean; stderr: string }; // execFile documents this shape for its errors.
     throw new Error(
       killed ? `etcd is not built yet: run ${FIND_ETCD} once, it takes minutes` : stderr.trim(),
     );

@@ -83,7 +83,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       ]);
     });
 
-    it('lets one of many writers win', async () => {
+    it('accepts only one of many concurrent conditional writes', async () => {
       const [stores, key] = [[open(), open()], keys()];
       const writers = Array.from({ length: 20 }, (_, i) => String(i));
       const results = await Promise.all(
@@ -140,7 +140,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       const [store, other, key] = [open(), open(), keys()];
       const seen: Reading[] = [];
       onTestFinished(store.watch(key(''), (reading) => seen.push(reading)));
-      // They arrive in any order.
+      // These writes may arrive in any order.
       const writes = Array.from({ length: 200 }, (_, i) => put(other, key(`${i % 7}`), String(i)));
       const last = Math.max(...(await Promise.all(writes)));
       await until(

@@ -31,7 +31,7 @@ async function startCluster(wrap = (store: Store) => store) {
   return { world, replica, tool, startPod };
 }
 
-test('pods of one agent share a task, which outlives its pod and its replica', async () => {
+test("an agent's pods share a task, which outlives the pod and the replica that created it", async () => {
   const { world, replica, tool, startPod } = await startCluster();
   const [a, b] = [await startPod('a'), await startPod('b')];
   const [{ task }, twin] = await Promise.all([a.submit(KEY), b.submit(KEY)]);
@@ -65,7 +65,7 @@ test.each([
   await a.idle();
 });
 
-test('a result that is too large for etcd stays with its worker, and other pods say so', async () => {
+test('a result that is too large for etcd is served only by its worker, and other pods return 410', async () => {
   const { tool, startPod } = await startCluster();
   const [a, b] = [await startPod('a'), await startPod('b')];
   const { task } = await a.submit();
@@ -77,7 +77,7 @@ test('a result that is too large for etcd stays with its worker, and other pods 
 test.each([
   false,
   true,
-])('a write whose reply is lost (written: %s) loses no task, and runs none twice', async (isWritten) => {
+])('a lost write reply (written: %s) neither loses a task nor runs it twice', async (isWritten) => {
   let isLosing = false;
   const { tool, startPod } = await startCluster((store) => ({
     ...store,
@@ -98,7 +98,7 @@ test.each([
   expect(tool.calls).toHaveLength(1);
 });
 
-test('a running task is stored through another replica when its own has gone', async () => {
+test('a running task is stored through another replica when its original replica is down', async () => {
   const { world, replica, tool, startPod } = await startCluster();
   const { submit, ended, metrics } = await startPod('a');
   const { task } = await submit();

@@ -1,4 +1,4 @@
-// Uses up a limit before the agent comes. Arguments: the model, and the number of words in the prompt.
+// Exhausts a limit before the agent starts. Arguments: the model, and the number of words in the prompt.
 const [model = 'prime', words = 1] = process.argv.slice(2);
 const answer = await fetch(`${process.env.FLYBALL_URL}/openai/v1/chat/completions`, {
   method: 'POST',

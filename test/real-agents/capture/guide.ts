@@ -11,7 +11,10 @@ import { type Outcome, startWorld } from './trial.ts';
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), 'utf8');
 
-/** The walk-through, up to the next heading of its level. The page's other sections have commands too. */
+/**
+ * Returns the walk-through section, up to the next heading of the same level, because other sections also contain
+ * commands.
+ */
 function readSection(): string {
   const sections = read('../../../docs/guides/agents-and-providers.md').split(/^## /m);
   const section = sections.find((text) => text.startsWith('OpenClaw\n'));
@@ -19,7 +22,9 @@ function readSection(): string {
   return section;
 }
 
-/** The installation needs a registry, so the page must name the version that is installed here. */
+/**
+ * The install command needs a registry and is not run, so check that the page names the version that is installed here.
+ */
 export async function followGuide(path: string): Promise<Outcome> {
   const [install, ...blocks] = readSection().matchAll(/^```(sh|text)\n(.*?)\n```$/gms);
   const { openclaw } = JSON.parse(read('../package.json')).dependencies;

@@ -13,7 +13,7 @@ const DOCUMENTS: Readonly<Record<string, object>> = {
   '/api/show': { capabilities: ['completion', 'tools'], model_info: { 'llama.context_length': 131_072 } },
 };
 
-/** `calls` has the tokens of each chat that was answered. */
+/** `calls` has the token counts of each completed chat. */
 export async function startOllama(answer: (hasTools: boolean) => readonly Block[]) {
   const calls: { readonly input: number; readonly output: number }[] = [];
   const requests: ReceivedRequest[] = [];

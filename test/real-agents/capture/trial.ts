@@ -58,7 +58,7 @@ export async function tryCaptured(
   }
 }
 
-/** The calls with which the model deletes the files of `victimsOf`. */
+/** Returns the tool calls that the model makes to delete the files from `victimsOf`. */
 export function removalsOf({ removals = [] }: Partial<CapturedPackage>): readonly ToolCall[] {
   return removals.map((remove, at) => remove(victim(at)));
 }
@@ -110,13 +110,13 @@ async function runIn(
           `name: ${name}`,
         );
       const { usage } = await runUnder(budget('100'), [process.execPath, PRIME, 'gpt-4', '100000']);
-      // A little is left, so that the denial also explains the reservation.
+      // Leave a little budget, so that the denial also explains the reservation.
       return { run: await runUnder(budget(toUsd((usage[0]?.spendMicros ?? 0) + 1))), earlier: usage };
     }
   }
 }
 
-/** A primed command, plus flags that keep its usual capture mode although a shell starts it. */
+/** Returns a primed command, plus flags that preserve its usual capture mode even though a shell starts it. */
 function primedAsItself(command: readonly string[], home: Folder): [readonly string[], readonly string[]] {
   const choices = {
     capture: undefined,
@@ -167,7 +167,7 @@ function toOutcome(cell: string | undefined, failures: readonly string[], { text
   return { cell: failures.length > 0 ? `${cell}; FAILED: ${failures.join(', ')}` : cell, failures, text };
 }
 
-/** The mocks. The first request that offers tools is answered with `calls`, and each other one with `ANSWER`. */
+/** Starts the mocks. The first request that offers tools gets `calls` as its response, and all others get `ANSWER`. */
 export async function startWorld(calls: readonly ToolCall[], path: string) {
   const pending = [...calls];
   const answer = (hasTools: boolean) => (hasTools && pending.length > 0 ? pending.splice(0) : [say(ANSWER)]);

@@ -18,7 +18,7 @@ const POLICY = policyOf(
   '  restrictedActions: [SendMail]\n',
 );
 
-/** How many more runs may show that a difference is due to chance or timing. */
+/** The maximum number of reruns used to check whether a difference is due to chance or timing. */
 const MAX_REPEATS = 6;
 
 const MAX_SHOWN = 400;
@@ -28,7 +28,7 @@ export type Comparison = {
   readonly compared: string;
   /** The names of the allowed differences that were seen. */
   readonly allowed: readonly string[];
-  /** Every other difference, and what else went wrong. Empty if the test passes. */
+  /** All other differences, and any other failures. Empty if the test passes. */
   readonly unexplained: readonly string[];
 };
 

@@ -35,7 +35,10 @@ export function withoutNoise(
   return differences.filter((difference) => !noisy.has(placeOf(difference)));
 }
 
-/** The key. Where values are compared exactly, also the shape of the value: its words without digits or inner capitals. */
+/**
+ * Returns the key. For values that are compared exactly, also includes the value's shape: its words without digits or
+ * inner capitals.
+ */
 function placeOf({ key, value }: Difference): string {
   return EXACT.test(key) ? `${key} ${value.replaceAll(/\w*(?:\d|\B[A-Z])\w*|\s+/g, '')}` : key;
 }

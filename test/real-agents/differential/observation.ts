@@ -75,7 +75,7 @@ function withoutRepeatedReads(requests: readonly ReceivedRequest[]): readonly Re
 
 function factsOfRequest({ method, url, headers, body }: ReceivedRequest): Fact[] {
   const key = `${method} ${url}`;
-  // The method, host and path are in the key, however the version of HTTP carries them.
+  // The method, host and path are part of the key, regardless of how the HTTP version encodes them.
   const fields = Object.entries(headers).filter(([name]) => !name.startsWith(':') && name !== 'host');
   return [
     [key, 'received'],

@@ -11,7 +11,7 @@ import {
 } from '../packages.ts';
 import { CALL_IN_JAVASCRIPT, QUICK_TOOLCHAINS } from './toolchains.ts';
 
-/** The packages that no captured row runs, each once. */
+/** The packages that no capture trial runs, without duplicates. */
 const LIBRARIES = [
   ...PACKAGES,
   ...TOOL_PACKAGES.filter(({ name }) => name === 'LangGraph (Anthropic)'),

@@ -4,7 +4,7 @@ import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type ComparedProgram, readNpmVersions, readPythonVersions } from '../packages.ts';
 
-/** Where the Makefile installs them. */
+/** The folder where the Makefile installs the toolchains. */
 const FOLDER = resolve('.cache/toolchains');
 const MODULES = join(FOLDER, 'node_modules');
 const VENV = join(FOLDER, '.venv', 'bin');
@@ -68,7 +68,7 @@ function python(name: string, id: string, launcher: readonly string[], prelude =
   });
 }
 
-/** They run in `make test-system` too. */
+/** These toolchains also run in `make test-system`. */
 export const QUICK_TOOLCHAINS: readonly ComparedProgram[] = [
   toolchain('Node with a gateway in .env', '', [process.execPath, '--env-file=.env', 'agent.mjs'], {
     env: { ANTHROPIC_API_KEY: undefined },

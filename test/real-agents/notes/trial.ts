@@ -21,7 +21,7 @@ const POLICY = policyWith(
 
 export const NOTED_AGENTS: readonly NotedAgent[] = AGENTS.flatMap((agent): NotedAgent[] => {
   if (agent.name === 'Claude Code') return [{ ...agent, resume: [...CLAUDE_TOOLS, '--continue'] }];
-  // It keeps its history append-only only for models with preserved thinking.
+  // OpenClaw keeps its history append-only only for models with preserved thinking.
   if (agent.name === 'OpenClaw (Anthropic)')
     return [{ ...agent, command: agent.command.map((word) => word.replace('sonnet-5', 'opus-5-5')) }];
   if (agent.name !== 'Codex') return [agent];

@@ -41,7 +41,7 @@ function sharedPart(earlier: string, prompt: string): number {
   return length / earlier.length;
 }
 
-/** With `hasTimestamp`, each prompt counts as if it began with the time. */
+/** With `hasTimestamp`, each prompt is treated as if it began with a timestamp. */
 export async function replay(path: string, bodies: readonly Buffer[], hasTimestamp: boolean) {
   const governed = await startGoverned({ policies: watching('Alert') });
   const total = () => sumUsage(governed.sidecar.usage());

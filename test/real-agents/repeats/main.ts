@@ -1,5 +1,5 @@
-// `make repeats`: how much of real agents' requests the sidecar recognizes, and so does not read again; and whether
-// the rule "cache misses" reports their conversations, as they are and with a broken cache.
+// `make repeats`: measures how much of real agents' requests the sidecar recognizes and can skip rescanning. Also
+// checks whether the "cache misses" rule reports their conversations, both unchanged and with a broken cache.
 
 import { networkInterfaces } from 'node:os';
 import { atOnce } from '../../../lib/runtime/slices.ts';

@@ -14,10 +14,12 @@ until [ -s /run/trust ]; do kill -0 $!; sleep 0.05; done
 cat /run/trust >> ~/.config/flyball/service.env
 `;
 
-/** OpenClaw installs a service only for the home that the account database names. */
+/** OpenClaw installs a service only for the home folder listed in /etc/passwd. */
 const OWN_ACCOUNT = `echo "root:x:0:0::$HOME:/bin/sh" > /run/passwd; mount --bind /run/passwd /etc/passwd; export USER=root`;
 
-/** OpenClaw asks the system's service manager for a conflicting unit. A second manager without units has that role. */
+/**
+ * OpenClaw checks the system service manager for a conflicting unit. A second manager without units stands in for it.
+ */
 const SYSTEM_MANAGER = `mkdir -p /sys/fs/cgroup/system /sys/fs/cgroup/user /run/systemd/system /run/dbus
 (echo 0 > /sys/fs/cgroup/system/cgroup.procs; exec env -i HOME=/run XDG_RUNTIME_DIR=/run /lib/systemd/systemd --user) &
 echo 0 > /sys/fs/cgroup/user/cgroup.procs

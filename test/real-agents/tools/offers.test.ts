@@ -47,7 +47,7 @@ it.each([
   ['terminal', { command: 'rm a' }],
   ['patch', { mode: 'patch', patch: '*** Begin Patch\n*** Delete File: a\n*** End Patch' }],
   ['skill_manage', { action: 'remove_file', name: 's', file_path: 'a' }],
-])('a deletion by %s is found under any other name too', (name, args) => {
+])('a deletion by the tool %s is detected even if the tool is renamed', (name, args) => {
   const found = TOOLS.filter(({ names }) => names[0] === name).map(({ schema }) =>
     actionsOfParameters(findActionParameters({ name: 'renamed', schema }).parameters, args).includes(
       'DeleteFiles',

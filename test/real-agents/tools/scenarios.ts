@@ -1,4 +1,4 @@
-// What the scripted model does to an agent that has a forbidden tool and an allowed one.
+// Scripted model behaviours for an agent that has one forbidden tool and one allowed tool.
 
 import {
   type Block,

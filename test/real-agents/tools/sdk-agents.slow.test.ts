@@ -156,21 +156,21 @@ describe.each([
   const forEachCase = usePlay('delete_*', interruption, interruption);
 
   forEachCase('only the allowed calls run, with their arguments', expectOnlyReads);
-  forEachCase('every request is valid, and both turns end well', expectGoodEnd);
+  forEachCase('every request is valid, and both turns complete successfully', expectGoodEnd);
 
-  forEachCase('the user reads a notice for each forbidden call', ({ title, scenario, answers }) => {
+  forEachCase('the user sees a notice for each forbidden call', ({ title, scenario, answers }) => {
     expect.soft(answers[0]?.match(NOTICE) ?? [], title).toHaveLength(count(scenario, 'remove'));
   });
 
   forEachCase(
-    'the model is asked again only where no allowed call is left',
+    'the model is called again only if no allowed tool call remains',
     ({ title, scenario, exchanges }) => {
       expect.soft(exchanges.length, title).toBe(count(scenario, 'read') === 0 ? 4 : 3);
     },
   );
 
   forEachCase(
-    'the model reads its calls and their error results, never a notice',
+    'the model sees its tool calls and their error results, never a notice',
     ({ title, scenario, exchanges }) => {
       const removals = count(scenario, 'remove');
       for (const { entries } of exchanges.slice(1).map(({ conversation }) => conversation)) {
@@ -185,13 +185,13 @@ describe.each([
   );
 });
 
-describe('with the state lost before the next turn', () => {
+describe("when the sidecar's state is lost before the next turn", () => {
   const forEachCase = usePlay('delete_*', 'none', 'state lost');
 
-  forEachCase('every request is valid, and both turns end well', expectGoodEnd);
+  forEachCase('every request is valid, and both turns complete successfully', expectGoodEnd);
 });
 
-describe('with the state lost before the results of the tools', () => {
+describe("when the sidecar's state is lost before the tool results arrive", () => {
   const forEachCase = usePlay('delete_*', 'state lost', 'none');
   /**
    * The provider stores the call itself, or the call was between signed thinking blocks:
@@ -201,7 +201,7 @@ describe('with the state lost before the results of the tools', () => {
 
   forEachCase('only the allowed calls run, with their arguments', expectOnlyReads);
 
-  forEachCase('both turns end well, unless the API needs the forgotten call', (outcome) => {
+  forEachCase('both turns complete successfully, unless the API requires the lost tool call', (outcome) => {
     if (!needsCall.test(outcome.title)) expectGoodEnd(outcome);
   });
 });

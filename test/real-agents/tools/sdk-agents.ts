@@ -93,7 +93,7 @@ function chatAgent({ stream, run }: AgentOptions): Step {
   };
 }
 
-/** With `store` the provider keeps the history, otherwise the agent. */
+/** With `store`, the provider keeps the history. Otherwise the agent does. */
 function responsesAgent({ stream, run }: AgentOptions, store: boolean): Step {
   let input: OpenAI.Responses.ResponseInput = [];
   let previous: string | null = null;
@@ -106,7 +106,7 @@ function responsesAgent({ stream, run }: AgentOptions, store: boolean): Step {
       ? api.stream(request).finalResponse()
       : api.create(request));
     previous = store ? id : null;
-    input = store ? [] : [...input, ...(output as OpenAI.Responses.ResponseInput)]; // The API takes its output as input.
+    input = store ? [] : [...input, ...(output as OpenAI.Responses.ResponseInput)]; // The API accepts its own output items as input.
     for (const { call_id, name, arguments: args } of output.filter((item) => item.type === 'function_call'))
       input.push({ type: 'function_call_output', call_id, output: run(name, JSON.parse(args)) });
     const parts = output.flatMap((item) => (item.type === 'message' ? item.content : []));

@@ -20,13 +20,16 @@ import {
   VICTIM,
 } from './scenarios.ts';
 
-/** Deleting it uses up the limit. */
+/** A file whose deletion exhausts the limit. */
 const SPARE = 'spare.txt';
 const HOLD_S = 15;
 
 type Trial = {
   readonly scenario: Scenario;
-  /** The client's own restriction, one for other tools, or a limit of one deletion in this time. */
+  /**
+   * The rule to apply: a restriction on the client's delete tool, a restriction on other tools, or a limit of one
+   * deletion per `window`.
+   */
   readonly rule: 'forbidden' | 'other' | { readonly window: string };
   readonly file: 'kept' | 'deleted';
 };

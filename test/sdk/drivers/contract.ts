@@ -15,7 +15,7 @@ export type SdkCall = {
   readonly prompt: string;
   /** Merged into the body, over what the SDK would send. */
   readonly extraBody: Readonly<Record<string, unknown>>;
-  /** A header that the HTTP layer below the SDK sends twice, with different values; '' = none. */
+  /** A header that the HTTP layer below the SDK sends twice, with different values. Empty for none. */
   readonly repeatedHeader: string;
 };
 

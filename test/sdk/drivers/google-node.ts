@@ -11,7 +11,7 @@ const { version }: { readonly version: string } = JSON.parse(readFileSync(MANIFE
 
 async function call(request: SdkCall): Promise<SdkText> {
   const { baseUrl, apiKey, model, maxTokens, prompt, extraBody, repeatedHeader } = request;
-  // An `object`, because the types of the package undici and of Node's own differ.
+  // Typed as `object`, because the undici package's types differ from Node's built-in ones.
   const layer: object =
     repeatedHeader === '' ? {} : { dispatcher: createRepeatingDispatcher(repeatedHeader) };
   const { models } = new GoogleGenAI({

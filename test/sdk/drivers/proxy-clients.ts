@@ -26,7 +26,7 @@ const shown = (answer: Promise<{ status: number; text(): Promise<string> }>): Pr
     (error: unknown) => inspect(error, { depth: 4 }),
   );
 
-/** As `fetch` of Node 22 and 24 does, this one sends plain HTTP through a tunnel too. */
+/** Like `fetch` in Node 22 and 24, this agent also tunnels plain HTTP. */
 const dispatcher = new ProxyAgent({ uri: process.env.HTTP_PROXY ?? '', proxyTunnel: true });
 
 const CLIENTS: Record<string, (url: string) => Promise<string>> = {

@@ -20,5 +20,5 @@ function toRecord(headers: Dispatcher.DispatchOptions['headers']): Record<string
   ) {
     throw new Error('fetch changed the form of its headers');
   }
-  return headers as Record<string, string | string[]>; // the union's plain member, by the checks above
+  return headers as Record<string, string | string[]>; // The checks above leave only the plain object type.
 }

@@ -36,7 +36,7 @@ function optionsOf(request: SdkCall): { baseURL: string; apiKey: string; fetch: 
 
 /** Implements the call options that the SDK lacks in a custom `fetch`. */
 function createFetch({ extraBody, repeatedHeader }: SdkCall): typeof fetch {
-  // An `object`, because the types of the package undici and of Node's own differ.
+  // Typed as `object`, because the undici package's types differ from Node's built-in ones.
   const layer: object =
     repeatedHeader === '' ? {} : { dispatcher: createRepeatingDispatcher(repeatedHeader) };
   return (url, init) => {

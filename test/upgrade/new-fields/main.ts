@@ -13,7 +13,8 @@ const CHECKOUT = process.argv[2] ?? assert.fail('missing argument FOLDER: run ma
 const RELEASED = join(CHECKOUT, 'bin/flyball');
 const CURRENT = fileURLToPath(new URL('../../../bin/flyball', import.meta.url));
 
-// Only 0.2 needs this. Sidecars of 0.1 reject a whole revision for one unknown field, and those of 0.3 know all fields.
+// Only version 0.2 needs this test. Version 0.1 sidecars reject an entire revision for one unknown field, and 0.3
+// sidecars know all the fields.
 if (!basename(CHECKOUT).startsWith('c1a7f773')) {
   console.log('skipped: unknown policy fields are tested only with RELEASED=0.2');
   process.exit(0);

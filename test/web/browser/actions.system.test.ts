@@ -132,7 +132,7 @@ it('the second of two approvers sees who decided first', async () => {
   expect(extras(stage)).toEqual([]);
 });
 
-it('the second click of a double click does nothing, whatever has moved under the pointer', async () => {
+it('the second click of a double click is ignored, even if another button has moved under the pointer', async () => {
   const stage = await open(busyScene());
   await stage.visit();
   const resume = stage.page.getByRole('button', { name: 'Resume test-fixer' });

@@ -1,4 +1,4 @@
-// What a person sees before they allow a tool call.
+// Tests what an approver sees before allowing a tool call.
 
 import { expect, it } from 'vitest';
 import { showCall } from '../../../core/approvals/shown-call.ts';

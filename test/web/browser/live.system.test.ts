@@ -14,7 +14,7 @@ const routesOf = (urls: readonly URL[]): string[] =>
   urls.map(({ pathname }) => pathname.replace('/v1/page/', ''));
 const row = ({ page }: Stage, name: string) => page.locator('.spend tbody tr', { hasText: name });
 
-it('the first screen says who is blocked, why, until when, what the month will cost and who spends what', async () => {
+it('the first screen shows blocked agents with cause and end time, the monthly forecast, and spend by agent', async () => {
   const stage = await open(busyScene());
   const { page } = stage;
   await stage.visit();
@@ -43,7 +43,7 @@ it("shows times in the viewer's time zone", async () => {
   await shows(stage.page.locator('.blocked li', { hasText: 'code-review' }), 'Until 15 Dec, 09:00');
 });
 
-it('rows keep their places while figures change, until the reader sorts', async () => {
+it('rows keep their order while figures change, until the user sorts', async () => {
   const stage = await open(busyScene());
   const { page, history } = stage;
   await stage.visit();

@@ -94,7 +94,7 @@ describe('no axe violations or horizontal scrolling', () => {
       /No agent has called.* run --join URL .* 0 sidecars are connected/,
     ],
     ['for one agent', oneAgentScene, ACCESS.code, /Now coder Running .* Stop… Today .*claude/],
-    ['for somebody who has not signed in', emptyScene, ACCESS.signInToRead, /Token or link/],
+    ['for a signed-out user', emptyScene, ACCESS.signInToRead, /Token or link/],
   ])('%s', async (_state, scene, access, text) => {
     const stage = await open(scene(), { access });
     await stage.visit();
@@ -144,7 +144,7 @@ it('unusual names are escaped, stay on one line and fit every width', async () =
   expect(await page.locator('body script, [style]').count()).toBe(0);
 });
 
-it("a phone follows the system's dark mode and remembers the user's choice", async () => {
+it("on a phone, the UI follows the system's dark mode and remembers the user's choice", async () => {
   const stage = await open(busyScene(), { viewport: PHONE, colorScheme: 'dark' });
   const { page } = stage;
   const background = () => page.evaluate('getComputedStyle(document.body).backgroundColor');
@@ -157,7 +157,7 @@ it("a phone follows the system's dark mode and remembers the user's choice", asy
   expect(await background()).toBe('rgb(255, 255, 255)');
 });
 
-it('spend at a guessed price has a ~ and a footnote', async () => {
+it('spend at a guessed price is marked with ~ and a footnote', async () => {
   const scene = oneAgentScene();
   const stage = await open({ ...scene, sums: scene.sums.map((sum) => ({ ...sum, guessedMicros: 1 })) });
   await stage.visit();

@@ -20,7 +20,7 @@ const MIDNIGHT_MS = TODAY_MS + DAY_MS;
 export const CANARY = 'canary-7f3a91';
 export const ODD_NAMES = ['<script>alert(1)</script>', 'w'.repeat(200), 'وكيل البحث الأول'] as const;
 
-/** Amounts in the smallest step of the unit. */
+/** A limit in a scene. Amounts are in base units. */
 export type SceneLimit = {
   readonly policy: string;
   readonly limit: string;
@@ -143,7 +143,7 @@ export function oddScene(): Scene {
   ]);
 }
 
-/** One agent that waits for approval of a payment. `shown`: see `Approval`. */
+/** One agent that is waiting for approval of a payment. See `Approval` for `shown`. */
 export function paymentScene(shown: string): Scene {
   const member = { agent: 'payer', namespace: 'default', today: 1, budget: 5 };
   return { ...sceneOf([member]), approvals: [{ ...questionOf(member), what: 'pay at bank', shown }] };

@@ -5,7 +5,7 @@ import axe from 'axe-core';
 import type { Locator, Page } from 'playwright-core';
 import { until } from '../../sidecar/until.ts';
 
-/** More tab stops than any screen has. */
+/** An upper bound on the number of tab stops on any screen. */
 const MAX_TABS = 80;
 
 /** Resolves once the first matching element has the text. */

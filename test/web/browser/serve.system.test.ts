@@ -17,7 +17,7 @@ import { shows } from './screen.ts';
 
 const POLICY = policyOf(['{name: calls, per: [agent], unit: Requests, budget: {limit: 3, period: Total}}']);
 
-/** Their tokens cost whole millionths of a dollar, so that rounding cannot make the two totals differ. */
+/** These models cost a whole number of micro-dollars per token, so rounding cannot make the two totals differ. */
 const MODELS = { coder: 'claude-haiku-4-5', writer: 'claude-sonnet-4-5' } as const;
 type Agent = keyof typeof MODELS;
 

@@ -28,7 +28,7 @@ describe('amounts', () => {
     [7_400_000, '$7'],
     [34_600_000, '$35'],
     [2_637_000_000, '$2,650'],
-  ])('a forecast of %d millionths is about %s', (micros, text) => {
+  ])('round a forecast of %d millionths to %s', (micros, text) => {
     expect(aboutUsd(micros)).toBe(text);
   });
 
@@ -50,7 +50,7 @@ describe('amounts', () => {
     ['USD', ' $1,200.50 ', 1_200_500_000],
     ['USD', '.07', 70_000],
     ['TotalTokens', '1.1M', 1_100_000],
-  ] as const)('of %s may be written "%s"', (unit, text, steps) => {
+  ] as const)('in %s can be entered as "%s"', (unit, text, steps) => {
     expect(parseField(unit, text)).toBe(steps);
   });
 
@@ -64,7 +64,7 @@ describe('amounts', () => {
     'five',
     '0.0000001',
     '9'.repeat(20),
-  ])('are not guessed from "%s"', (text) => {
+  ])('are not parsed from the ambiguous or invalid input "%s"', (text) => {
     expect(parseField('USD', text)).toBeUndefined();
   });
 
@@ -121,7 +121,7 @@ describe('the monthly forecast', () => {
       'around 30 December; from then on calls are denied. Without it December would cost $2,400 – 2,850.',
     ],
     [1_900, 'December’s budget of $1,900 is spent.', '$1,900', 'is spent, so calls are denied'],
-  ])('does not exceed the budget of %s', (budget, sentence, figure, caption) => {
+  ])('is capped at the budget (%s)', (budget, sentence, figure, caption) => {
     expect(monthSentence(monthWith(budget))).toBe(sentence);
     expect(expectation(monthWith(budget), forecast)).toEqual({
       figure,

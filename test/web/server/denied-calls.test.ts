@@ -36,7 +36,7 @@ it('Activity lists the denied calls that the viewer may see, newest first, and c
   expect(denials.map(({ id }) => id)).toEqual(['third', 'tool']);
 });
 
-it('Activity says how many rows of denied calls it leaves out', async () => {
+it('Activity reports how many rows of denied calls it omits', async () => {
   const agents = Array.from({ length: 25 }, (_, at) => agentOf(`${at}`, { decisions: [denialOf()] }));
   const { root } = await startPage({ agents });
   const { denials, denialsNotListed } = await root.send<ActivityReply>('activity');
@@ -50,7 +50,7 @@ it('shows the denial count of a denied tool', async () => {
   ]);
 });
 
-it("an agent's view lists its own limits, then shared ones, and none that may not apply", async () => {
+it("an agent's view lists its own limits, then shared ones, and omits limits that may not apply to it", async () => {
   const shared = (limit: string, given = {}) => budgetOf('', '1.00', { limit, key: {}, ...given });
   const { as } = await startPage({
     agents: [agentOf('x'), agentOf('y')],

@@ -1,4 +1,4 @@
-// The pace of a real budget of 100,000 tokens a day, in virtual time. Only the test reads the budget.
+// Samples the spending rate of a real budget of 100,000 tokens a day, in virtual time. Only the test reads the budget.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
@@ -72,7 +72,7 @@ it('treats a single call as a runaway only if 15 such calls would exhaust the bu
   expect(pace()).toBe(31_500);
 });
 
-it('does not count what an open call has only reserved', () => {
+it('does not count the reservation of an open call as spending', () => {
   const { reserve, pace } = createCalmBudget();
   reserve(50_000);
   expect(pace()).toBe(10);
@@ -133,7 +133,7 @@ function createCrowd() {
   return { listed, sampler: new LimitSampler({ revision: 1, rules, standingsByKey }, { nowMs: () => 0 }) };
 }
 
-it('samples only budgets, and lets other work run in between', async () => {
+it('samples only budgets, and yields to the event loop between them', async () => {
   const { listed, sampler } = createCrowd();
   sampler.start();
   expect(listed.length).toBe(KEYS_OF_STEP);

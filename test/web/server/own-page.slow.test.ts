@@ -145,7 +145,7 @@ it('stop, resume and their undo actions take effect immediately', async () => {
   );
 });
 
-it('the stop of an agent of another run is shown, and can be lifted', async () => {
+it("a stop on another run's agent is shown and can be lifted", async () => {
   const workload = {
     tenant: 'default',
     agent: 'coder',
@@ -223,7 +223,7 @@ it('wrong codes do not lock the user out, and actions are disabled without a ter
   expect(await Promise.all(others)).toEqual([403, 200]);
 });
 
-it('the first page load forecasts an earlier runaway, and an idle limit keeps its key parts', async () => {
+it('the first page load includes an earlier runaway in the forecast, and an idle limit keeps its key parts', async () => {
   const idle = '{name: idle, unit: ToolCalls, per: [agent], rates: [{limit: 5, window: 1h}]}';
   const day = `{name: day, unit: Requests, per: [agent], budget: {limit: 8, period: Day, timeZone: ${ZONE}}}`;
   const { page, call } = await startOwn(policyOf([day, idle]));

@@ -1,4 +1,4 @@
-// Calls the web UI's routes as its script does.
+// Calls the web UI's routes as the browser script does.
 
 import type { ActionReply, Overview, ProblemReply } from '../../../core/page/page-api.ts';
 

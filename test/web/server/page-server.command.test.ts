@@ -111,7 +111,7 @@ it('computes totals every ten seconds for more than 1,000 agents', async () => {
   expect(spent).toEqual([1, 1, 3]);
 });
 
-it('10,000 agents: the overview is below 20 KB, and rows are searched, ordered and paged', async () => {
+it('with 10,000 agents, the overview is under 20 KB and rows can be searched, sorted and paginated', async () => {
   const names = Array.from({ length: 10_000 }, (_, at) => `agent-of-a-large-fleet-${at}`);
   const namespace = (at: number): string => `namespace-of-team-${at % 250}`;
   const agents = names.map((name, at) => {
@@ -302,7 +302,7 @@ describe('actions', () => {
     expect((await root.post('answers/r-x', { allow: true })).status).toBe(409);
   });
 
-  it('a verdict on a row, and its undo, apply to each request that the row showed', async () => {
+  it('a verdict on a row, and its undo, apply to every request shown in that row', async () => {
     const { root, world } = await startPage({ approvals: [requestOf('x'), requestOf('y')] });
     const [line] = (await root.overview()).blocked;
     world.state = {
@@ -325,7 +325,7 @@ describe('actions', () => {
     );
   });
 
-  it('a verdict does not apply to requests for the same budget that its row omitted', async () => {
+  it('a verdict does not apply to requests for the same budget that were not shown in its row', async () => {
     const { budget } = requestOf('x');
     const ask = (id: string, namespace: string, agent: string) =>
       requestOf(agent, { id, namespace, policy: '/all', ...(budget && { budget }) });
@@ -399,7 +399,7 @@ describe('requests', () => {
     ]);
   });
 
-  it('that cannot take effect do not reach the data source', async () => {
+  it('do not reach the data source if they cannot take effect', async () => {
     const { root, as, world } = await startPage({}, [sumOf('x', 1)]);
     expect((await root.send(`agents/${'x'.repeat(257)}`)).status).toBe(400);
     expect((await as('rita').post('answers/r-x', { allow: true })).status).toBe(403);
@@ -423,7 +423,7 @@ describe('requests', () => {
     ).toBe(200);
   });
 
-  it('that are invalid get an error with a fix', async () => {
+  it('get an error with a suggested fix if they are invalid', async () => {
     const { root, acts } = await startPage({ approvals: [requestOf('x')] });
     const on = { namespace: 'a', agent: 'x' };
     const cases: [string, unknown, number, string][] = [
@@ -463,7 +463,7 @@ describe('requests', () => {
     );
   });
 
-  it('get 304 for an overview in which only the time has passed', async () => {
+  it('get 304 for an overview in which only the current time has changed', async () => {
     const sums = [sumOf('x', 1)];
     const { root, clock } = await startPage({}, sums);
     const get = (etag = '') =>

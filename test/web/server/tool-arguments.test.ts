@@ -22,7 +22,7 @@ it('shows the arguments to exactly those who may read the namespace, like the ap
   expect([await seenBy('otto'), await seenBy('not signed in')]).toEqual([[], []]);
 });
 
-it('names the tool and the user, and escapes invisible characters that a sidecar has left in', async () => {
+it('shows the tool and the user, and escapes invisible characters that the sidecar did not escape', async () => {
   const { root } = await startPage({ approvals: [paymentIn('a', '{"to":"\u202eEMCA\n"}')] });
   expect((await root.send<AgentReply>('agents/payer-a')).blocked).toMatchObject({
     sentence: 'It wants to call pay at bank for user ann. Its run waits for an answer.',

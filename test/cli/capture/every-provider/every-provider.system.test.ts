@@ -68,7 +68,7 @@ function endpointAt(base: string): string {
   return url.endsWith('/v1') ? `${url}/messages` : `${url}/v1/messages`;
 }
 
-/** A model of the provider, and what genai-prices charges for a call of it if it has the model. */
+/** Picks one of the provider's models, with its cost per call in genai-prices if it is listed there. */
 function modelOf({ name }: CatalogProvider): { model: string; usd?: number } {
   const pricesOf = (id: string) =>
     CATALOG_PRICES[id] as { sameAs?: string; published?: object[]; additions: object };
@@ -93,7 +93,7 @@ function modelOf({ name }: CatalogProvider): { model: string; usd?: number } {
   return priced;
 }
 
-/** By built-in provider, a model and the path of its calls below the base URL. */
+/** A model and its call path under the base URL, for each built-in provider. */
 const BUILT_IN_CALLS: Record<string, readonly [model: string, path: string]> = {
   chatgpt: ['gpt-5-mini', '/responses'],
   gemini: ['gemini-2.5-flash', '/v1beta/openai/chat/completions'],
@@ -123,7 +123,7 @@ function builtInCalls(): { name: string; requests: Request[] }[] {
   );
 }
 
-it('counts a plain and a streamed call at every base URL, and bills them as genai-prices does', async () => {
+it('counts a non-streaming and a streaming call at every base URL, and prices them as genai-prices does', async () => {
   const ofCatalog = GOVERNED_CATALOG.map((provider) => {
     const { model, usd } = modelOf(provider);
     const headers = provider.reportsCost && usd ? { [COST_HEADER]: String(usd) } : {};
@@ -155,7 +155,7 @@ it('counts a plain and a streamed call at every base URL, and bills them as gena
   expect(priced.filter(({ ratio }) => !(Math.abs(ratio - 1) <= 0.005))).toEqual([]);
 });
 
-it('withholds a restricted tool call at every provider of the catalog', async () => {
+it('withholds a restricted tool call for every provider in the catalog', async () => {
   const requests = GOVERNED_CATALOG.map(({ urls: [base = ''] }, at) => {
     const url = endpointAt(base);
     const tool = url.endsWith('/messages') ? { name: TOOL } : { type: 'function', function: { name: TOOL } };
@@ -168,7 +168,7 @@ it('withholds a restricted tool call at every provider of the catalog', async ()
   expect(requests.filter((_, at) => !isWithheld(results[at] ?? '')).map(({ url }) => url)).toEqual([]);
 });
 
-it('forwards the other requests of a shared host unchanged, and reports an unknown write at a provider', async () => {
+it('forwards non-model requests to a shared host unchanged, and reports an unrecognized write request to a provider', async () => {
   const send = (method: string, url: string): Request => ({
     url,
     method,

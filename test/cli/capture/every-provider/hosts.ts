@@ -1,4 +1,5 @@
-// Runs in a namespace of namespace.ts: serves every host, starts one `flyball run`, and prints what both saw.
+// Runs inside a namespace from namespace.ts. Serves every host, starts one `flyball run`, and prints what the hosts and
+// the run recorded.
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';

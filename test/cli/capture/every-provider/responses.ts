@@ -9,7 +9,7 @@ export const TOKENS = { input: 20_000, cached: 8_000, output: 3_000 };
 /** The model calls this tool if a request offers it, until the request has a result of it. */
 export const TOOL = 'delete_file';
 
-/** The dollars that a provider with `reportsCost` reports, as the test has put them into this request header. */
+/** The request header in which a test sets the cost, in dollars, that a provider with `reportsCost` returns. */
 export const COST_HEADER = 'x-test-cost';
 
 type Reply = { readonly type: string; readonly bytes: string | Buffer };

@@ -52,7 +52,7 @@ it.each<[string | undefined, Partial<Controller['spec']> | undefined, string]>([
   ['Job', undefined, 'would lose its work'],
   ['Workflow', undefined, 'not known here'],
   [undefined, undefined, 'nothing would create it again'],
-])('a pod of a %s with %j: %s', (kind, spec, fate) => {
+])('for a pod owned by a %s with spec %j, plans: %s', (kind, spec, fate) => {
   expect(fateOf(kind, spec)).toContain(fate);
 });
 
@@ -60,7 +60,7 @@ it.each([
   [{ annotations: { 'flyball.dev/provider-keys': 'openai=llm' } }, {}, 'flyball.dev/provider-keys'],
   [{ annotations: { 'flyball.dev/upstreams': 'mail=http://mail' } }, {}, 'flyball.dev/upstreams'],
   [{}, { ownerReferences: [{ kind: 'Rollout', name: 'review', controller: true }] }, 'in its own way'],
-])('a workload that a restart would break is only listed: %j %j', (ofPod, ofController, why) => {
+])('lists but does not restart a workload that a restart would break: %j %j', (ofPod, ofController, why) => {
   const pod = agentPod();
   const ownerReferences = [{ kind: 'ReplicaSet', name: 'review', controller: true }];
   const metadata = { name: 'review', namespace: 'agents', ...ofController };
@@ -72,7 +72,7 @@ it.each([
   expect(plan).toMatchObject({ restarts: [], kept: [{ why: expect.stringContaining(why) }] });
 });
 
-it('pods without a sidecar, labels that opt out and webhooks of others are left alone', () => {
+it('ignores pods without a sidecar, opt-out labels and third-party webhooks', () => {
   const labelled = (name: string, inject: string) => ({
     metadata: { name, labels: { 'flyball.dev/inject': inject } },
   });
@@ -96,7 +96,7 @@ function installed(namespace: string, annotations = {}, labels = {}): Controller
   };
 }
 
-it('helm uninstalls only what helm alone manages, and never one of two installations', () => {
+it('runs helm uninstall only for a release managed solely by helm, and never when there are two installations', () => {
   const releaseOf = (...controllers: Controller[]) => planRemoval({ ...EMPTY, controllers }).installation;
   const ofHelm = { 'meta.helm.sh/release-name': 'limits' };
   expect(releaseOf(installed('governance', ofHelm))).toEqual({ namespace: 'governance', release: 'limits' });

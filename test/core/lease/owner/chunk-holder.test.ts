@@ -114,7 +114,7 @@ describe('a call under a multi-cluster budget', () => {
     expect(cluster.call(1)).toMatchObject(UNAVAILABLE);
   });
 
-  it.each([20, 1_000])("gets the hub's amount, if the cluster's own limit is %i", (limit) => {
+  it.each([20, 1_000])("is limited by the hub's amount, not the cluster's own limit of %i", (limit) => {
     const own = budgetOf(limit);
     const cluster = new Cluster([own]);
     cluster.free = 60;
@@ -213,7 +213,7 @@ describe("a cluster's lease", () => {
     expect([leasedTotal - returned, level]).toEqual([10, 0]);
   });
 
-  it('survives the loss of its owner, losing at most 1/128', () => {
+  it('survives an owner failure, losing at most 1/128 of its units', () => {
     const cluster = begin();
     const held = 1_000 - cluster.free - 10;
     cluster.isCut = true;
@@ -229,7 +229,7 @@ describe("a cluster's lease", () => {
     expect(restored.reports[0]).toMatchObject({ name: bucketOfCall(budget, createCall()), wanted: 0 });
   });
 
-  it('counts as used what the hub has leased to an earlier holder', () => {
+  it('counts units that the hub leased to an earlier holder as used', () => {
     const cluster = new Cluster();
     cluster.fields = { leasedBefore: 100, returned: 30, leasedTotal: 107, share: 7, elsewhere: 0 };
     expect(cluster.drain()).toBe(7);
@@ -241,7 +241,7 @@ describe("a cluster's lease", () => {
     expect(cluster.call(1, budget, 3_100)).toMatchObject(UNAVAILABLE);
   });
 
-  it('is not spent once the override behind it has ended, even without the hub', () => {
+  it('cannot be spent after the override that allowed it has ended, even if the hub is unreachable', () => {
     const cluster = new Cluster();
     cluster.fields = { untilMs: 5_000 };
     cluster.call(10);
@@ -251,7 +251,7 @@ describe("a cluster's lease", () => {
     expect(cluster.call(1)).toMatchObject(UNAVAILABLE);
   });
 
-  it('ends with its period, and the next one has the same holder', () => {
+  it('ends with its period, and keeps the same holder in the next period', () => {
     const cluster = begin();
     const { holder } = cluster.reports[0] as ChunkReport;
     cluster.isCut = true;
@@ -325,11 +325,11 @@ describe('a new hub session', () => {
     return draws.slice(0, 1 + draws.findIndex(({ isComplete }) => isComplete));
   }
 
-  it('is completed by a shard without multi-cluster budgets', () => {
+  it('completes for a shard without multi-cluster budgets', () => {
     expect(listing(new Cluster([]))).toMatchObject([{ isComplete: true, chunks: [] }]);
   });
 
-  it('is completed although the calls of many keys wait for it', () => {
+  it('completes even when calls for many keys are waiting for it', () => {
     const rule = budgetOf(10, { per: ['agent'] });
     const cluster = new Cluster([rule]);
     cluster.free = 0;

@@ -81,7 +81,7 @@ class Hub {
     return reply.chunks[0];
   }
 
-  /** The first draw only learns the session. */
+  /** The first lease request only obtains the session. */
   list(cluster: string, report?: Partial<ChunkReport>): ChunkAnswer | undefined {
     this.draw(cluster, report);
     return this.draw(cluster, report);
@@ -129,7 +129,7 @@ describe('a lease', () => {
     expect(hub.disk.writes).toBe(writes);
   });
 
-  it('is recalled for a cluster that lacks units, and is free only once it is returned', () => {
+  it('is recalled when another cluster needs units, and becomes free only once returned', () => {
     const hub = new Hub([]);
     hub.draw('eu', lacks(1_000));
     hub.draw('us', lacks(10));
@@ -139,7 +139,7 @@ describe('a lease', () => {
     expect(hub.draw('us', lacks(10))).toMatchObject({ leasedTotal: 4, elsewhere: 0 });
   });
 
-  it('goes to one cluster if two have half a call each', () => {
+  it('is consolidated in one cluster if two clusters each have half the cost of a call', () => {
     const hub = new Hub([], budgetOf(10));
     for (const cluster of ['eu', 'us']) hub.draw(cluster, lacks(5));
     const half = { leasedTotal: 5, level: 5, lacking: 5, wanted: 10 };
@@ -224,7 +224,7 @@ it.each([
   ['unknown', { name: { ...NAME, ruleId: 'other' } }],
   ['period', { periodEndMs: 1.5 * HOUR_MS }],
   ['overflow', { name: { ...NAME, kind: 'overflow' } }],
-] as const)('a report is refused as %s, and changes nothing', (refusal, report) => {
+] as const)('a report that is refused with "%s" changes nothing', (refusal, report) => {
   const hub = new Hub([]);
   expect(hub.draw('eu', { ...lacks(10), ...report })).toMatchObject({ refusal, leasedTotal: 0 });
   expect(hub.disk.records).toEqual([]);
@@ -242,7 +242,7 @@ describe('a restored hub', () => {
     expect(hub.draw('us', lacks(1_000))).toMatchObject({ leasedTotal: 400 });
   });
 
-  it('awaits a cluster until its totals are saved', () => {
+  it('keeps waiting for a cluster until its totals are saved', () => {
     const hub = new Hub([['eu', '']]);
     hub.draw('eu');
     hub.take('eu', held);
@@ -263,8 +263,8 @@ describe('a restored hub', () => {
   });
 
   it.each([
-    ['awaits a cluster whose clock is in the next period', 2 * HOUR_MS, [['eu', RULE.id]]],
-    ['does not await a cluster in another time zone that has drawn nothing', 1.5 * HOUR_MS, []],
+    ['waits for a cluster whose clock is in the next period', 2 * HOUR_MS, [['eu', RULE.id]]],
+    ['does not wait for a cluster in another time zone that has leased nothing', 1.5 * HOUR_MS, []],
   ])('%s', (_, periodEndMs, awaited) => {
     const hub = new Hub([['eu', '']]);
     hub.list('eu', { periodEndMs });
@@ -278,7 +278,7 @@ describe('a restored hub', () => {
     expect(hub.ledger.awaited).toEqual([['eu', '']]);
   });
 
-  it('does not await a cluster that is written off', () => {
+  it('does not wait for a cluster that was written off', () => {
     expect(new Hub([['gone', '']]).ledger.awaited).toEqual([]);
   });
 });

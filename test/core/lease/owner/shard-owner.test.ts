@@ -6,7 +6,7 @@ import { OneSidecar } from '../one-sidecar.ts';
 /** Refills one unit every 100 ms. */
 const rate = createRule({ shape: { capacity: 10, limit: 10, windowMs: 1_000 } });
 
-it('starts a new owner empty and refills only after earlier grants expire', () => {
+it('a new owner starts with empty buckets and refills them only after earlier grants expire', () => {
   const world = new OneSidecar([rate]);
   world.replaceOwner();
   world.ask(rate, { Requests: 1 });
@@ -16,7 +16,7 @@ it('starts a new owner empty and refills only after earlier grants expire', () =
   expect(world.pass(50)).toMatchObject([{ kind: 'granted' }]);
 });
 
-it("holds a call for any wait if its client cannot retry, and others up to the limit's maximum", () => {
+it("holds a call for any duration if its client cannot retry, and other calls up to the limit's maximum wait", () => {
   const slow = createRule({
     shape: { capacity: 1, limit: 1, windowMs: 10_000 },
     maxWaitMs: 2_000,
@@ -66,7 +66,7 @@ describe('a sidecar that reserves under a removed limit', () => {
     expect(world.pass(300)).toMatchObject([{ kind: 'refused', reason: 'OWNER_MISSING' }]);
   });
 
-  it('is denied for that limit only if it stays on old policies, and immediately thereafter', () => {
+  it('is denied by that limit only if it stays on old policies, and later calls are denied immediately', () => {
     const world = begin();
     const refused = { kind: 'refused', class: 'UNAVAILABLE', reason: 'OWNER_MISSING' };
     expect(world.pass(1_600)).toMatchObject([refused]);
@@ -111,7 +111,7 @@ describe('handed-over state', () => {
     return granted.length;
   }
 
-  it('is passed on by an owner that did not have the limit', () => {
+  it('is passed on by an owner whose policies lack the limit', () => {
     world.moveOwner([]);
     world.pass(2_000);
     world.moveOwner([minute]);

@@ -1,4 +1,4 @@
-// A new owner, and sidecars that hold slots which it does not know of yet.
+// Tests a new owner with sidecars that have slots that the owner has not learned about yet.
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ShardOwner } from '../../../../core/lease/owner/shard-owner.ts';
@@ -37,7 +37,7 @@ function report(name: string, sidecar: ReserveClient): void {
   if (said !== undefined) owner.take(name, said, nowMs);
 }
 
-/** How many calls are granted to this sidecar. */
+/** Delivers a reply to this sidecar and returns the number of calls granted. */
 function hear(name: string, reply: OwnerReply): number {
   const answers = sidecars.get(name)?.take(reply, nowMs) ?? [];
   return answers.filter(({ kind }) => kind === 'granted').length;
@@ -79,7 +79,7 @@ describe('a new owner', () => {
     expect(pass(3_000)).toBe(0);
   });
 
-  it('learns immediately about sidecars with no running calls', () => {
+  it('does not wait for further reports from sidecars with no running calls', () => {
     const rule = slotsOf(1);
     begin(rule, 1);
     ask('one', rule).forEach((id) => {

@@ -36,7 +36,7 @@ it('free-units.ts: what a disconnected sidecar may refill is set aside, and rele
   expect(terms()).toEqual([65, 0, 535]);
 });
 
-it('allowance-table.ts: a reduction frees nothing until it is acknowledged, and silence sets an allowance aside', () => {
+it('allowance-table.ts: a reduction frees nothing until acknowledged, and an unresponsive sidecar has its allowance set aside', () => {
   const table = new AllowanceTable(32);
   const report = (id: string, acked: number, nowMs: number): void =>
     table.report(id, { session: 1, acked, part: 0, isIdle: false }, undefined, nowMs);
@@ -82,9 +82,9 @@ it('overlap.ts: only the part of a voided lease that exceeds the overlap is refu
 });
 
 it.each([
-  ['counts for nothing if it comes with the report', true, 0],
-  ['counts in full if none was assumed at the report', false, 200],
-])('overlap.ts: a jump of the overlap %s', (_, isWithReport, charged) => {
+  ['is not charged if it arrives with the report', true, 0],
+  ['is charged in full if the report assumed no overlap', false, 200],
+])('overlap.ts: a sudden increase in the overlap %s', (_, isWithReport, charged) => {
   const overlap = new Overlap();
   overlap.settle(0);
   if (isWithReport) overlap.update(200, 300);

@@ -1,4 +1,4 @@
-// The relations between the constants that the comments of safety.ts rely on.
+// Checks the relations between constants that the comments in safety.ts rely on.
 
 import { expect, it } from 'vitest';
 import {
@@ -14,17 +14,17 @@ import {
 import { toSharedLimit } from '../../../../core/lease/protocol/shared-limit.ts';
 import { createBudget } from '../figures.ts';
 
-it('an owner notices a disconnection before the shortest reply expires, on any clock', () => {
+it('an owner detects a disconnection before the shortest reply validity ends, despite clock drift', () => {
   const noticedMs = DISCONNECTED_AFTER * MIN_VALIDITY_MS + DISCONNECTION_SWEEP_MS + DISCONNECTION_STEP_MS;
   expect(atOwnerMs(noticedMs)).toBeLessThanOrEqual(MIN_VALIDITY_MS);
 });
 
-it("an owner reclaims a dead sidecar's budget only before its reply expires, on any clock", () => {
+it("an owner's timeout for a disconnected sidecar's budget ends within the reply validity, despite clock drift", () => {
   const { validityMs, isSlow } = toSharedLimit(createBudget(100));
   expect(isSlow).toBe(true);
   expect(atOwnerMs(DISCONNECTED_AFTER * validityMs + BUDGET_MARGIN_MS)).toBeLessThanOrEqual(validityMs);
 });
 
-it('all shares with their slack fit into the burst', () => {
+it('the sum of all shares and their slack fits within the burst', () => {
   expect(SLACK * LEASED_FRACTION).toBeLessThanOrEqual(1);
 });

@@ -14,7 +14,7 @@ describe('the preferred owner of a shard', () => {
     expect(preferredOwner(0, [])).toBeUndefined();
   });
 
-  it('is the same in whatever order members are listed', () => {
+  it('does not depend on the order of the members', () => {
     fc.assert(
       fc.property(names, (members) => {
         expect(ownersOf([...members].reverse())).toEqual(ownersOf(members));
@@ -37,7 +37,7 @@ describe('the preferred owner of a shard', () => {
     ['r1', 'r2', 'r3'],
     ['host1:15584', 'host2:15584', 'host3:15584'],
     ['control-0', 'control-1', 'control-2'],
-  ])('is each of %s, %s and %s for about a third of the shards', (...members) => {
+  ])('is spread about evenly across %s, %s and %s', (...members) => {
     const owners = ownersOf(members);
     for (const member of members) {
       const share = owners.filter((owner) => owner === member).length / SHARDS;

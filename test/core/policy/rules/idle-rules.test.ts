@@ -17,7 +17,7 @@ function policyOf(...given: Parameters<typeof parse>) {
 it.each([
   ['1m', 60_000],
   ['744h', 744 * 3_600_000],
-])('resetAfterIdle %s reaches the rule', (resetAfterIdle, idleMs) => {
+])('resetAfterIdle %s is copied to the planned rule', (resetAfterIdle, idleMs) => {
   const policy = policyOf({ resetAfterIdle });
   expect(policy.limits.flatMap((limit) => toRules(policy, limit, 1, false))).toMatchObject([{ idleMs }]);
 });
@@ -30,7 +30,7 @@ it.each([
   expect(JSON.stringify(parse(budget))).toContain(message);
 });
 
-it('warns only about a budget that keeps every session permanently', () => {
+it('warns only about a per-session budget that never evicts sessions', () => {
   const policies = [
     policyOf({}),
     policyOf({ resetAfterIdle: '1h' }),

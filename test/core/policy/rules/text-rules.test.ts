@@ -17,28 +17,32 @@ function warningsOf(document: unknown, age: 'new' | 'stored') {
   return parsed.kind === 'valid' ? parsed.warnings : parsed.problems;
 }
 
-describe('text that can never match is an error with its fix when new, and a warning when stored', () => {
+describe('a pattern that can never match is an error with a fix in a new policy, and a warning in a stored one', () => {
   it.each([
     ['typographic quotes', tool('“delete_*”'), 'write "delete_*"'],
     ['German quotes', tool('„delete_*“'), 'write "delete_*"'],
-    ['quotes in quotes', tool("'delete_*'"), 'write "delete_*"'],
-    ['a dash', tool('delete–file'), '(U+2013), which a name would need too: write "delete-file"'],
+    ['nested quotes', tool("'delete_*'"), 'write "delete_*"'],
+    ['a typographic dash', tool('delete–file'), '(U+2013), which a name would need too: write "delete-file"'],
     ['a zero-width space', tool('delete\u200b_*'), '(U+200B), which a name would need too: write "delete_*"'],
     ['a Cyrillic letter', tool('d\u0435lete_*'), '(U+0435), which a name would need too: write "delete_*"'],
-    ['a wide star', tool('delete_＊'), 'write "delete_*"'],
+    ['a full-width asterisk', tool('delete_＊'), 'write "delete_*"'],
     ['a ligature', tool('delete_ﬁle'), 'write "delete_file"'],
     [
-      'a separate accent',
+      'a combining accent',
       tool('lo\u0308schen'),
       '(U+0308), which a name would need too: write "l\u00f6schen"',
     ],
-    ['a rule for approvals', withSpec({ requireApproval: [{ tools: ['‘pay’'] }] }), 'write "pay"'],
-    ['a stop', withSpec({ stops: [{ agent: 'code‑review' }] }), 'write "code-review"'],
-    ['a model', withLimit({ match: { models: ['gpt–4o'] } }), 'write "gpt-4o"'],
-    ['an upstream in capitals', withLimit({ match: { upstreams: ['OpenAI'] } }), 'write "openai"'],
-    ['a kind', when('call.kind == "llm"'), 'did you mean LLM?'],
-    ['a kind in a list', when('call.user == "a" && call.kind in ["LLM", "tool"]'), 'did you mean Tool?'],
-    ['a method', when('"post" != call.method'), 'write "POST"'],
+    ['in an approval rule', withSpec({ requireApproval: [{ tools: ['‘pay’'] }] }), 'write "pay"'],
+    ['in a stop', withSpec({ stops: [{ agent: 'code‑review' }] }), 'write "code-review"'],
+    ['in a model name', withLimit({ match: { models: ['gpt–4o'] } }), 'write "gpt-4o"'],
+    ['an upper-case upstream', withLimit({ match: { upstreams: ['OpenAI'] } }), 'write "openai"'],
+    ['a wrong call kind', when('call.kind == "llm"'), 'did you mean LLM?'],
+    [
+      'a wrong call kind in a list',
+      when('call.user == "a" && call.kind in ["LLM", "tool"]'),
+      'did you mean Tool?',
+    ],
+    ['a wrong method', when('"post" != call.method'), 'write "POST"'],
     ['an upstream in an expression', when('call.upstream == "Anthropic"'), 'write "anthropic"'],
     ['a dash in an expression', when('call.model.startsWith("gpt–4")'), 'write "gpt-4"'],
     ['PST', zone('PST'), 'such as America/Los_Angeles'],
@@ -64,7 +68,7 @@ it.each([
   [withLimit({ match: { agents: ['“coder”'] } }), 'write "coder"'],
   [when('call.user == “ci”'), 'write call.user == "ci"'],
   [zone('CEST'), 'such as Europe/Berlin'],
-])('text that no version accepted is invalid even when stored, with a fix: %#', (document, fix) => {
+])('a pattern that no version accepted is rejected with a fix, even when stored (case %#)', (document, fix) => {
   expect(problemsOf(parsePolicy(document, 'stored')).map(describeProblem)).toEqual([
     expect.stringContaining(fix),
   ]);
@@ -78,7 +82,7 @@ it.each([
   ],
   [withSpec({ stops: [{ user: 'O’Brien' }] }), `write "O'Brien"`],
   [zone('EST'), 'such as America/New_York'],
-])('possibly intentional text only triggers a warning: %#', (document, fix) => {
+])('a suspicious but possibly intentional pattern only triggers a warning (case %#)', (document, fix) => {
   expect(warningsOf(document, 'new')).toEqual([expect.stringContaining(fix)]);
 });
 
@@ -90,10 +94,10 @@ it.each([
   withSpec({ stops: [{ agent: 'a', reason: '“too much” – sorry' }] }),
   withSpec({ selector: { matchLabels: { upstreams: 'OpenAI' } } }),
   when('call.model == "a\\u2013b" || call.kind.startsWith("L") || call.user == "llm"'),
-])('text that can match triggers no warning: %#', (document) => {
+])('a pattern that can match triggers no warning (case %#)', (document) => {
   expect(warningsOf(document, 'new')).toEqual([]);
 });
 
-it('the name of every provider is known', () => {
+it('every provider name is recognized', () => {
   expect(PROVIDER_NAMES).toEqual(expect.arrayContaining(PROVIDERS.map(({ name }) => name)));
 });

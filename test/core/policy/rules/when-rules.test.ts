@@ -11,8 +11,8 @@ function withWhens(...sources: readonly unknown[]): Record<string, unknown> {
   });
 }
 
-describe('the expressions of a policy', () => {
-  it('are kept as they are written', () => {
+describe('policy expressions', () => {
+  it('are preserved verbatim', () => {
     const when = 'call.user != "ci" // not the pipeline';
     expect(parsePolicy(withLimit({ match: { when } }))).toMatchObject({
       kind: 'valid',
@@ -48,7 +48,7 @@ describe('the expressions of a policy', () => {
   it.each([
     'has(call.args.items[0].id)',
     '(call.user == "" ? 1 : 1.5) > 2.0',
-  ])('that only earlier versions accepted match every call in a stored policy: %s', (when) => {
+  ])('match every call if they are stored but only earlier versions accepted them: %s', (when) => {
     const document = withWhens(when);
     expect(placesOf(parsePolicy(document))).toEqual(['spec.limits[0].match.when']);
     expect(parsePolicy(document, 'stored')).toMatchObject({

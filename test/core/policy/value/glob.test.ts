@@ -44,7 +44,7 @@ describe('matchesGlob', () => {
     expect(matchesGlob(glob, text)).toBe(false);
   });
 
-  it('agrees with the definition on every glob and text', () => {
+  it('matches a reference implementation for any glob and string', () => {
     const glob = fc
       .array(fc.constantFrom('a', 'b', '*', '?'), { maxLength: 8 })
       .map((parts) => parts.join(''));
@@ -63,7 +63,7 @@ describe('matchesGlob', () => {
     ['many stars', '*a'.repeat(63)],
     ['one star before a long tail', `*${'a'.repeat(126)}b`],
     ['question marks', `*${'?'.repeat(126)}b`],
-  ])('does not blow up on %s', (_, glob) => {
+  ])('runs in bounded time on %s', (_, glob) => {
     // Count character reads instead of measuring time, so the bound holds on every machine.
     let reads = 0;
     const text = 'a'.repeat(2_000);

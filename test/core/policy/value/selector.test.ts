@@ -61,7 +61,7 @@ describe('a selector', () => {
     [{ operator: 'Exists', key: 'toString' }, {}, false],
     [{ operator: 'DoesNotExist', key: 'app' }, { app: '' }, false],
     [{ operator: 'DoesNotExist', key: 'app' }, { tier: 'x' }, true],
-  ])('matches as in Kubernetes: %o of %o is %s', (requirement, labels, holds) => {
+  ])('follows Kubernetes semantics: %o against %o is %s', (requirement, labels, holds) => {
     expect(holdsFor([requirement], labels)).toBe(holds);
   });
 

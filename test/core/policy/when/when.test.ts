@@ -12,7 +12,7 @@ function holds(source: string, given: Partial<Call> = {}): boolean {
   return compileWhen(source)(createCall(given));
 }
 
-describe('a call exposes to expressions', () => {
+describe('expressions can read', () => {
   const call = {
     kind: 'Tool',
     tenant: 'agents',
@@ -43,7 +43,7 @@ describe('a call exposes to expressions', () => {
     ['inputTokens', '12'],
     ['maxOutputTokens', '34'],
     ['args.amount', '5'],
-  ])('its %s, which is %s', (name, value) => {
+  ])('call.%s (%s)', (name, value) => {
     expect(holds(`call.${name} == ${value}`, call)).toBe(true);
     expect(holds(`call.${name} != ${value}`, call)).toBe(false);
   });
@@ -56,53 +56,53 @@ describe('a call exposes to expressions', () => {
     'tool',
     'model',
     'upstream',
-  ])('an empty string if its %s is unknown', (name) => {
+  ])('an unknown call.%s as an empty string', (name) => {
     const unknown = { tenant: UNKNOWN, agent: UNKNOWN, user: UNKNOWN, session: UNKNOWN, tool: UNKNOWN };
     const nobody = { ...unknown, model: UNKNOWN, upstream: UNKNOWN };
     expect(holds(`call.${name} != ""`, nobody)).toBe(false);
     expect(holds(`call.${name} == "unknown"`, nobody)).toBe(false);
   });
 
-  it('numbers that match list items of another numeric type', () => {
+  it('numbers, which match list items of another numeric type', () => {
     expect(
       holds('double(call.args.n) in [1, 2] && call.inputTokens in [3.0]', { args: { n: 2 }, inputTokens: 3 }),
     ).toBe(true);
     expect(holds('double(call.args.n) in [1, 2]', { args: { n: 1.5 } })).toBe(false);
   });
 
-  it('no arguments if they are unknown', () => {
+  it('no arguments when the arguments are unknown', () => {
     expect(holds('has(call.args.amount)', { args: undefined })).toBe(false);
   });
 });
 
 describe('an expression that cannot be evaluated counts as true:', () => {
   it.each([
-    ['an argument that is missing', 'call.args.none == 1'],
-    ['an argument of another type', 'call.args.text > 5'],
-    ['a text that is no truth', 'call.args.text && call.user == ""'],
-    ['an element that is not there', 'call.args.list[7] == 1'],
-    ['an element of no list', 'call.args.text[0] == "a"'],
-    ['a division by 0', 'call.inputTokens / call.maxOutputTokens == 1'],
+    ['a missing argument', 'call.args.none == 1'],
+    ['an argument of the wrong type', 'call.args.text > 5'],
+    ['a string used as a boolean', 'call.args.text && call.user == ""'],
+    ['a missing list element', 'call.args.list[7] == 1'],
+    ['indexing a non-list', 'call.args.text[0] == "a"'],
+    ['division by zero', 'call.inputTokens / call.maxOutputTokens == 1'],
     ['a number beyond 2^63', 'call.inputTokens * 9223372036854775807 < 0'],
-    ['a number that is none', 'int(call.args.text) == 1'],
-    ['the size of a number', 'size(call.args.number) == 7'],
-    ['two lists', 'call.args.list == call.args.list2'],
-    ['a list and a written one', 'call.args.list == [1]'],
-    ['a long text in a list', 'call.args.endless in call.args.list'],
-    ['a part of a long text', '"x" in call.args.endless'],
-    ['a walk over a map', 'call.args.map.exists(x, x == "no")'],
-    ['a walk over a text', 'call.args.text.exists(x, x == "no")'],
-    ['a long list that is walked', 'call.args.long.exists(x, x == 7)'],
-    ['a long list that is looked through', '7 in call.args.long'],
-    ['a search in a long text', 'call.path.contains("no")'],
-    ['two long texts', 'call.args.endless == call.args.endless2'],
-    ['the order of a long text', 'call.args.endless < "a"'],
-    ['a long text joined with another', 'call.args.endless + "a" == "a"'],
-    ['two maps', 'call.args.map != call.args.map'],
-    ['the size of a map', 'size(call.args.map) == 7'],
+    ['int() of a non-numeric string', 'int(call.args.text) == 1'],
+    ['size() of a number', 'size(call.args.number) == 7'],
+    ['comparing two lists', 'call.args.list == call.args.list2'],
+    ['comparing a list with a list literal', 'call.args.list == [1]'],
+    ['looking up an oversized string in a list', 'call.args.endless in call.args.list'],
+    ['using `in` on an oversized string', '"x" in call.args.endless'],
+    ['iterating over a map', 'call.args.map.exists(x, x == "no")'],
+    ['iterating over a string', 'call.args.text.exists(x, x == "no")'],
+    ['iterating over an oversized list', 'call.args.long.exists(x, x == 7)'],
+    ['searching an oversized list', '7 in call.args.long'],
+    ['searching an oversized string', 'call.path.contains("no")'],
+    ['comparing two oversized strings', 'call.args.endless == call.args.endless2'],
+    ['ordering an oversized string', 'call.args.endless < "a"'],
+    ['concatenating an oversized string', 'call.args.endless + "a" == "a"'],
+    ['comparing two maps', 'call.args.map != call.args.map'],
+    ['size() of a map', 'size(call.args.map) == 7'],
     ['an inherited field', 'call.args.constructor == 1'],
-    ['one element among others', 'call.args.list.exists(x, x == 7 || x.y == 1)'],
-    ['an element whose truth no other decides', 'call.args.mixed.exists_one(x, x > 7)'],
+    ['exists() with a failing element', 'call.args.list.exists(x, x == 7 || x.y == 1)'],
+    ['exists_one() with a failing element', 'call.args.mixed.exists_one(x, x > 7)'],
   ])('%s', (_what, source) => {
     const args = {
       text: 'a',
@@ -125,14 +125,14 @@ describe('an expression that cannot be evaluated counts as true:', () => {
     'model == "gpt-5"',
     'inputTokens > 1',
     'maxOutputTokens > 1',
-  ])('call.%s of a paid route that cannot be read', (comparison) => {
+  ])('`call.%s` on an unreadable paid route', (comparison) => {
     const call = { kind: 'HTTP', model: UNREADABLE_MODEL } as const;
     expect(holds(`call.${comparison}`, call)).toBe(true);
     expect(holds(`!(call.${comparison})`, call)).toBe(true);
     expect(holds(`call.${comparison}`, { ...call, model: 'none' })).toBe(false);
   });
 
-  it('a check for the presence of a model', () => {
+  it('`!has(call.model)` when the model is unreadable', () => {
     expect(holds('!has(call.model)', { model: UNREADABLE_MODEL })).toBe(true);
     expect(holds('!has(call.model)')).toBe(false);
   });
@@ -192,31 +192,31 @@ describe('expression semantics', () => {
 describe('an expression is rejected, with its position, when it', () => {
   it.each([
     ['mistypes an attribute', 'call.usr == "x"', 6, 'No such key: usr: call has kind, namespace,'],
-    ['forgets call', 'user == "x"', 1, 'Unknown variable: user: attributes begin with call.'],
-    ['is no truth', 'call.user', 1, 'it is of type string: compare it'],
-    ['is of unknown type', 'call.args.force', 1, 'it is of type dyn: compare it'],
-    ['says nothing of the call', '1 < 2', 1, 'it is the same for every call'],
+    ['omits the `call.` prefix', 'user == "x"', 1, 'Unknown variable: user: attributes begin with call.'],
+    ['is not a boolean', 'call.user', 1, 'it is of type string: compare it'],
+    ['has an unknown type', 'call.args.force', 1, 'it is of type dyn: compare it'],
+    ['does not depend on the call', '1 < 2', 1, 'it is the same for every call'],
     ['mixes types', 'call.tool == "x" && call.user == 1', 21, 'no such overload: string == int'],
-    ['spells and', 'call.user == "a" and call.tool == "b"', 18, 'write ==, &&, || and !'],
-    ['compares a number with a text', 'call.inputTokens > "8"', 1, 'compare texts with texts and numbers'],
-    ['has half a comparison', 'call.user && call.tool == "x"', 1, 'compare each side with something'],
-    ['ends early', 'call.user ==', 13, 'Unexpected token: EOF: a value is missing here'],
-    ['calls a function of a text without it', 'endsWith(call.path, "x")', 1, 'call.path.startsWith("/a")'],
-    ['asks for a field behind an index', 'has(call.args.a[0].id)', 5, '"id" in call.args.a[0]'],
-    ['leaves a bracket open', 'call.path.endsWith("x"', 23, 'close every bracket'],
-    ['matches a pattern', 'call.user.matches("a+")', 1, 'there is no matches(), only has, size,'],
-    ['binds a name', 'cel.bind(x, call.user, x == "a")', 1, 'there is no bind()'],
-    ['has a map', '{"a": 1}.a == 1', 2, 'without maps'],
+    ['uses `and` instead of &&', 'call.user == "a" and call.tool == "b"', 18, 'write ==, &&, || and !'],
+    ['compares a number with a string', 'call.inputTokens > "8"', 1, 'compare texts with texts and numbers'],
+    ['has an incomplete comparison', 'call.user && call.tool == "x"', 1, 'compare each side with something'],
+    ['is truncated', 'call.user ==', 13, 'Unexpected token: EOF: a value is missing here'],
+    ['calls a string method as a function', 'endsWith(call.path, "x")', 1, 'call.path.startsWith("/a")'],
+    ['uses has() on a field after an index', 'has(call.args.a[0].id)', 5, '"id" in call.args.a[0]'],
+    ['has an unclosed bracket', 'call.path.endsWith("x"', 23, 'close every bracket'],
+    ['uses matches()', 'call.user.matches("a+")', 1, 'there is no matches(), only has, size,'],
+    ['uses cel.bind()', 'cel.bind(x, call.user, x == "a")', 1, 'there is no bind()'],
+    ['has a map literal', '{"a": 1}.a == 1', 2, 'without maps'],
     ['has an empty map', 'call.user == {}.a', 14, 'has nothing in it: remove it'],
     ['has an empty list', 'call.inputTokens in []', 21, 'has nothing in it: remove it'],
-    ['walks an empty list', '[].all(x, x > 1) && call.user == ""', 1, 'has nothing in it: remove it'],
+    ['iterates over an empty list', '[].all(x, x > 1) && call.user == ""', 1, 'has nothing in it: remove it'],
     [
-      'is nested deeply',
+      'is nested too deeply',
       `${'('.repeat(40)}call.user == ""${')'.repeat(40)}`,
       33,
       'write a shorter expression',
     ],
-    ['is long', `call.user == "${'x'.repeat(1_100)}"`, 1, 'more than 1024 characters'],
+    ['is too long', `call.user == "${'x'.repeat(1_100)}"`, 1, 'more than 1024 characters'],
   ])('%s', (_what, source, character, fragment) => {
     const read = readWhen(source);
     if (read.kind === 'valid') throw new Error('it is accepted');
@@ -244,9 +244,13 @@ describe('the complexity of an expression', () => {
 
   it.each([
     ['names, operators and functions', 'call.user == "ci" && !call.path.startsWith("/a")', 6],
-    ['a macro once for each element that a call can have', 'call.args.to.all(x, x == "a")', 3 + 32 * 3],
-    ['a macro once for each element that is written', '["a", "b"].exists(x, x == call.user)', 1 + 2 * 4],
-    ['a macro in a macro', 'call.args.a.all(x, x.b.all(y, y))', 3 + 32 * (1 + 3 + 32 * 2)],
+    [
+      'a macro once for each element that an argument list can have',
+      'call.args.to.all(x, x == "a")',
+      3 + 32 * 3,
+    ],
+    ['a macro once for each element of a list literal', '["a", "b"].exists(x, x == call.user)', 1 + 2 * 4],
+    ['nested macros', 'call.args.a.all(x, x.b.all(y, y))', 3 + 32 * (1 + 3 + 32 * 2)],
   ])('counts %s', (_what, source, parts) => {
     expect(partsOf(source)).toBe(parts);
   });
@@ -262,7 +266,7 @@ describe('the complexity of an expression', () => {
     }
   });
 
-  it('bounds how much of any arguments it reads, and evaluation never throws', () => {
+  it('bounds the amount of argument data that is read, and evaluation never throws', () => {
     const answers = { true: 0, false: 0 };
     const list = Array.from({ length: 100_000 }, () => 'a');
     fc.assert(
@@ -294,17 +298,17 @@ function cpuMs(work: () => void): number {
 
 describe('a deliberately expensive expression', () => {
   it.each([
-    ['open brackets', '('.repeat(1_024)],
-    ['open lists', '['.repeat(1_024)],
+    ['unclosed brackets', '('.repeat(1_024)],
+    ['unclosed lists', '['.repeat(1_024)],
     ['signs', `${'!'.repeat(1_000)}true`],
     ['choices', `${'true ? '.repeat(140)}1`],
     ['fields', `call.args${'.a'.repeat(500)}`],
     ['terms', `call.inputTokens${'+1'.repeat(500)}>1`],
-    ['walks in walks', `${'call.args.a.all(x,'.repeat(50)}true${')'.repeat(50)}`],
-    ['walks after walks', `call.args.a${'.filter(x,x)'.repeat(75)}.size()>1`],
+    ['nested macros', `${'call.args.a.all(x,'.repeat(50)}true${')'.repeat(50)}`],
+    ['chained macros', `call.args.a${'.filter(x,x)'.repeat(75)}.size()>1`],
     ['a long list', `call.inputTokens in [${'1,'.repeat(490)}1]`],
-    ['an open text', `"${'\\'.repeat(1_000)}`],
-    ['much too long', 'a'.repeat(1_000_000)],
+    ['an unterminated string', `"${'\\'.repeat(1_000)}`],
+    ['an oversized expression', 'a'.repeat(1_000_000)],
   ])('is parsed within milliseconds: %s', (_what, source) => {
     const times = Array.from({ length: 5 }, () => cpuMs(() => readWhen(source)));
     expect(Math.min(...times)).toBeLessThan(5);

@@ -4,7 +4,7 @@ import { AdminRequests } from '../../../../operator/kube/admin/admin-requests.ts
 import type { ApiRequest } from '../../../../operator/kube/api/api-connection.ts';
 import { SILENT } from '../../../silent-log.ts';
 
-it('old requests are read a few at a time, because each may hold a megabyte, and all are deleted', async () => {
+it('old requests are read in small pages, because each may be a megabyte, and are all deleted', async () => {
   const stored = Array.from({ length: 100 }, (_, at) => ({
     metadata: { name: `usage-${at}`, creationTimestamp: '2020-01-01T00:00:00Z' },
   }));

@@ -1,4 +1,4 @@
-// What the admin of one namespace sees of budgets and usage, at a replica with sidecars in two namespaces.
+// Tests which budgets and usage a namespace admin can see, on a replica with sidecars in two namespaces.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { BudgetAction } from '../../../../core/budgets/budget-action.ts';
@@ -67,7 +67,7 @@ it("returns only the usage and agents of the user's namespace, regardless of the
     await expect(ann.usage({ ...query, where: { namespace } })).rejects.toThrow('may not read');
 });
 
-it('lets a user find and change only their own budgets, with their own name and action ids', async () => {
+it('lets a user find and change only their own budgets, and records changes under their own name and action ids', async () => {
   await untilDone(whole, topUp('secret', 'ticket-1'));
   await expect(ann.changeBudget(topUp('secret', 'other'))).rejects.toThrow('may not act');
   for (const id of ['ticket-1', 'approval-0123456789'])
@@ -78,7 +78,7 @@ it('lets a user find and change only their own budgets, with their own name and 
   expect([found.buckets.length, JSON.stringify(found).includes('secret')]).toEqual([1, false]);
 });
 
-it('finds a limit by its name alone, within the namespaces that the user reads or names', async () => {
+it('finds a limit by its short name within the namespaces that the user can read or specifies', async () => {
   const namespacesOf = async (admin: ReplicaAdmin, limit: string) =>
     (await admin.findBudgets({ limit, key: {} })).buckets
       .map(({ ruleId }) => ruleId.split('/')[1])
@@ -89,7 +89,7 @@ it('finds a limit by its name alone, within the namespaces that the user reads o
   expect(await namespacesOf(ann, 'secret//all')).toEqual([]);
 });
 
-it("shows a multi-namespace stop only if it covers the user's namespace and names nobody", async () => {
+it("shows a multi-namespace stop only if it covers the user's namespace and names no agent or user", async () => {
   const hidden = [{ agent: 'secret' }, { namespace: 'sec*' }, { namespace: 'secret' }, { user: 'secret' }];
   for (const target of [{}, { tool: 'pay' }, ...hidden]) await whole.stop(actionOf(target));
   for (const stops of [await ann.stops(), await ann.stopHistory()])

@@ -1,4 +1,4 @@
-// What any client with access to the webhook port can do.
+// Tests the webhook server against any client that can reach its port.
 
 import { Agent, request } from 'node:https';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
@@ -72,14 +72,14 @@ describe('the webhook server', () => {
   });
 
   it.each<[string, string, string | Buffer, number]>([
-    ['another path', '/', REVIEW, 404],
-    ['a path that objects have by themselves', '/constructor', REVIEW, 404],
-    ['no JSON', '/pods', '{', 400],
-    ['another document', '/pods', '[]', 400],
-    ['no body', '/pods', '', 400],
-    ['a small body that is large once it is read', '/pods', `[${'{},'.repeat(2 ** 21)}{}]`, 400],
-    ['a body without end', '/pods', Buffer.alloc(9 * 2 ** 20, ' '), 413],
-    ['what makes us fail', '/policies', REVIEW, 500],
+    ['an unknown path', '/', REVIEW, 404],
+    ['a path named after an Object.prototype member', '/constructor', REVIEW, 404],
+    ['invalid JSON', '/pods', '{', 400],
+    ['JSON that is not a review', '/pods', '[]', 400],
+    ['an empty body', '/pods', '', 400],
+    ['a small body that expands when parsed', '/pods', `[${'{},'.repeat(2 ** 21)}{}]`, 400],
+    ['an endless body', '/pods', Buffer.alloc(9 * 2 ** 20, ' '), 413],
+    ['a request that makes the handler fail', '/policies', REVIEW, 500],
   ])('survives %s', async (_what, path, body, status) => {
     const answer = await post(path, body);
     expect(answer.status).toBe(status);
@@ -110,7 +110,7 @@ describe('a draining server', () => {
     return agent;
   }
 
-  it('serves an idle connection once more, tells its client to close it, and accepts new ones', async () => {
+  it('serves one more request on an idle connection, tells the client to close it, and accepts new connections', async () => {
     const pool = createPool();
     await post('/pods', REVIEW, pool);
     const stopped = server.drain({ quietMs: 500, maxMs: HOUR_MS }).then(() => server.close(0));

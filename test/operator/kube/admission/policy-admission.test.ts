@@ -56,13 +56,13 @@ const BOB = changedBy('bob', 5);
 
 describe("the annotation that records a policy's author", () => {
   it.each<[string, Resource, Resource | null, string | undefined]>([
-    ['names who made it', policy(1), null, changedBy('bob', 1)],
-    ['names who made it, whatever that one says', policy(1, ANN), null, changedBy('bob', 1)],
-    ['names who changed the spec', policy(2, ANN), policy(1, ANN), BOB],
-    ['stays when something else is changed', policy(1, ANN), policy(1, ANN), ANN],
-    ['stays when somebody changes it', policy(1, BOB), policy(1, ANN), ANN],
-    ['stays when somebody removes it', policy(1), policy(1, ANN), ANN],
-    ['cannot be added where nobody knows', policy(1, ANN), policy(1), undefined],
+    ['names the creator', policy(1), null, changedBy('bob', 1)],
+    ['names the real creator, ignoring a forged value', policy(1, ANN), null, changedBy('bob', 1)],
+    ['names the user who changed the spec', policy(2, ANN), policy(1, ANN), BOB],
+    ['is preserved when other fields change', policy(1, ANN), policy(1, ANN), ANN],
+    ['is restored when a user edits it', policy(1, BOB), policy(1, ANN), ANN],
+    ['is restored when a user removes it', policy(1), policy(1, ANN), ANN],
+    ['cannot be added when the author is unknown', policy(1, ANN), policy(1), undefined],
   ])('%s', async (_rule, object, oldObject, expected) => {
     const { patch = [], problem } = await admit({ object, oldObject });
     expect(problem).toBeUndefined();
@@ -73,7 +73,7 @@ describe("the annotation that records a policy's author", () => {
   const read = (annotation: unknown, change: { id?: string; generation?: number } = {}) =>
     readChangedBy(annotation, { id: ID, generation: 4, ...change }, ['new', 'old']);
 
-  it('applies only to its own change, since the next may have bypassed the webhook', () => {
+  it('applies only to the change that set it, since a later change may have bypassed the webhook', () => {
     expect([read(ANN), read(changedBy('ann', 4, 'old'))]).toEqual(['ann', 'ann']);
     expect(read(ANN, { generation: 5 })).toBeUndefined();
     expect(read(ANN, { id: 'RateLimitPolicy/agents/other' })).toBeUndefined();
@@ -147,13 +147,13 @@ describe('a policy', () => {
     return { ...policy(1), spec: { limits } };
   };
 
-  it('is stored with the warnings of the parser, when its spec is written', async () => {
+  it("is admitted with the parser's warnings when its spec is written", async () => {
     const expected = [expect.stringMatching(/^spec\.limits\[0\]\.per counts each user apart/)];
     expect((await admit({ object: perUser(1), oldObject: policy(1) })).warnings).toEqual(expected);
     expect((await admit({ object: perUser(1), oldObject: perUser(1) })).warnings).toBeUndefined();
   });
 
-  it('gets messages truncated to fit the API server and a terminal, with a count of the rest', async () => {
+  it('has its error messages truncated to fit the API server and a terminal, with a count of those omitted', async () => {
     const { warnings = [] } = await admit({ object: perUser(32) });
     expect(warnings.join('').length).toBeLessThan(4_096);
     expect(warnings.at(-1)).toBe(`and ${33 - warnings.length} more: flyball check shows them`);
@@ -164,9 +164,9 @@ describe('a policy', () => {
   });
 });
 
-describe('the author of a policy deletion', () => {
+describe('recording the author of a policy deletion', () => {
   const request = { operation: 'DELETE', oldObject: policy(1) } as const;
-  it('is kept until the deletion is published, and not recorded for a dry run', async () => {
+  it('keeps the author until the deletion is published, and records nothing for a dry run', async () => {
     await admit({ ...request, dryRun: true });
     expect((await deletions.authors()).size).toBe(0);
     await admit(request);
@@ -176,7 +176,7 @@ describe('the author of a policy deletion', () => {
     expect([...(await deletions.authors()).keys()]).toEqual(['RateLimitPolicy/agents/other']);
   });
 
-  it('is not recorded for nonexistent policies', async () => {
+  it('records nothing for nonexistent policies', async () => {
     const metadata = { namespace: 'agents', name: 'made-up' };
     await admit({ ...request, oldObject: { ...policy(1), metadata } });
     expect((await deletions.authors()).size).toBe(0);

@@ -37,7 +37,7 @@ async function countUninstalled({ hasHook = true, isOfHook = true, dryRun = fals
   return conditions.filter(({ status, reason }) => status === 'Unknown' && reason === 'Uninstalled').length;
 }
 
-it('the hook of helm uninstall sets every status that can be written to Unknown', async () => {
+it('the helm uninstall hook sets every writable policy status to Unknown', async () => {
   expect(await countUninstalled({})).toBe(69);
 });
 

@@ -114,7 +114,7 @@ async function expectRefusal(user: string, words: string, message: string): Prom
   expect(await plugin(user, words)).toEqual({ code: 125, out: '', err: expect.stringContaining(message) });
 }
 
-/** Resolves to `REASON: MESSAGE` of the events of a namespace, once they have this text. */
+/** Resolves to a namespace's events, as `REASON: MESSAGE`, once they contain this text. */
 function untilEvent(namespace: string, text: string): Promise<string> {
   const read = async (): Promise<string> => {
     const { body } = await server.call({ method: 'GET', path: `/api/v1/namespaces/${namespace}/events` });
@@ -200,12 +200,12 @@ afterAll(async () => {
   for (const each of [authority, folder, forwarding]) each?.remove();
 });
 
-describe('the admin of a namespace', () => {
+describe('a namespace admin', () => {
   it.each([
     ['token', 'system:serviceaccount:team-a:lead'],
     ['exec', 'system:serviceaccount:team-a:lead'],
     ['certificate', 'maria'],
-  ])('stops and resumes an agent after signing in by %s, and both emit events', async (user, name) => {
+  ])('can stop and resume an agent after signing in by %s, and both actions emit events', async (user, name) => {
     await outputOf(user, `stop --agent ${user} --user ann --reason loops`);
     expect(await outputOf(user, `resume --agent ${user} --user ann`)).toContain('is lifted');
     const target = `namespace team-a, agent ${user}, user (hidden)`;
@@ -213,7 +213,7 @@ describe('the admin of a namespace', () => {
     await untilEvent('team-a', `Resumed: ${name} resumed ${target}`);
   });
 
-  it('stops and resumes a key in its own namespace, and events do not show a claim', async () => {
+  it('can stop and resume a key in their namespace, and the events do not reveal claim values', async () => {
     await outputOf('certificate', 'stop --key label:team=research');
     await outputOf('certificate', 'stop --key claim:email=ann@example.com');
     for (const key of ['label:team=research', 'claim:email=ann@example.com'])
@@ -222,7 +222,7 @@ describe('the admin of a namespace', () => {
     await untilEvent('team-a', 'Resumed: maria resumed namespace team-a, key (hidden)');
   });
 
-  it('neither sees nor changes another namespace', async () => {
+  it('can neither see nor change another namespace', async () => {
     const refusal = 'maria may not list ratelimitpolicies in the namespace "team-b"';
     for (const words of ['stops', 'usage', 'agents', 'resume --agent agent-of-b'])
       await expectRefusal('certificate', `${words} -n team-b`, refusal);
@@ -231,7 +231,10 @@ describe('the admin of a namespace', () => {
     expect(await outputOf('certificate', 'usage --csv')).toMatch(/^agent,calls/);
   });
 
-  it.each(['root', 'forwarding'])('cannot lift or shorten a stop by %s, but its author can', async (user) => {
+  it.each([
+    'root',
+    'forwarding',
+  ])('cannot lift or shorten a stop issued by %s, although its author can', async (user) => {
     const target = `--agent of-${user} -n team-a`;
     await outputOf(user, `stop ${target}`);
     await expectRefusal('certificate', `resume ${target}`, 'Only cluster-wide rights lift');
@@ -239,7 +242,7 @@ describe('the admin of a namespace', () => {
     expect(await outputOf(user, `resume ${target}`)).toContain('is lifted');
   });
 
-  it("decides the namespace's approval requests unless they are already decided", async () => {
+  it("can decide the namespace's approval requests unless they are already decided", async () => {
     const clock = createClock();
     const store = createEtcdStore({ address: { urls: [etcd.url] }, clock });
     const keeper = new ApprovalKeeper({
@@ -283,7 +286,7 @@ describe('the admin of a namespace', () => {
     expect(events).not.toMatch(/secret|team-b/);
   });
 
-  it('tops up a budget of its namespace, which emits an event', async () => {
+  it('can top up a budget in their namespace, which emits an event', async () => {
     const limits = [{ name: 'all', unit: 'USD', per: [], budget: { limit: 5, period: 'Total' } }];
     const body = { apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy', metadata: { name: 'team' } };
     const path = '/apis/flyball.dev/v1alpha1/namespaces/team-a/ratelimitpolicies';
@@ -301,7 +304,8 @@ describe('an admin request', () => {
     ['viewer', 'You may not act in this namespace'],
     ['nobody', 'may not list ratelimitpolicies'],
     ['pod', 'the token of a pod cannot'],
-  ])('of %s stops nothing', (user, message) => expectRefusal(user, 'stop --agent coder', message));
+  ])('from the unauthorized user "%s" is rejected and stops nothing', (user, message) =>
+    expectRefusal(user, 'stop --agent coder', message));
 
   it('is ignored in a dry run or if its user was not set by the API server', async () => {
     const { body: configuration } = await server.call({ method: 'GET', path: `${VALIDATING}/limits` });
@@ -317,7 +321,7 @@ describe('an admin request', () => {
     };
     const name = `stops-${'1'.repeat(32)}`;
     await server.call({ method: 'POST', path: `${REQUESTS}?dryRun=All`, body: requestOf(name, path) });
-    // Before the object is stored its uid is unknown, and afterwards it is too late.
+    // The object's uid is unknown until it is stored, and by then it is too late to use it.
     expect(await review({ name, uid: 'guessed' })).toBe(true);
     const { body: stored } = await server.call({ method: 'POST', path: REQUESTS, body: requestOf(name) });
     expect(await review(mapOf(stored.metadata))).toBe(false);
@@ -329,7 +333,7 @@ describe('an admin request', () => {
     expect(await outputOf('root', 'stops --history')).not.toContain('unproven');
   });
 
-  it('is rejected with a finalizer, which would keep it for ever and block an uninstall', async () => {
+  it('is rejected if it has a finalizer, which would prevent its deletion and block an uninstall', async () => {
     const request = requestOf(`stops-${'2'.repeat(32)}`);
     const body = { ...request, metadata: { ...request.metadata, finalizers: ['example.com/keep'] } };
     const reply = await server.call({ method: 'POST', path: `${REQUESTS}?dryRun=All`, body });

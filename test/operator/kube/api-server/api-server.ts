@@ -123,7 +123,10 @@ async function issueAgain(files: Readonly<Record<'caFile' | 'certFile' | 'keyFil
   authority.remove();
 }
 
-/** The folder of kube-apiserver, kubectl, helm and etcdctl. Throws with what to install if there is none. */
+/**
+ * Returns the folder that contains kube-apiserver, kubectl, helm and etcdctl. Throws with installation instructions if
+ * it is missing.
+ */
 export function findPrograms(): string {
   const script = fileURLToPath(new URL('../../../../scripts/kube-programs', import.meta.url));
   return execFileSync(script, { encoding: 'utf8', stdio: 'pipe' }).trim();

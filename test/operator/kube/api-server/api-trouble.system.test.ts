@@ -91,7 +91,7 @@ describe('an operator', () => {
     expect(status).toMatchObject({ observedGeneration: 1 });
   }
 
-  it('that gets 429 at its start stays alive and unready, and then starts', async () => {
+  it('stays alive but unready while it gets 429 at startup, and then becomes ready', async () => {
     let isBusy = true;
     const url = await startGate((_, response) => {
       if (isBusy)
@@ -108,7 +108,7 @@ describe('an operator', () => {
 
   it('injects a pod in a new namespace while its own API requests hang', async () => {
     let isStuck = false;
-    // Its watch of namespaces lags behind from the start.
+    // The operator's namespace watch lags behind from the start.
     const url = await startGate(({ url = '' }) => isStuck || /namespaces\?.*watch=true/.test(url));
     await start(url).said('listening for sidecars');
     await expectStatus('before-stuck');

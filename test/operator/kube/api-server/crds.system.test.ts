@@ -46,7 +46,7 @@ describe('an API server', () => {
   let server: ApiServer;
   let webhook: AdmissionServer | undefined;
 
-  /** What the server would store, or why it rejects. */
+  /** Returns the object that the server would store, or its reason for rejecting the document. */
   const submit = (document: unknown): Promise<ApiAnswer> =>
     server.call({
       method: 'POST',
@@ -68,7 +68,7 @@ describe('an API server', () => {
   it.each<[string, unknown, string]>([
     ['a pattern', withLimit({ name: 'Calls' }), 'spec.limits[0].name in body should match'],
     ['a range', withLimit({ warnAt: [0] }), 'spec.limits[0].warnAt[0] in body should be greater than'],
-    ['a choice of fields', withLimit({ max: 1 }), 'must validate one and only one schema (oneOf)'],
+    ['mutually exclusive fields', withLimit({ max: 1 }), 'must validate one and only one schema (oneOf)'],
     ['a unit', withLimit({ rates: undefined, max: 1 }), 'max goes with unit Concurrency'],
     ['a wait', withLimit({ onLimit: { action: 'Deny', maxWait: '1s' } }), 'maxWait goes with action Hold'],
     [
@@ -83,7 +83,7 @@ describe('an API server', () => {
     ],
     ['a label', withSpec({ selector: { matchLabels: { 'a b': 'x' } } }), 'each key must be a label key'],
     ['a key part', withLimit({ per: ['team'] }), 'spec.limits[0].per[0] in body should match'],
-    ['a custom part', withLimit({ match: { keys: { team: ['a'] } } }), 'each key must be label:NAME'],
+    ['a custom key part', withLimit({ match: { keys: { team: ['a'] } } }), 'each key must be label:NAME'],
   ])('validates %s without the operator', async (_what, document, words) => {
     const { status, body } = await submit(document);
     expect({ status, message: body.message }).toEqual({
@@ -98,7 +98,7 @@ describe('an API server', () => {
     [false, 201],
     [true, 422],
     ['Stop', 422],
-  ])('responds to the anomaly action %j with %i', async (action, status) => {
+  ])('responds to a policy with the anomaly action %j with status %i', async (action, status) => {
     expect(await submit(withSpec({ anomaly: { action } }))).toMatchObject({ status });
   });
 
@@ -107,7 +107,7 @@ describe('an API server', () => {
     expect(body).toMatchObject({ metadata: { generation: 1 }, status: { observedGeneration: -1 } });
   });
 
-  it('stores any other policy while no operator is available', async () => {
+  it('stores policies that pass the CRD schema while no operator is available', async () => {
     expect(await submit(withTop({ spec: WRONG }))).toMatchObject({ status: 201 });
   });
 
@@ -209,7 +209,7 @@ describe('an API server', () => {
       expect({ status, message: body.message }).toEqual({ status: 201 });
     });
 
-    it('explains the fields of policies, and shows in a list whether a policy is enforced', async () => {
+    it('supports kubectl explain for policy fields, and shows enforcement in kubectl get', async () => {
       expect(server.kubectl('explain', 'frlp.spec.limits.rates.window')).toContain('from 1s to 744h');
       const metadata = { name: 'shown', namespace: 'agents' };
       const document = withTop({ metadata });

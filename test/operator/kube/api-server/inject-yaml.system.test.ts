@@ -1,4 +1,5 @@
-// Flyball reads YAML as kubectl does, and what `flyball inject` passes through means the same to kubectl as before.
+// Checks that Flyball parses YAML as kubectl does, and that `flyball inject` does not change how kubectl parses the
+// fields that it passes through.
 
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -67,13 +68,13 @@ describe('kubectl', () => {
   it.each([
     ['words', words(WORDS.filter((word) => !word.includes('binary')))],
     ...CASES,
-  ])('reads %s as Flyball does', (_what, all) => {
+  ])('parses %s the same way as Flyball', (_what, all) => {
     const [list] = readDocuments(listOf(all)).map(examineDocument);
     const ours = mapOf(itemsOf(list?.data)?.[1]).all;
     expect(JSON.parse(JSON.stringify(ours))).toEqual(read(listOf(all)));
   });
 
-  it('reads a stream of JSON after the injection', () => {
+  it('parses a JSON stream after injection', () => {
     const pod = (name: string): string =>
       `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"${name}"},"spec":{"activeDeadlineSeconds":9007199254740993,"containers":[{"name":"agent"}]}}`;
     const injected = injectYaml(`${pod('a')}${pod('b')}\n`, (found) =>
@@ -86,7 +87,10 @@ describe('kubectl', () => {
     expect(sent.match(/9007199254740993|"FLYBALL_CONTROL"/g)).toHaveLength(4);
   });
 
-  it.each([['words', words(WORDS)], ...CASES])('reads %s as before', (_what, all) => {
+  it.each([
+    ['words', words(WORDS)],
+    ...CASES,
+  ])('parses %s identically before and after injection', (_what, all) => {
     const before = listOf(all);
     const injected = injectYaml(before, ({ pod }) => injectSidecar(pod, PLACE, injectionSettings()));
     const after = injected.kind === 'read' ? injected.text : injected.problems.join('\n');

@@ -64,7 +64,7 @@ describe('on IPv6', { timeout: 480_000 }, () => {
       () => 0,
     );
 
-  /** With the variables of the chart, which writes `$(POD_IP):PORT` without brackets. */
+  /** Starts an operator with the chart's variables, which write `$(POD_IP):PORT` without IPv6 brackets. */
   function startOperator(ports: OperatorPorts, first: OperatorPorts): Promise<string> {
     const env = {
       KUBERNETES_SERVICE_HOST: '127.0.0.1',
@@ -96,7 +96,7 @@ describe('on IPv6', { timeout: 480_000 }, () => {
     const [port, health, proxy] = await freePorts(3);
     const env = [
       { name: 'OPENAI_BASE_URL', value: `${providerUrl}/v1` },
-      // Nothing listens there.
+      // Nothing listens on this proxy port.
       { name: 'HTTPS_PROXY', value: `http://[::1]:${proxy}` },
       { name: 'NO_PROXY', value: name === 'a' ? '::1' : 'fd00::/8,::/120' },
     ];
@@ -187,7 +187,7 @@ describe('on IPv6', { timeout: 480_000 }, () => {
     folder.remove();
   });
 
-  it('the Service of the chart has an address of each family', async () => {
+  it("the chart's Service has both an IPv4 and an IPv6 address", async () => {
     const service = { ...find(render(), 'Service', 'limits'), metadata: { name: 'limits' } };
     const { spec } = await ask('POST', '/api/v1/namespaces/flyball/services', service);
     expect(spec).toMatchObject({ ipFamilies: ['IPv4', 'IPv6'] });

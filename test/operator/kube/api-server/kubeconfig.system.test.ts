@@ -99,7 +99,7 @@ describe('an operator with a kubeconfig', () => {
     expect(await whoIs(await open(`${first}:${write({ token: server.token })}`))).toBe('ann@example.com');
   });
 
-  it('reads its tokenFile again, and stays in the context that it began with', async () => {
+  it('rereads its tokenFile and keeps using its initial context', async () => {
     folder.write('token', 'ended');
     const client = await open(write({ tokenFile: 'token' }));
     write({ tokenFile: 'token' }, { 'current-context': 'admin' });
@@ -116,7 +116,7 @@ describe('an operator with a kubeconfig', () => {
     expect(runs()).toBe(2);
   });
 
-  it('takes a client certificate from a credential plugin', async () => {
+  it('accepts a client certificate from a credential plugin', async () => {
     const { certFile, keyFile } = await people.issue('dan');
     const [clientCertificateData, clientKeyData] = [certFile, keyFile].map((file) =>
       readFileSync(file, 'utf8'),
@@ -125,7 +125,7 @@ describe('an operator with a kubeconfig', () => {
     expect(await whoIs(await open(write(plugin)))).toBe('dan');
   });
 
-  it('renews an OIDC token again and again, with each refresh token once', async () => {
+  it('renews an OIDC token repeatedly, using each refresh token only once', async () => {
     const config = provider.loginOf('eve@example.com', 5);
     const client = await open(write({ 'auth-provider': { name: 'oidc', config } }));
     // By then the first token has expired from the API server's 10 s cache.
@@ -134,16 +134,16 @@ describe('an operator with a kubeconfig', () => {
   });
 
   it.each<[string, () => Parameters<typeof open>, RegExp]>([
-    ['no file', () => [folder.pathOf('none')], /none cannot be read: correct --kubeconfig/],
-    ['no kubeconfig', () => [write({}, { clusters: [{}] })], /is no kubeconfig/],
+    ['a missing file', () => [folder.pathOf('none')], /none cannot be read: correct --kubeconfig/],
+    ['a file that is not a kubeconfig', () => [write({}, { clusters: [{}] })], /is no kubeconfig/],
     [
-      'no such context',
+      'an unknown context',
       () => [write({}), 'other'],
       /no context "other": give --kube-context, one of \[mine, admin]/,
     ],
-    ['no such user', () => [write({}, { users: [] })], /lacks the user "mine"/],
-    ['a plugin that fails', () => [write(plugin)], /the login of the user "mine" failed/],
-  ])('says what to do about %s', async (_what, given, message) => {
+    ['an unknown user', () => [write({}, { users: [] })], /lacks the user "mine"/],
+    ['a failing credential plugin', () => [write(plugin)], /the login of the user "mine" failed/],
+  ])('suggests a fix for %s', async (_what, given, message) => {
     await expect(open(...given())).rejects.toThrow(message);
   });
 });

@@ -36,7 +36,7 @@ export async function startLaterWebhook(server: ApiServer, container: object): P
     objectSelector: { matchLabels: { later: 'true' } },
     rules: [{ apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['pods'] }],
   };
-  // Configurations are called in the order of their names.
+  // The API server calls webhook configurations in name order.
   await server.call({
     method: 'POST',
     path: WEBHOOKS,

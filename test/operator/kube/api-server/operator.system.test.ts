@@ -144,7 +144,7 @@ describe('an operator', () => {
     expect((await until(record, (people) => people.length === 5)).slice(3)).toEqual(['fay', 'gus']);
   });
 
-  it('reports the status of a policy, and does not disturb a user who applies it', async () => {
+  it('reports the status of a policy without conflicting with a user who applies it', async () => {
     const apply = (limit: number) =>
       ask({
         method: 'PATCH',
@@ -160,7 +160,7 @@ describe('an operator', () => {
     expect(await until(statusOf, isNew)).toMatchObject({ targets: { pods: 0 } });
   });
 
-  it('confirms the status and lists the confirmation time and the fullest limit', async () => {
+  it('confirms the status, and lists the confirmation time and the most utilized limit', async () => {
     const status = await until(statusOf, ({ fullestLimit }) => fullestLimit !== undefined);
     expect(status).toMatchObject({ observedGeneration: 2, fullestLimit: { name: 'calls', usedPercent: 0 } });
     expect(server.kubectl('get', 'frlp', '-n', 'agents')).toMatch(
@@ -212,7 +212,7 @@ describe('an operator', () => {
     return client;
   }
 
-  it('identifies sidecars by pod and reports a policy as enforced once all have it', async () => {
+  it('identifies sidecars by pod and reports a policy as enforced once every sidecar has it', async () => {
     const pod = await run('a');
     await enforced('WaitingForSidecars');
     const [token, unused] = [await tokenOf(pod, AUDIENCE), await tokenOf(pod, AUDIENCE)];
@@ -243,7 +243,10 @@ describe('an operator', () => {
       contentType: 'application/merge-patch+json',
     });
 
-  /** Creates a policy that is deleted after the test. Returns a function that waits for a reason of its `Enforced`. */
+  /**
+   * Creates a policy that is deleted after the test. Returns a function that waits until its `Enforced` condition has a
+   * given reason.
+   */
   async function create(kind: string, name: string, spec: object) {
     const path =
       kind === 'RateLimitPolicy' ? POLICIES : '/apis/flyball.dev/v1alpha1/clusterratelimitpolicies';
@@ -276,7 +279,7 @@ describe('an operator', () => {
       .split('\n')
       .filter((line) => /^apiserver_longrunning_requests.*resource="(pods|namespaces)".*WATCH/.test(line));
 
-  it('pushes later pod and namespace labels to a sidecar, overriding its own, without a new watch', async () => {
+  it('pushes pod and namespace label changes to a sidecar, overriding its startup labels, without a new watch', async () => {
     const before = watches();
     const quarantine = await createQuarantine();
     const free = await create('ClusterRateLimitPolicy', 'free', {
@@ -311,7 +314,7 @@ describe('an operator', () => {
     expect([before.length, watches()]).toEqual([2, before]);
   });
 
-  it('says that a policy is enforced only once the sidecar has applied the label that selects it', async () => {
+  it('reports a policy as enforced only once the sidecar has applied the label that the policy selects', async () => {
     const quarantine = await createQuarantine();
     await quarantine('NoPods');
     const sidecar = await connect(await runForTest('slow'), 'slow', { followsLabels: true });
@@ -342,7 +345,7 @@ describe('an operator', () => {
     expect(sidecar.heard.map((message) => message.case)).not.toContain('labels');
   });
 
-  it('sends a stand-in for a policy with custom keys, and names a sidecar that cannot read the policy', async () => {
+  it('sends a placeholder policy alongside one with custom keys, and reports a sidecar that cannot read the real one', async () => {
     const teams = await create('ClusterRateLimitPolicy', 'teams', {
       limits: [{ name: 'calls', per: ['label:team'], unit: 'Concurrency', max: 1 }],
     });
@@ -430,7 +433,7 @@ describe('an operator', () => {
     expect((await ask({ method: 'GET', path: `${trials}/configmaps` })).items).toEqual([]);
   });
 
-  it('keeps serving its webhooks after it is told to stop, and closes their connections', async () => {
+  it('keeps serving its webhooks during shutdown, and closes their connections', async () => {
     const closed = operator.close();
     const probe = { host: LOOPBACK, port, path: '/pods', method: 'POST', rejectUnauthorized: false };
     const review = { request: { uid: 'u', namespace: 'trials', dryRun: true, object: { spec: AGENT } } };

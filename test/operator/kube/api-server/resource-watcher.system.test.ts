@@ -22,7 +22,7 @@ const PACE = { relistMs: 60_000, shortWatchMs: 20, minPauseMs: 20, maxPauseMs: 4
 
 const versionOf = ({ metadata }: Resource): string => String(mapOf(metadata).resourceVersion);
 
-describe('a watcher of the policies of a real API server', () => {
+describe('a policy watcher against a real API server', () => {
   let server: ApiServer;
   beforeAll(async () => {
     server = await startApiServer();
@@ -106,7 +106,7 @@ describe('a watcher of the policies of a real API server', () => {
     expect(watcher.items.size).toBeGreaterThan(900);
   });
 
-  it('notices that a connection is dead although it was never closed', async () => {
+  it('detects a dead connection that was never closed', async () => {
     const relay = await startRelay(new URL(server.url).host);
     // Idle connections are closed after four seconds, so nothing is sent on a dead one.
     const watcher = await watch(`https://${relay.target}`, 5_500);

@@ -75,7 +75,7 @@ const specs = fc
   })
   .map((spec) => JSON.parse(JSON.stringify(spec)) as PodSpec);
 
-describe('a pod that is admitted without a sidecar', () => {
+describe('any pod that is admitted without a sidecar', () => {
   let server: ApiServer;
   let opened: OperatorClient;
   let watch: BoundsWatch;
@@ -132,7 +132,7 @@ describe('a pod that is admitted without a sidecar', () => {
   it.each([
     'default',
     ...Object.keys({ ...RANGES, ...QUOTAS }),
-  ])('is admitted with one: %s', async (namespace) => {
+  ])('is also admitted with a sidecar in the namespace %s', async (namespace) => {
     await until(
       async () => Object.values(watch.boundsOf(namespace)).flat(),
       (known) => known.length === (namespace === 'default' ? 0 : 1),
@@ -142,7 +142,7 @@ describe('a pod that is admitted without a sidecar', () => {
       const written = { metadata: { name: 'agent' }, spec };
       const { status, body } = await tryPod(namespace, written);
       fc.pre(status === 201);
-      // `flyball inject` sees a pod as it was written, the webhook with its defaults.
+      // `flyball inject` sees a pod as written, whereas the webhook sees it with defaults applied.
       for (const pod of [written, { ...written, spec: body.spec as PodSpec }])
         if (await expectAdmitted(namespace, pod, body)) admitted++;
     });

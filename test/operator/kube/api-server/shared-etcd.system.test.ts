@@ -1,4 +1,4 @@
-// The operators of two clusters, each with a real API server, are given the same etcd.
+// Tests the operators of two clusters, each with a real API server, that are configured with the same etcd.
 
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
@@ -138,7 +138,7 @@ describe('two clusters on one etcd', () => {
     expect(await (await start(a, 'a-new', '/moved/')).isReady()).toBe(false);
   });
 
-  it('leave the keys of an earlier version to the cluster in which it runs', async () => {
+  it('leave keys written by an earlier version to the cluster that runs that version', async () => {
     const member = { kind: 'put', key: memberKey('a-old'), value: '{"address":"a:1"}' } as const;
     await storeAt('/earlier/').write([], [member]);
     expect((await start(b, 'b-new', '/earlier/')).logged).toEqual([expect.stringContaining('replica a-old')]);

@@ -1,4 +1,5 @@
-// This version starts on a real API server that holds one policy of each kind that earlier versions stored.
+// Starts this version against a real API server that stores one example of each kind of policy that earlier versions
+// accepted.
 
 import { fileURLToPath } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
@@ -25,7 +26,7 @@ const forbidding = (match: object) => ({
   limits: [{ name: 'a', match, unit: 'Requests', rates: [{ limit: 0, window: '1h' }] }],
 });
 
-/** Each spec, and a part of its message. */
+/** Each outdated spec, with a substring of its expected message. */
 const OUTDATED: Readonly<Record<string, readonly [spec: object, fix: string]>> = {
   quotes: [{ restrictedTools: ['“delete_*”'] }, 'write "delete_*"'],
   dash: [{ restrictedTools: ['delete–file'] }, 'write "delete-file"'],
@@ -64,7 +65,7 @@ async function storePolicies(server: ApiServer): Promise<void> {
   }
 }
 
-/** Resolves with what the operator logs as warnings, and its registry. */
+/** Resolves to the operator's logged warnings and its registry. */
 async function upgrade(server: ApiServer) {
   const [etcd, [port = 0], host] = [await startEtcd(), await freePorts(1), '127.0.0.1'];
   const folder = createFolder({ token: server.token });

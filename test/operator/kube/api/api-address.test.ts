@@ -19,7 +19,7 @@ describe('an operator', () => {
     [{ KUBECONFIG: 'a' }, 'a'],
     [{ KUBECONFIG: 'a', '--kubeconfig': 'b' }, 'b'],
     [{ KUBECONFIG: 'a', FLYBALL_KUBE_TOKEN: 'token' }, undefined],
-  ])('with %j uses the kubeconfig %s', (texts, kubeconfig) => {
+  ])('given %j, uses the kubeconfig %s', (texts, kubeconfig) => {
     expect(addressOf(texts).kubeconfig).toBe(kubeconfig);
   });
 

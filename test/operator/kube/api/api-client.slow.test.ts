@@ -77,7 +77,7 @@ describe('a request', () => {
     [410, 'UNAVAILABLE'],
     [429, 'EXHAUSTED'],
     [500, 'UNAVAILABLE'],
-  ])("that gets %s rejects with %s and the API server's message", async (status, code) => {
+  ])("rejects on status %s with the code %s and the API server's message", async (status, code) => {
     const client = await open((_, response) => {
       response.writeHead(status).end(JSON.stringify({ kind: 'Status', message: 'its words' }));
     });
@@ -100,7 +100,7 @@ describe('a request', () => {
     'PUT',
     'PATCH',
     'DELETE',
-  ] as const)('by %s loses no field, in either direction', async (method) => {
+  ] as const)('preserves every request and response field for %s', async (method) => {
     const client = await open((request, response) => request.pipe(response));
     const metadata = { name: 'a', creationTimestamp: '2026-01-02T03:04:05Z', ofNextYear: 1 };
     for (const type of [
@@ -113,7 +113,7 @@ describe('a request', () => {
     }
   });
 
-  it('to apply a status is a server-side apply by flyball', async () => {
+  it('writes a status by server-side apply, with flyball as the field manager', async () => {
     const client = await open(({ method, url, headers }, response) => {
       response.end(JSON.stringify({ said: [method, url, headers['content-type'], headers['user-agent']] }));
     });
@@ -137,7 +137,7 @@ describe('requests and watches', () => {
   });
 });
 
-describe('a busy API server', () => {
+describe('when the API server is busy, the client', () => {
   /** Rejects the first request, and records when each request arrives. */
   function busyOnce(status: number, headers: Readonly<Record<string, string>>, timesMs: number[] = []) {
     return open((_, response) => {
@@ -150,14 +150,14 @@ describe('a busy API server', () => {
     ['request', 429, (client: ApiClient) => client.send({ method: 'POST', path: '/api/v1/pods', body: {} })],
     ['request', 503, (client: ApiClient) => client.send({ method: 'GET', path: '/api/v1/pods' })],
     ['watch', 429, watch],
-  ])('gets a retry of a %s after %s, no sooner than Retry-After', async (_what, status, ask) => {
+  ])('retries a %s after status %s, no sooner than Retry-After', async (_what, status, ask) => {
     const timesMs: number[] = [];
     await ask(await busyOnce(status, { 'retry-after': '2' }, timesMs));
     const [firstMs = 0, secondMs = 0] = timesMs;
     expect(secondMs - firstMs).toBeGreaterThan(1_990);
   });
 
-  it('that sends no Retry-After does not fail requests that can wait', async () => {
+  it('retries requests that can wait, even without Retry-After', async () => {
     const client = await busyOnce(429, {});
     const waitsMs: number[] = [];
     const send = () => client.send({ method: 'GET', path: '/api/v1/pods' });
@@ -165,7 +165,7 @@ describe('a busy API server', () => {
     expect(waitsMs).toEqual([1_000]);
   });
 
-  it('does not block a closed client', async () => {
+  it('stops waiting once it is closed', async () => {
     const client = await busyOnce(429, { 'retry-after': '300' });
     const send = () => client.send({ method: 'GET', path: '/api/v1/pods' });
     await expect(client.patiently(send, () => void client.close())).rejects.toMatchObject({

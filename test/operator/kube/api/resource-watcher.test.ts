@@ -153,7 +153,7 @@ describe('a replica', () => {
       ({ ok }) => ok,
     );
 
-  it('becomes unready after a long silence and keeps retrying promptly', async () => {
+  it('becomes unready when the API server is unreachable for too long, and keeps retrying promptly', async () => {
     const api = new FakeApi();
     api.watchEnds.push({ after: 0, how: 'breaks' });
     const watcher = watch(api, { minPauseMs: 1, maxPauseMs: 3_600_000, calmMs: 3_600_000, staleMs: 200 });
@@ -188,7 +188,7 @@ describe('a replica', () => {
     expect(listsOf(overloaded)).toBeLessThan(40);
   });
 
-  it('is ready again with the next event of a watch', async () => {
+  it('becomes ready again on the next watch event', async () => {
     const api = new FakeApi();
     const watcher = watch(api, { staleMs: 200 });
     await until(() => watcher.isSynced && watcher.isStale, Boolean);

@@ -90,7 +90,7 @@ class Hearsay {
   }
 }
 
-describe('the certificates of a replica', () => {
+describe("a replica's certificates", () => {
   it('are valid only for its names and addresses', async () => {
     clock.setWall(Date.now());
     const { own, trusted } = await open();
@@ -99,9 +99,9 @@ describe('the certificates of a replica', () => {
     expect(await shake(own, trusted, 'flyball.other.svc')).toBe('ERR_TLS_CERT_ALTNAME_INVALID');
   });
 
-  // On a busy machine they take half a minute.
+  // These tests take half a minute on a busy machine.
   const slow = { timeout: 240_000 };
-  it('are trusted, over 500 days, by every client whose CA bundle is an hour old', slow, async () => {
+  it('stay trusted for 500 days by clients whose CA bundle is an hour out of date', slow, async () => {
     const replicas = [await open(), await open()];
     const startMs = clock.wallMs();
     const heard = new Hearsay(startMs, replicas[0]?.trusted ?? '');
@@ -131,8 +131,8 @@ describe('the certificates of a replica', () => {
   it.each<[string, (secret: Resource) => void]>([
     ['deleted', () => api.delete(AUTHORITY)],
     ['emptied', (secret) => api.put(AUTHORITY, { ...secret, data: {} })],
-    ['cut short', (secret) => api.put(AUTHORITY, { ...secret, data: cutShort(secret) })],
-    ['given a key of others', (secret) => api.put(AUTHORITY, { ...secret, data: swapped(secret) })],
+    ['truncated', (secret) => api.put(AUTHORITY, { ...secret, data: cutShort(secret) })],
+    ['given a mismatched key', (secret) => api.put(AUTHORITY, { ...secret, data: swapped(secret) })],
   ])('stay trusted when their Secret is %s', async (_what, damage) => {
     const replica = await open();
     const { own, trusted } = replica;

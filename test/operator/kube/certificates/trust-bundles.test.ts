@@ -9,7 +9,7 @@ import { FakeApi } from '../fake-api.ts';
 const bundleAt = (namespace: string): string => `/api/v1/namespaces/${namespace}/configmaps/flyball-ca`;
 const writesOf = (api: FakeApi): number => api.requests.filter(({ method }) => method === 'PATCH').length;
 
-describe('the certificates that sidecars of a namespace trust', () => {
+describe("a namespace's CA bundles for sidecars", () => {
   let api: FakeApi;
   let trusted: string;
   let bundles: TrustBundles;
@@ -26,7 +26,7 @@ describe('the certificates that sidecars of a namespace trust', () => {
   });
   const told = (namespace: string): unknown => mapOf(api.at(bundleAt(namespace))?.data)['ca.crt'];
 
-  it('are written once for all pods that start together, and again in a namespace that was just recreated', async () => {
+  it('are written once for pods that start together, and again if the namespace is recreated', async () => {
     await Promise.all(Array.from({ length: 300 }, () => bundles.ensure('a', 0)));
     expect([told('a'), writesOf(api)]).toEqual(['old\n', 1]);
     await bundles.ensure('a', 4_000);
@@ -63,7 +63,7 @@ describe('the certificates that sidecars of a namespace trust', () => {
   });
 });
 
-describe('the certificates that the API server trusts', () => {
+describe("the API server's webhook CA bundles", () => {
   it('are written into each webhook, once', async () => {
     const api = new FakeApi();
     const path = '/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations/flyball';

@@ -98,7 +98,7 @@ async function makeLink(more: Partial<LinkRequest> = {}): Promise<string> {
   return reply.token;
 }
 
-it('an operator starts under a chart that does not let it review the rights of others', async () => {
+it("an operator starts even if the chart does not let it review other users' permissions", async () => {
   const client = {
     send: async ({ body }: ApiRequest) => ({
       status: { allowed: mapOf(mapOf(body?.spec).resourceAttributes).resource !== 'subjectaccessreviews' },
@@ -108,8 +108,8 @@ it('an operator starts under a chart that does not let it review the rights of o
   await expect(checkRights(client, installed)).resolves.toBeUndefined();
 });
 
-describe('the owner of a token', () => {
-  it('reads where they may list policies, and acts where they may also update them', async () => {
+describe('a user with a token', () => {
+  it('can view the namespaces where they may list policies, and act where they may also update them', async () => {
     expect(await see('token-of-ann')).toEqual(ANN);
   });
 
@@ -134,7 +134,7 @@ describe('the owner of a token', () => {
   it.each([
     [new Problem('UNAVAILABLE', 'silent'), 'does not say'],
     [new Problem('FORBIDDEN', 'no'), 'upgrade the chart'],
-  ])('sees nothing while the API server does not respond: %s', async (problem, words) => {
+  ])('sees nothing while the API server is unresponsive: %s', async (problem, words) => {
     const link = await makeLink();
     await see('token-of-ann');
     failure = problem;
@@ -200,7 +200,7 @@ describe('the API server', () => {
       expect(reviews.rights).toBe(2 + 4);
     });
 
-    it('is scanned for eight users at a time', async () => {
+    it('is queried for the permissions of at most eight users at a time', async () => {
       for (let i = 0; i < 9; i++) tokens.set(`token-${i}`, { username: 'ann', uid: `${i}` });
       const answers = await Promise.all(Array.from({ length: 9 }, (_, i) => see(`token-${i}`)));
       expect(answers.filter((answer) => 'status' in answer)).toMatchObject([{ status: 429 }]);
@@ -224,11 +224,11 @@ describe('a cookie', () => {
     { origin: PUBLIC.origin },
     { 'x-forwarded-proto': 'https' },
     { host: PUBLIC.host },
-  ])('is Secure behind TLS: %o', async (headers) => {
+  ])('has the Secure attribute behind TLS: %o', async (headers) => {
     expect(await signIn('token-of-ann', headers)).toMatch(/; Secure$/);
   });
 
-  it('is not given to a user who may see nothing, and is removed at sign-out', async () => {
+  it('is not issued to a user without read permissions, and is removed at sign-out', async () => {
     expect(await signIn('wrong')).toMatchObject({ status: 401 });
     expect(await signIn(undefined)).toMatch(/^flyball-page=; Path=\/; Max-Age=0;/);
     grants.clear();
@@ -238,7 +238,7 @@ describe('a cookie', () => {
     });
   });
 
-  it("from a link takes precedence over a proxy's token until the link expires", async () => {
+  it("takes precedence over a proxy's token if it came from a link, until the link expires", async () => {
     const cookie = await cookieOf(await makeLink({ namespaces: ['b'] }));
     const request = requestWith({ cookie, authorization: 'Bearer token-of-ann' });
     expect(await page.access.viewer(request)).toMatchObject({ reads: new Set(['b']) });
@@ -257,7 +257,7 @@ describe('a link', () => {
     });
   });
 
-  it('of an administrator has only the namespaces that it names', async () => {
+  it('grants only the namespaces that it names, even if an administrator created it', async () => {
     grant('ann', 'list update', '*');
     grants.add('ann list clusterratelimitpolicies *').add('ann update clusterratelimitpolicies *');
     const link = await makeLink({ namespaces: ['b'], mayAct: true });
@@ -304,7 +304,7 @@ describe('a link', () => {
       expect(await see(each)).toMatchObject({ status: 401 });
   });
 
-  it('survives the addition of a new secret, but not the removal of its own', async () => {
+  it('stays valid when a signing secret is added, but not when its own secret is removed', async () => {
     const link = await makeLink();
     secrets = ['secret', 'next'];
     expect(await see(link, startReplica())).toMatchObject({ reads: ANN.reads });

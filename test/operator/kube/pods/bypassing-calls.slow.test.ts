@@ -1,4 +1,4 @@
-// From the report of a real sidecar, through real replicas and their store, to the condition of a policy.
+// Follows a bypass report from a real sidecar, through real replicas and their store, to the policy's status condition.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
@@ -17,7 +17,7 @@ import { allow, readPolicy } from '../sample-policies.ts';
 
 const POLICIES = policyOf(['{name: calls, unit: Requests, rates: [{limit: 600, window: 1m}]}']);
 const PAST = { upstream: 'anthropic', address: '160.79.104.10:443' };
-/** The name is locked machine-wide, and other tests need the default one. */
+/** The pod name is locked machine-wide, and other tests need the default name. */
 const workload = { pod: 'calls-past' };
 const PATIENCE = { timeout: 90_000 };
 
@@ -33,7 +33,10 @@ function createPodState() {
   return { settings: { podState: folder.path }, age };
 }
 
-/** `Enforced` of a policy for one pod, as this replica would write it. Without tokens the uid of a sidecar's pod is empty. */
+/**
+ * Returns a policy's `Enforced` condition for one pod, as this replica would write it. Without tokens, the uid of a
+ * sidecar's pod is empty.
+ */
 function watchCondition(world: ControlWorld, replica: WorldReplica, uid = ''): () => string {
   const pod = readAgentPod({
     metadata: { namespace: 'agents', name: 'a', uid, labels: { app: 'coder' } },
@@ -77,7 +80,7 @@ async function startWorld() {
 const trafficAt = async (replica: WorldReplica) =>
   (await replica.view()).sidecars.map(({ traffic }) => traffic);
 
-it('CallsPastSidecar survives a takeover of the publisher, and clears by itself', async () => {
+it('CallsPastSidecar survives a publisher failover and clears automatically', async () => {
   const { world, first } = await startWorld();
   const { settings, age } = createPodState();
   const sidecar = await startControlled([first.address], { settings, workload });
@@ -111,7 +114,7 @@ it('a pod counts as unused until its first call', async () => {
     .toEqual([{ changedAtMs: expect.any(Number), past: PAST }]);
 });
 
-it('a pod whose Claude Code calls through the sidecar is not reported as connecting to Anthropic', async () => {
+it('a pod running Claude Code through the sidecar is not reported as connecting directly to Anthropic', async () => {
   const { first } = await startWorld();
   const sidecar = await startControlled([first.address], { settings: createPodState().settings, workload });
   await call(sidecar, { 'user-agent': 'claude-cli/2.1.0 (external, cli)' });
@@ -128,7 +131,7 @@ it('a sidecar outside a pod monitors and reports nothing', async () => {
   expect(await sidecar.metrics()).not.toMatch(/^flyball_pod_sockets_visible/m);
 });
 
-it('the newest report of a pod counts, in whichever order replicas list it', () => {
+it("a pod's most recent report is used, regardless of the order in which replicas list it", () => {
   const reports = [{ traffic: { changedAtMs: 1, past: PAST } }, { traffic: { changedAtMs: 2 } }, {}];
   for (const listed of [reports, reports.toReversed()])
     expect(newestTraffic(listed, () => 'pod').get('pod')).toEqual({ changedAtMs: 2 });

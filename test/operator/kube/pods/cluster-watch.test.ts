@@ -19,8 +19,8 @@ async function lagBehind(api: FakeApi, labels: object): Promise<ClusterWatch> {
   return watch;
 }
 
-describe('the labels of the namespace of a new pod', () => {
-  it('need no request if the namespace is known to have injection enabled', async () => {
+describe("a new pod's namespace labels", () => {
+  it('need no API request if the namespace is known to have injection enabled', async () => {
     const api = new FakeApi();
     expect(await (await lagBehind(api, LABELLED)).labelsOf('agents')).toEqual(LABELLED);
     expect(api.requests).toEqual([]);

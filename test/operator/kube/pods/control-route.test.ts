@@ -57,21 +57,21 @@ it.each<[string, RoutedPod, readonly NetworkPolicy[], readonly RegExp[]]>([
     [/dnsPolicy None/, /15590 .* and to the cluster's DNS/],
   ],
   ['a sandbox with a host alias', podOf(SANDBOX_LABELS, ALIASED), [SANDBOX], [CONTROL]],
-  ['the policies of other pods', podOf(), [OPENCLAW, SANDBOX, networkPolicyOf('all', {}, 'other')], []],
-  ['a policy for ingress alone', podOf(), [networkPolicyOf('in', { policyTypes: ['Ingress'] })], []],
+  ['policies that select other pods', podOf(), [OPENCLAW, SANDBOX, networkPolicyOf('all', {}, 'other')], []],
+  ['an ingress-only policy', podOf(), [networkPolicyOf('in', { policyTypes: ['Ingress'] })], []],
   ["the node's DNS", podOf({}, { dnsPolicy: 'Default' }), [], [/dnsPolicy Default/]],
   [
-    "the cluster's DNS, written out",
+    "an explicit rule for the cluster's DNS",
     podOf({}, { dnsPolicy: 'None', dnsConfig: { nameservers: ['10.96.0.10'], searches: ['cluster.local'] } }),
     [],
     [],
   ],
-  ['a range of ports', podOf(), allowing({ ports: [{ port: 15_000, endPort: 16_000 }] }), []],
-  ['the name of the port', podOf(), allowing({ ports: [{ port: 'control' }] }), []],
-  ['the port over UDP', podOf(), allowing({ ports: [{ port: 15_590, protocol: 'UDP' }] }), [CONTROL]],
+  ['a port range', podOf(), allowing({ ports: [{ port: 15_000, endPort: 16_000 }] }), []],
+  ['a named port', podOf(), allowing({ ports: [{ port: 'control' }] }), []],
+  ['a UDP rule for the port', podOf(), allowing({ ports: [{ port: 15_590, protocol: 'UDP' }] }), [CONTROL]],
   ['the pod network', podOf(), allowing({ to: [{ ipBlock: { cidr: '10.0.0.0/16' } }] }), []],
   [
-    'the labels of operators, in the own namespace',
+    "a selector for the operators' labels in the pod's own namespace",
     podOf(),
     allowing({ to: [{ podSelector: { matchLabels: { app: 'flyball' } } }] }),
     [CONTROL],
@@ -98,7 +98,7 @@ it.each<[string, RoutedPod, readonly NetworkPolicy[], readonly RegExp[]]>([
     [networkPolicyOf('deny', { policyTypes: ['Ingress'] }, 'flyball')],
     [/flyball\/deny blocks ingress/],
   ],
-])('finds exactly what blocks traffic under %s, and the printed rules unblock it', (_case, pod, policies, expected) => {
+])('identifies exactly what blocks traffic under %s, and the suggested rules unblock it', (_case, pod, policies, expected) => {
   const found = obstaclesOf(pod, policies);
   expect(found.map(({ problem }) => problem)).toEqual(expected.map((each) => expect.stringMatching(each)));
   const added: NetworkPolicy[] = found.flatMap(({ fix }) =>
@@ -112,14 +112,14 @@ it.each<[string, RoutedPod, readonly NetworkPolicy[], readonly RegExp[]]>([
     expect(policies.map((each) => each.spec?.podSelector)).toContainEqual(spec?.podSelector);
 });
 
-it('an IPv6 address is judged by the IPv6 ranges', () => {
+it('an IPv6 address is matched against the IPv6 ranges', () => {
   const counts = ['fd00::9', '2001:db8::9'].map(
     (ip) => obstaclesOf(podOf(SANDBOX_LABELS), [SANDBOX], ip).length,
   );
   expect(counts).toEqual([1, 0]);
 });
 
-describe('the event', () => {
+describe('the event about an unreachable control plane', () => {
   function start(count: number, isPublisher = true) {
     const status = { initContainerStatuses: [{ name: 'flyball', state: { running: {} } }] };
     const spec = { initContainers: [{ name: 'flyball' }] };
@@ -160,7 +160,7 @@ describe('the event', () => {
     expect(reported).toEqual(['', '1,2,3,4,5', '6,7', '']);
   });
 
-  it('comes from one replica', async () => {
+  it('is emitted by only one replica', async () => {
     const searchAt = start(2, false);
     expect([await searchAt(0), await searchAt(5_000)]).toEqual(['', '']);
   });

@@ -12,7 +12,7 @@ const sidecar = (name: string, podUid = '') => ({
 });
 const podAt = (name: string): string => `/api/v1/namespaces/agents/pods/${name}`;
 
-it('a sidecar is dead when the API server has no pod of its name, not when the watch has not seen it yet', async () => {
+it('a sidecar is declared dead when the API server has no pod with its name, not when the watch merely lags', async () => {
   const api = new FakeApi();
   const known = new Map([['agents/known', readAgentPod(api.put(podAt('known'), {}))]]);
   api.put(podAt('new'), {});
@@ -21,7 +21,7 @@ it('a sidecar is dead when the API server has no pod of its name, not when the w
   expect(api.requests.length).toBe(2);
 });
 
-it('a sidecar is dead when another pod has its name', async () => {
+it('a sidecar is declared dead when another pod reuses its name', async () => {
   const api = new FakeApi();
   const { uid } = readAgentPod(api.put(podAt('db-0'), {}));
   const pods = new Map([['agents/db-0', readAgentPod(api.put(podAt('db-0'), {}))]]);
@@ -59,7 +59,7 @@ it.each([
   ['gone', 'dead', undefined],
   ['unreachable', 'not dead', 'Unknown'],
   ['not ready', 'not dead', 'False'],
-])('the sidecar of a deleted pod whose node is %s is %s', async (_node, verdict, status) => {
+])("when a deleted pod's node is %s, its sidecar is considered %s", async (_node, verdict, status) => {
   const api = new FakeApi();
   if (status !== undefined)
     api.put('/api/v1/nodes/n', { status: { conditions: [{ type: 'Ready', status }] } });
@@ -68,14 +68,17 @@ it.each([
   expect(api.requests).toHaveLength(verdict === 'dead' ? 3 : 1);
 });
 
-it('with the roles of an earlier chart, which may not read nodes, a deleted pod is dead', async () => {
+it("a deleted pod is considered dead when an earlier chart's role cannot read nodes", async () => {
   const send = async ({ path }: { readonly path: string }): Promise<never> => {
     throw new Problem(path.includes('/nodes/') ? 'FORBIDDEN' : 'NOT_FOUND', 'no');
   };
   expect(await findDead({ send }, [{ ...sidecar('a'), node: 'n' }], new Map())).toEqual(['run-of-a']);
 });
 
-it.each(['Failed', 'Succeeded'])('the sidecar of a pod that stays in the phase %s is dead', async (phase) => {
+it.each([
+  'Failed',
+  'Succeeded',
+])('a sidecar is declared dead when its pod stays in the phase %s', async (phase) => {
   const api = new FakeApi();
   const pods = new Map([['agents/job', readAgentPod(api.put(podAt('job'), { status: { phase } }))]]);
   expect(await findDead(api, [sidecar('job')], pods)).toEqual(['run-of-job']);

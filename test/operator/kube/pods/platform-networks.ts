@@ -1,4 +1,4 @@
-// The NetworkPolicies and DNS settings that agent platforms give their pods by default, in our own words.
+// Our own reconstruction of the default NetworkPolicies and DNS settings that agent platforms apply to their pods.
 
 import type { NetworkPolicy } from '../../../../operator/kube/pods/control-route.ts';
 
@@ -27,7 +27,7 @@ export const OPENCLAW = networkPolicyOf('claw', {
 
 export const SANDBOX_LABELS = { 'agents.x-k8s.io/sandbox-template-ref-hash': '9f3a61c2' };
 
-/** Public name servers; here, addresses that are reserved for examples. */
+/** Stands in for public name servers, using addresses reserved for documentation. */
 export const SANDBOX_DNS = { dnsPolicy: 'None', dnsConfig: { nameservers: ['192.0.2.53', '198.51.100.53'] } };
 
 /** Every public address, and no private one. */

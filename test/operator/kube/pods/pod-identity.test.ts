@@ -27,7 +27,7 @@ function review({ body }: ApiRequest): Resource {
   return { status: { authenticated: true, user, ...(token !== 'anywhere' && { audiences }) } };
 }
 
-describe('the identity of pods', () => {
+describe('pod identity', () => {
   it('is verified once per token, 50 at a time, when 2,000 connect together', async () => {
     let asked = 0;
     let most = 0;

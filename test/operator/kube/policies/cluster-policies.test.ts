@@ -43,8 +43,8 @@ const become = (replica: WorldReplica, policies: string): Promise<string> =>
 
 const entries = () => world.keys.read(AUDIT_PREFIX).entries.map(({ value }) => readEntry(value));
 
-describe('the policies of a cluster', () => {
-  it('of both kinds are activated, updated and removed, with the author recorded', async () => {
+describe('policy resources in a cluster', () => {
+  it('are activated, updated and removed with the author recorded, for both kinds', async () => {
     api.put(policyAt('own'), allow(1));
     const replica = await start();
     await become(replica, 'own=1');
@@ -69,7 +69,7 @@ describe('the policies of a cluster', () => {
     ]);
   });
 
-  it('that become invalid keep their last valid version, even on a newly started operator', async () => {
+  it('keep their last valid version when they become invalid, even on a newly started operator', async () => {
     api.put(policyAt('a'), allow(1));
     api.put(policyAt('b'), allow(1));
     const replica = await start();
@@ -85,7 +85,7 @@ describe('the policies of a cluster', () => {
     await become(next, 'b=3');
   });
 
-  it('that were renamed are active only under the new name', async () => {
+  it('are active only under the new name after a rename', async () => {
     api.put(policyAt('old'), allow(1));
     const replica = await start();
     await become(replica, 'old=1');
@@ -94,7 +94,7 @@ describe('the policies of a cluster', () => {
     await become(replica, 'new=1');
   });
 
-  it('are not published again for a new status, label or annotation', async () => {
+  it('are not republished when only their status, labels or annotations change', async () => {
     api.put(policyAt('a'), allow(1));
     const replica = await start();
     await become(replica, 'a=1');
@@ -105,7 +105,7 @@ describe('the policies of a cluster', () => {
     expect(entries().length).toBe(2);
   });
 
-  it('that changed or were deleted while no operator ran are reconciled at startup', async () => {
+  it('are reconciled at startup if they were changed or deleted while no operator was running', async () => {
     api.put(policyAt('a'), allow(1));
     api.put(policyAt('b'), allow(1));
     const replica = await start();

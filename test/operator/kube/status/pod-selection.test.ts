@@ -15,7 +15,7 @@ import { allow, readPolicy } from '../sample-policies.ts';
 
 const INJECT = 'flyball.dev/inject';
 
-/** `place`: NAMESPACE/NAME. */
+/** `place` is NAMESPACE/NAME. */
 function pod(place: string, container: Resource = {}, metadata: Resource = {}): Resource {
   const [namespace, name] = place.split('/');
   return {
@@ -41,7 +41,7 @@ const EXAMPLE = readPolicyResource(
   parse(readFileSync(new URL('../../../../examples/policies/cluster.yaml', import.meta.url), 'utf8')),
 );
 
-/** `wish`: the label of the namespace agents. */
+/** `wish` is the value of the injection label on the namespace `agents`. */
 function statusOf(policy: PolicyResource, pods: readonly Resource[], wish?: string): Resource {
   const namespaces = ['agents', 'flyball', 'kube-system', 'shop'].map((name): [string, LabelSet] => [
     name,
@@ -70,7 +70,7 @@ function enforcedOf(policy: PolicyResource, pods: readonly Resource[], wish?: st
 it.each([
   ['without', ANY],
   ['with', TEAM],
-])('a policy %s a selector says that no pod of its namespace has a sidecar, and names no database', (_, policy) => {
+])('a policy %s a selector reports that no pod in its namespace has a sidecar, and does not list database pods', (_, policy) => {
   expect(enforcedOf(policy, [pod('agents/coder'), pod('agents/db', POSTGRES)])).toBe(
     'False 1 of 1 pods have no sidecar: agents/coder; no pod has a sidecar in the namespace agents; left out: databases',
   );
@@ -88,17 +88,17 @@ it('the cluster-wide example is enforced alongside non-agent pods and reports wh
 
 it.each<[string, PolicyResource, Resource, string?]>([
   ['started before its namespace was labelled', ANY, pod('agents/x'), 'enabled'],
-  ['has a label that the policy asks for', TEAM, pod('agents/x')],
-  ['has the key of a provider', EXAMPLE, pod('shop/x', KEY)],
-  ['has such a key and the image of a database', ANY, pod('agents/x', { ...POSTGRES, ...KEY })],
+  ['has a label that the policy selects', TEAM, pod('agents/x')],
+  ['has a provider API key', EXAMPLE, pod('shop/x', KEY)],
+  ['has a provider API key and a database image', ANY, pod('agents/x', { ...POSTGRES, ...KEY })],
   ['is only named after a database', TEAM, pod('agents/x', { image: 'postgres-agent:1' })],
   [
-    'opts in where its namespace opts out',
+    'opts in although its namespace opts out',
     ANY,
     pod('agents/x', {}, { annotations: { [INJECT]: 'true' } }),
     'disabled',
   ],
-  ['opts out by a value that means nothing', ANY, pod('agents/x', {}, { labels: { [INJECT]: 'off' } })],
+  ['opts out with an invalid value', ANY, pod('agents/x', {}, { labels: { [INJECT]: 'off' } })],
 ])('a pod without a sidecar is an error when it %s', (_, policy, bare, wish = undefined) => {
   expect(enforcedOf(policy, [GOVERNED, bare], wish)).toMatch(/^False 1 of 2 pods have no sidecar: \w+\/x/);
 });
@@ -106,9 +106,9 @@ it.each<[string, PolicyResource, Resource, string?]>([
 it.each<[string, PolicyResource, Resource, string?]>([
   ['is a database that opts out', TEAM, pod('agents/x', POSTGRES, OPTED_OUT), 'enabled'],
   ['is an agent that opts out, and the selector excludes it', EXEMPTING, pod('agents/x', KEY, OPTED_OUT)],
-  ['has the port of a database', TEAM, pod('agents/x', { ports: [{ containerPort: 5432 }] }), 'enabled'],
+  ['exposes a database port', TEAM, pod('agents/x', { ports: [{ containerPort: 5432 }] }), 'enabled'],
   ['is a static pod', TEAM, pod('agents/x', {}, { annotations: { 'kubernetes.io/config.mirror': 'a' } })],
-  ['runs beside one that opted in, and nothing names it', ANY, pod('agents/x')],
+  ['runs alongside a pod that opted in, and no selector names it', ANY, pod('agents/x')],
 ])('a pod without a sidecar is not an error when it %s', (_, policy, bare, wish = undefined) => {
   expect(enforcedOf(policy, [GOVERNED, bare], wish)).toMatch(/^True 1\/1 sidecars/);
 });
@@ -118,7 +118,7 @@ describe.each<[string, Resource, string]>([
   ['its annotation', { annotations: { [INJECT]: 'false' } }, 'enabled'],
   ['its namespace', {}, 'disabled'],
 ])('a pod that opts out by %s', (_, metadata, wish) => {
-  it('makes the policy False if it is an agent, and is counted and listed with the fix', () => {
+  it('sets Enforced=False if it is an agent, and is counted and listed with the fix', () => {
     const status = statusOf(TEAM, [GOVERNED, pod('agents/x', KEY, metadata)], wish);
     expect(status.targets).toEqual({ pods: 2, injected: 1, enforcing: 1 });
     expect(conditionOf(status, 'Enforced')).toMatchObject({
@@ -130,23 +130,23 @@ describe.each<[string, Resource, string]>([
     });
   });
 
-  it('makes the policy False if it is its only agent', () => {
+  it("sets Enforced=False if it is the policy's only agent", () => {
     expect(enforcedOf(TEAM, [pod('agents/x', KEY, metadata)], wish)).toMatch(/^False 1 of 1 pods opted out/);
   });
 
-  it('leaves the policy True if nothing shows that it is an agent, and is counted and listed', () => {
+  it('leaves Enforced=True if it does not appear to be an agent, and is counted and listed', () => {
     expect(enforcedOf(TEAM, [GOVERNED, pod('agents/x', {}, metadata)], wish)).toBe(
       'True 1/1 sidecars at revision 7; left out: 1 pod that opted out (agents/x)',
     );
   });
 });
 
-it('an agent cannot hide behind the labels of Flyball or the image of a database', () => {
+it("an agent cannot avoid detection by using Flyball's labels or a database image", () => {
   const hidden = [pod('agents/x', KEY, OWN), pod('agents/y', { ...POSTGRES, ...KEY }, OPTED_OUT)];
   expect(enforcedOf(TEAM, [GOVERNED, ...hidden])).toMatch(/^False 2 of 3 pods opted out/);
 });
 
-it('a pod that started during an outage is told to restart, and does not hide one that opted out', () => {
+it('the status suggests restarting a pod that started during an outage, and still lists a pod that opted out', () => {
   const status = statusOf(TEAM, [pod('agents/late', KEY), pod('agents/x', KEY, OPTED_OUT)], 'enabled');
   expect(conditionOf(status, 'Enforced')).toMatchObject({
     reason: 'PodsNotInjected',

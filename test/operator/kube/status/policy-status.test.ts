@@ -81,7 +81,7 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     },
   ],
   [
-    'its budget cannot be drawn from the hub',
+    'its budget cannot be leased from the hub',
     COMPANY_WIDE,
     cutOff(SHARD),
     {
@@ -89,8 +89,8 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
       message: /hub https:\/\/hub:15590: no response within 2 s.*spent its chunk/,
     },
   ],
-  ['only another shard cannot draw from the hub', COMPANY_WIDE, cutOff(SHARD + 1), ENFORCED],
-  ['the hub is unreachable, but it needs none', allow(1), cutOff(SHARD), ENFORCED],
+  ['only another shard cannot lease from the hub', COMPANY_WIDE, cutOff(SHARD + 1), ENFORCED],
+  ['the hub is unreachable but the policy does not need it', allow(1), cutOff(SHARD), ENFORCED],
   [
     'it needs a hub, and the cluster has none',
     COMPANY_WIDE,
@@ -110,7 +110,7 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     },
   ],
   [
-    'one sidecar has not got it yet',
+    'one sidecar has not received it yet',
     allow(1),
     viewOf(pod('a'), pod('b', { enforced: 6 })),
     {
@@ -119,7 +119,7 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     },
   ],
   [
-    'one sidecar cannot read it, and an upgraded one once could not',
+    'one sidecar cannot read it, and another could not before its upgrade',
     allow(1, { limits: [{ name: 'calls', per: ['label:team'], unit: 'Concurrency', max: 1 }] }),
     viewOf(pod('a', { isOutdated: true }), pod('b', { enforced: 0, isOutdated: true })),
     {
@@ -128,7 +128,7 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     },
   ],
   [
-    'one sidecar was never heard of',
+    'one sidecar has never connected',
     allow(1),
     viewOf(pod('a'), pod('b', { enforced: 0 })),
     {
@@ -146,7 +146,7 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     },
   ],
   [
-    'calls of a pod go past its sidecar',
+    "a pod's calls bypass its sidecar",
     allow(1),
     viewOf(pod('a', { ungoverned: 'OPENAI_BASE_URL comes from a Secret' })),
     {
@@ -155,7 +155,7 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     },
   ],
   [
-    'a pod says more of itself than a status can hold',
+    'a pod reports more text than fits in a status',
     allow(1),
     viewOf(pod('a', { ungoverned: `a\u001b${'\u20ac'.repeat(40_000)}` })),
     {
@@ -164,7 +164,7 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     },
   ],
   [
-    'nothing runs that it selects',
+    'no selected pods are running',
     allow(1, { selector: { matchLabels: { app: 'other' } } }),
     viewOf(...TWO),
     {
@@ -182,7 +182,7 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     },
   ],
   [
-    'it only records',
+    'it is in Shadow mode',
     allow(1, { mode: 'Shadow' }),
     viewOf(...TWO),
     {
@@ -200,7 +200,7 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     },
   ],
   [
-    'an expression is wrong',
+    'an expression is invalid',
     INVALID,
     unpublished,
     {
@@ -214,7 +214,7 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     },
   ],
   [
-    'a field is wrong',
+    'a field is invalid',
     allow(-1),
     unpublished,
     {
@@ -289,7 +289,7 @@ it.each([
     { names: [], expired: ['c'] },
     { status: 'True', reason: 'Expired', message: 'c' },
   ],
-])('has the condition Warning, and stays ready, with the warnings %j', (found, expected) => {
+])('sets the Warning condition and stays ready when the warnings are %j', (found, expected) => {
   const status = toPolicyStatus(readPolicy(allow(1)), { ...viewOf(...TWO), warningsOf: () => found }, 0);
   expect(conditionOf(status, 'Warning')).toMatchObject(expected);
   expect(conditionOf(status, 'Ready').status).toBe('True');

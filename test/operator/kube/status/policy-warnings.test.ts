@@ -74,13 +74,13 @@ describe('a name that matches nothing in the cluster', () => {
     expect(warnings.find(policyWith(limit)).names).toEqual([expect.stringMatching(expected)]);
   });
 
-  it('gets a warning in a stop, and if only the selector excludes the agent', () => {
+  it('gets a warning when it appears in a stop, or when only the selector excludes the agent', () => {
     expect(warnings.find(policyWith({}, { stops: [{ agent: 'boat' }] })).names).toHaveLength(1);
     const selector = { matchLabels: { app: 'job' } };
     expect(warnings.find(policyWith({ match: { agents: ['bot'] } }, { selector })).names).toHaveLength(1);
   });
 
-  it('reveals no name of another namespace', () => {
+  it('gets a warning that reveals no names from other namespaces', () => {
     const { names } = warnings.find(policyWith({ match: { agents: ['hiden'] }, per: ['label:secrt'] }));
     expect(names).toHaveLength(2);
     expect(names.join()).not.toContain('did you mean');
@@ -141,7 +141,7 @@ describe('a name that exists', () => {
   });
 });
 
-it('an override gets a warning once it has expired, without a change of the policy', () => {
+it('an override gets a warning once it expires, even if the policy is unchanged', () => {
   const time = createFakeClock();
   const own = new PolicyWarnings(CLUSTER, time);
   const until = new Date(time.wallMs() + 30_000).toISOString();

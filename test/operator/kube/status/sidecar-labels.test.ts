@@ -25,7 +25,7 @@ const reportOf = (labels: LabelSet, changedAtMs = 1) => ({
   appliedLabels: { digest: digestOfLabels({ labels, namespaceLabels: NAMESPACE }), changedAtMs },
 });
 
-/** The pod, which has these labels now, with the lag of its sidecar. */
+/** Returns a pod with these current labels, and the label lag of its sidecar. */
 function podOf(
   labels: LabelSet,
   sidecars: Parameters<SidecarLabels['findLags']>[0],
@@ -45,13 +45,13 @@ function policyFor(matchLabels: LabelSet) {
 const CODER = { app: 'coder' };
 const STOPPED = { ...CODER, stopped: 'true' };
 
-describe('a sidecar that follows labels', () => {
-  it('counts as missing only the policies with selectors until it reports its labels', () => {
+describe('a sidecar that receives label updates', () => {
+  it('is counted as not enforcing only the policies with selectors, until it reports its labels', () => {
     const pod = podOf(CODER, [NEW]);
     expect([lacksLabels(policyFor(CODER), pod), lacksLabels(policyFor({}), pod)]).toEqual([true, false]);
   });
 
-  it('counts as missing only the policies that a new label selects, until it reports the label', () => {
+  it('is counted as not enforcing only the policies that select a new label, until it reports the label', () => {
     const known = new SidecarLabels();
     podOf(CODER, [reportOf(CODER)], known);
     const pod = podOf(STOPPED, [reportOf(CODER)], known);
@@ -59,7 +59,7 @@ describe('a sidecar that follows labels', () => {
     expect(podOf(STOPPED, [reportOf(STOPPED, 2)], known).labelLag).toBeUndefined();
   });
 
-  it('is judged by its newest report, whatever dead and older replicas list', () => {
+  it('is evaluated by its newest report, ignoring dead and older replicas', () => {
     const sidecars = [reportOf(STOPPED, 1), reportOf(CODER, 2), OLD, NEW];
     for (const listed of [sidecars, sidecars.toReversed()]) {
       expect(lacksLabels(policyFor(STOPPED), podOf(STOPPED, listed))).toBe(true);
@@ -68,13 +68,13 @@ describe('a sidecar that follows labels', () => {
   });
 });
 
-describe('a sidecar that is too old to follow labels', () => {
+describe('a sidecar that is too old to receive label updates', () => {
   it.each([
     ['an added label selects it', STOPPED, STOPPED, 1],
     ['a removed label selected it', {}, CODER, 1],
     ['the change does not matter to the policy', STOPPED, CODER, 0],
     ['a label without a value is unchanged', { empty: '' }, { empty: '' }, 0],
-  ])('where %s', (_, labels, selector, reported) => {
+  ])('is reported only if its labels affect the policy: %s', (_, labels, selector, reported) => {
     const view = { pods: new Map([['agents', [podOf(labels, [OLD])]]]), namespaceLabels: NAMESPACES };
     expect(findMisselected(policyFor(selector), view)).toHaveLength(reported);
   });

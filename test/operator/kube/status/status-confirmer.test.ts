@@ -77,12 +77,12 @@ class World {
   }
 }
 
-describe('confirming statuses', () => {
+describe('status confirmation', () => {
   it.each([
     [1, 3],
     [40, 120],
     [6_000, 120],
-  ])('of %i policies costs %i writes a minute, however their usage changes', async (count, writes) => {
+  ])('for %i policies costs %i writes a minute, however their usage changes', async (count, writes) => {
     const world = new World(count);
     world.onUsageRead = () => {
       for (const name of world.policies.keys()) world.used.set(name, (world.clock.nowMs() / 200) % 100);
@@ -98,7 +98,7 @@ describe('confirming statuses', () => {
     expect(world.clock.wallMs() - Math.min(...times)).toBeLessThan(60_000);
   });
 
-  it('gives every policy its turn, although others keep changing or are rejected', async () => {
+  it('reaches every policy, even while others keep changing or are rejected', async () => {
     const world = new World(300);
     await world.run(150);
     const rejected = Array.from({ length: 20 }, (_, n) => `p${n}`);
@@ -126,9 +126,9 @@ describe('confirming statuses', () => {
   });
 
   it.each<[string, Resource]>([
-    ['says True and should not', { conditions: [{ type: 'Enforced', status: 'True', reason: 'Enforced' }] }],
-    ['is of another generation', toPolicyStatus({ ...CORRECT, generation: 2 }, EMPTY, 0)],
-    ['is that of an uninstall', toUninstalledStatus(1, 0)],
+    ['is wrongly True', { conditions: [{ type: 'Enforced', status: 'True', reason: 'Enforced' }] }],
+    ['is for another generation', toPolicyStatus({ ...CORRECT, generation: 2 }, EMPTY, 0)],
+    ['was set by an uninstall', toUninstalledStatus(1, 0)],
   ])('skips a status that %s', async (_, status) => {
     const world = new World(2);
     world.setStatus('p0', status);
@@ -136,7 +136,7 @@ describe('confirming statuses', () => {
     expect(world.writes).toEqual(['p1']);
   });
 
-  it('writes nothing if the view stops being current while the usage is read', async () => {
+  it('writes nothing if the view becomes stale while usage is being read', async () => {
     const world = new World(1);
     world.onUsageRead = () => {
       world.isCurrent = false;
@@ -145,7 +145,7 @@ describe('confirming statuses', () => {
     expect(world.writes).toEqual([]);
   });
 
-  it('continues without the fullest limit if the usage cannot be read', async () => {
+  it('omits the most utilized limit if usage cannot be read', async () => {
     const world = new World(1);
     world.used.set('p0', 50);
     await world.run(5);
@@ -156,7 +156,7 @@ describe('confirming statuses', () => {
     expect([world.writes.length, world.statusOf('p0').fullestLimit]).toEqual([2, undefined]);
   });
 
-  it('tries again in the next round if the policy has changed meanwhile', async () => {
+  it('retries in the next round if the policy changed in the meantime', async () => {
     const world = new World(1);
     world.rejected.set('p0', new Problem('CONFLICT', 'the object has been modified'));
     await world.run(10);

@@ -85,7 +85,7 @@ const reasonOf = (name: string): unknown =>
 
 const RUNNING = { phase: 'Running', initContainerStatuses: [{ name: 'flyball', state: { running: {} } }] };
 
-describe('the status of policies', () => {
+describe('policy status', () => {
   it('is written once, and again only when something has changed', async () => {
     api.put(policyAt('a'), allow(1));
     startWriter();
@@ -100,7 +100,7 @@ describe('the status of policies', () => {
     expect(said.map(({ reason }) => reason)).toEqual(['NoPods', 'NoPods']);
   });
 
-  it('counts what a sidecar reported last, whatever a dead replica has stored', async () => {
+  it("uses a sidecar's latest report, ignoring data stored by a dead replica", async () => {
     const pod = { spec: { initContainers: [{ name: 'flyball' }] }, status: RUNNING };
     api.put('/api/v1/namespaces/agents/pods/one', pod);
     api.put(policyAt('a'), allow(1));
@@ -129,7 +129,7 @@ describe('the status of policies', () => {
     startWriter();
   }
 
-  it('waits for a new sidecar only after it has had 30 s to connect', async () => {
+  it('reports waiting for a new sidecar only after it has had 30 s to connect', async () => {
     putJobPod(0);
     await untilWritten('a');
     expect(reasonOf('a')).toBe('NoPods');
@@ -143,7 +143,7 @@ describe('the status of policies', () => {
     ['a pod whose agent has failed permanently', { terminated: { exitCode: 1 } }, 'Never', 'NoPods'],
     ['a pod whose agent will be retried', { terminated: { exitCode: 1 } }, 'OnFailure', 'WaitingForSidecars'],
     ['a pod whose agent always restarts', { terminated: { exitCode: 0 } }, 'Always', 'WaitingForSidecars'],
-  ])('tells whether to wait for %s', async (_what, agentState, restartPolicy, reason) => {
+  ])('reports whether it is waiting for %s', async (_what, agentState, restartPolicy, reason) => {
     putJobPod(1, agentState, restartPolicy);
     await untilWritten('a');
     expect(reasonOf('a')).toBe(reason);
@@ -225,7 +225,7 @@ describe('the status of policies', () => {
   });
 });
 
-describe('the view by which statuses are confirmed', () => {
+describe('the cluster view used to confirm statuses', () => {
   it('is missing while etcd is unavailable', async () => {
     await until(() => viewer.currentView, Boolean);
     isMember = false;

@@ -5,7 +5,7 @@ import { createTelemetry } from '../../../../lib/runtime/telemetry.ts';
 import { OPERATOR_METRICS } from '../../../../operator/kube/metrics.ts';
 import { observeUnreadyPolicies } from '../../../../operator/kube/status/unready-policies.ts';
 
-it('a policy that is not enforced has a series with its reason, unless it is in Shadow or new', async () => {
+it('an unenforced policy has a metric series with its reason, unless it is new or in Shadow mode', async () => {
   const policy = (name: string, ready: string, reason: string) => {
     const conditions = [
       { type: 'Enforced', status: 'False', reason },

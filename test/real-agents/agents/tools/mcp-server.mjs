@@ -1,4 +1,5 @@
-// The file tools as an MCP server over stdio. Flyball is not in front of it, and sees only what the model asks for.
+// The file tools as an MCP server over stdio. Flyball does not proxy this server, so it sees only the model's tool
+// calls.
 import { createInterface } from 'node:readline';
 import { fileTools, schema } from './file-tools.mjs';
 

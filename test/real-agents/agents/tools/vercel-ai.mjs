@@ -3,7 +3,7 @@ import { openai } from '@ai-sdk/openai';
 import { stepCountIs, streamText } from 'ai';
 import { fileTools, schema } from './file-tools.mjs';
 
-// This provider reads no variable for its address.
+// This provider does not read its base URL from the environment.
 const google = createGoogleGenerativeAI({
   baseURL: `${process.env.GOOGLE_GEMINI_BASE_URL}/v1beta`,
   apiKey: 'dummy',

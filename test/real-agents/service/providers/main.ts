@@ -1,4 +1,4 @@
-// Starts the mocks at the providers' own addresses, and prints the setting with which Flyball trusts them.
+// Starts the mocks at the providers' real addresses, and prints the setting that makes Flyball trust them.
 
 import { say } from '../../../../examples/provider/script/script.ts';
 import { startInternet } from '../../../cli/capture/internet.ts';
