@@ -14,7 +14,7 @@ type ActionSet = {
   readonly programs: readonly string[];
   /** Other recognized commands, listed in the reference documentation. */
   readonly more: string;
-  /** True if another program performs the action with these arguments. */
+  /** True if a program that is not in `programs` performs the action when run with these arguments. */
   isDoneBy(program: string, args: readonly string[]): boolean;
 };
 
@@ -74,7 +74,7 @@ export function toSnakeCase(name: string): string {
   return name.replaceAll(/[-._]+|(?<=[a-z])(?=[A-Z])/g, '_').toLowerCase();
 }
 
-// Paths arrive in lower case, so the words of `sendEmail` may have nothing between them.
+// Underscores are optional because URL paths are lowercased, which turns `sendEmail` into `sendemail`.
 const ENDINGS: ReadonlyMap<RestrictedAction, RegExp> = new Map(
   ACTIONS.map((action) => [
     action,
@@ -119,7 +119,9 @@ function pays(program: string, args: readonly string[]): boolean {
 /** Options of git itself whose value is the next word. */
 const GIT_OPTIONS = ['-C', '-c', '--git-dir', '--work-tree', '--namespace', '--config-env'];
 
-/** True if the command is this git subcommand, and `holds` accepts the words after it. */
+/**
+ * True if the command runs this git subcommand and the predicate `holds` returns true for the subcommand's arguments.
+ */
 function isGit(
   subcommand: string,
   program: string,
@@ -139,7 +141,10 @@ function isDryRun(args: readonly string[]): boolean {
   return args.some((arg) => arg === '--dry-run' || hasLetter(arg, 'n'));
 }
 
-/** True if the letter is among short options such as `-fdx`. Letters after `-e` or `-o` are a value. */
+/**
+ * True if `arg` is a group of short options, such as `-fdx`, that contains the letter. Characters after `-e` or `-o`
+ * are that option's value and are ignored.
+ */
 function hasLetter(arg: string, letter: string): boolean {
   return /^-[^-eo\s]*/.exec(arg)?.[0].includes(letter) === true;
 }

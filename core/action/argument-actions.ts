@@ -37,7 +37,8 @@ export const SHELL_TOOLS = [
 
 export const ARGUMENT_READERS: readonly ArgumentReader[] = [
   { tools: SHELL_TOOLS, actions: ACTIONS, actionsOf: once(actionsOfShell) },
-  // OpenClaw's shell. The `input` of Codex's tool of that name is JavaScript.
+  // `exec` is OpenClaw's shell tool. Codex also has an `exec` tool, but its `input` is JavaScript, so only `command` is
+  // parsed.
   { tools: ['exec'], actions: ACTIONS, actionsOf: once(({ command }) => actionsOfShell({ command })) },
   {
     tools: ['apply_patch'],
@@ -82,7 +83,6 @@ export function actionsOfCommands(all: readonly Commands[]): readonly Restricted
   ]);
 }
 
-/** The strings among the values. */
 export function textsOf(values: readonly unknown[]): string[] {
   return values.filter((value) => typeof value === 'string');
 }

@@ -32,7 +32,7 @@ export function actionsOfParameters(
   return actions;
 }
 
-/** A parameter, and the object that has its value. */
+/** A parameter, together with the arguments object that contains its value. */
 type Given = ActionParameter & { readonly holder: Arguments };
 
 function commandsOf({ kind, name, language, holder }: Given): Commands {
@@ -44,7 +44,10 @@ function commandsOf({ kind, name, language, holder }: Given): Commands {
   return { lines: textsOf([value]), words: rest === undefined ? [] : textsOf([value].concat(rest)) };
 }
 
-/** Python's `del x` deletes no file. A tool ignores a language that its schema does not declare. */
+/**
+ * True if the call selects a non-shell language, in which code such as Python's `del x` deletes no file. Only a
+ * language parameter declared in the schema counts, because the tool ignores any other.
+ */
 function isOtherLanguage(holder: Arguments, parameter: string | undefined): boolean {
   const language = parameter && holder[parameter];
   return typeof language === 'string' && OTHER_LANGUAGE.test(language);

@@ -20,7 +20,7 @@ export type Form = {
   readonly choices: readonly string[];
   /** Whether any string is a valid value. */
   readonly isFreeText: boolean;
-  /** The schemas of its reference, its items and its alternatives. */
+  /** The subschemas to follow: the reference target, the item schemas and the alternatives. */
   readonly links: readonly unknown[];
   readonly properties: readonly (readonly [name: string, schema: unknown])[];
 };

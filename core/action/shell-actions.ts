@@ -135,7 +135,7 @@ function commandsBehind(opener: RegExp, args: readonly string[]): ShellCommand[]
   return commands.map((each) => ({ words: from(each, (word) => !word.startsWith('-')), inputs: [] }));
 }
 
-/** The words from the first match on; empty if none matches. */
+/** Returns the words starting at the first match, or an empty list if none matches. */
 function from(words: readonly string[], isFirst: (word: string, at: number) => boolean): string[] {
   const first = words.findIndex(isFirst);
   return first < 0 ? [] : words.slice(first);

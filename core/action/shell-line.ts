@@ -12,7 +12,7 @@ export type ShellCommand = {
 const MAX_DEPTH = 16;
 
 const REDIRECTION = /\d{0,2}(<<<|<<-?|[<>]&|>\||&?>>?|<)(?!\()[ \t]*/y;
-/** Plain patterns of a `case`, up to their parenthesis. */
+/** Matches the simple patterns of a `case` branch, including the closing parenthesis. */
 const PATTERNS = /\s*(?![\s|]|esac\b)(?:[\w*?./=| -]|"[\w. -]{0,64}"|'[\w. -]{0,64}'){1,200}\)/y;
 /** Matches the pattern after `=~`, up to the first quote or command substitution. */
 const REGULAR_EXPRESSION = /[ \t]+(?:[^\s'"`$;&<>\\]|\\[^\s]|\$(?!\()){1,200}/y;
@@ -67,7 +67,7 @@ class ShellReader {
     return isThere;
   }
 
-  /** Reads the text before `end`, and skips `end` too. Reads all the rest if there is no `end`. */
+  /** Returns the text before `end` and advances past `end`. Returns the remaining input if `end` is not found. */
   #readThrough(end: string): string {
     const found = this.#line.indexOf(end, this.#at);
     const text = this.#line.slice(this.#at, found < 0 ? undefined : found);
@@ -101,7 +101,7 @@ class ShellReader {
     words.push(word);
     if (word.endsWith('=')) this.#readArray();
     if (word === '=~' && words.at(-3) === '[[') this.#skipMatch(REGULAR_EXPRESSION);
-    // The first command of the branch follows.
+    // Skip the patterns after `case ... in`, so that the next word starts the branch's first command.
     if (word === 'in' && words[0] === 'case' && this.#skipPatterns()) words.length = 0;
   }
 
@@ -183,13 +183,16 @@ class ShellReader {
     return text;
   }
 
-  /** A backslash stays unless it precedes a character that is special in double quotes. */
+  /** A backslash is kept literally unless it precedes a character that is special in double quotes. */
   #readInDoubleQuotes(): string {
     if (!'$`"\\\n'.includes(this.#line.charAt(this.#at + 1)) && this.#skip('\\')) return '\\';
     return this.#readSubstitution() ?? this.#readCharacter();
   }
 
-  /** Reads a substitution and returns `$` for its unknown output. Undefined if none begins here. */
+  /**
+   * Consumes a substitution and returns `$` as a placeholder for its output. Returns undefined if no substitution
+   * starts here.
+   */
   #readSubstitution(): string | undefined {
     if (this.#next === '$' && this.#skipMatch(ARITHMETIC)) return '$';
     if (this.#skip('$(')) this.#readParentheses();

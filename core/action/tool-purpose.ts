@@ -23,7 +23,7 @@ const RUNS_SHELL = anyWord(`(?:${RUNS})_(?:in_)?(?:${SHELLS})|(?:${SHELLS})_(?:$
 const SAYS_RUNS_SHELL =
   /^\W*(?:(?:use )?this (?:tool )?(?:to )?)?(?:run|execute)s? (?:\w+ ){0,3}(?:shell|bash|zsh|powershell|terminal) (?:command|script|code)/i;
 const SHELL = anyWord(`${SHELLS}|tmux|pty|stdin`);
-/** In `text_process`, the word is a verb. */
+/** Matches "process" only as a noun. In a name such as `text_process` it is a verb. */
 const PROCESS = /(?:^|(?:^|_)(?:with|to|start|run|spawn|write|send|manage|background)_)process$/;
 const READS = anyWord('list|search|find|get|count|filter|query|read|show|view|fetch|lookup');
 const ANALYZES = anyWord(

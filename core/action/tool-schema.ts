@@ -7,7 +7,7 @@ import { ACTIONS, isNameOf, toSnakeCase } from './actions.ts';
 import { type Form, MAX_NAME_LENGTH, type Parameter, SchemaReader } from './schema-reader.ts';
 import { type Purpose, purposeOf } from './tool-purpose.ts';
 
-/** These bound the size of the result, for a schema that may refer to itself. */
+/** These limits bound the size of the result, because a schema can be recursive. */
 const MAX_DEPTH = 3;
 const MAX_PARAMETERS = 16;
 
@@ -18,7 +18,10 @@ const COMMANDS = /^(?:(?:shell|bash|terminal)_)?(?:commands|cmds)$/;
 const PROGRAM = /^(?:program|executable|binary)$/;
 /** Matches parameters that contain a command's arguments. */
 export const ARGUMENT_LIST = /^(?:args|arguments|argv)$/;
-/** These are commands only if the tool's purpose or their description says so. */
+/**
+ * Generic parameter names. They count as commands only if the tool's purpose or the parameter's description indicates
+ * it.
+ */
 const ANY_INPUT = /^(?:input|stdin|script|code|line|chars|keys|keystrokes|data|text|literal)$/;
 const SHELL_DESCRIPTION = /^[^.]*\b(?:shell|bash|zsh|powershell|terminal) (?:command|script|code)/i;
 /** Matches a description that marks a parameter as a command, regardless of its name. */
@@ -33,7 +36,7 @@ const SHELL_LANGUAGE = /^(?:shell|bash|sh|zsh|powershell|pwsh)$/i;
 export const OTHER_LANGUAGE = /^(?:python|javascript|typescript|node|ruby|r|java|go|sql)\d*$/i;
 
 const PATCH = /^patch(?:es|_text|_content)?$/;
-/** A tool that only reviews a diff deletes nothing. */
+/** These parameters count as a patch only in a patch tool, because a tool that only reviews a diff deletes nothing. */
 const DIFF = /^(?:input|(?:unified_)?diff)$/;
 const PATCH_TOOL = /(?:^|_)(?:patch|apply|edit)(?:_|$)/;
 
@@ -43,11 +46,11 @@ const FILE_PATH = /^(?:(?:target|absolute|relative)_)?(?:file|dir|directory|fold
 const ANY_PATH = /^(?:(?:target|absolute|relative)_)?paths?$/;
 const FILE_TOOL = /(?:^|_)(?:files?|fs|filesystem|paths?|dir|directory|folder)(?:_|$)/;
 const FILE_DESCRIPTION = /\b(?:file|directory|folder)/i;
-/** A tool with such a parameter deletes within a file. */
+/** A parameter with such a name indicates that the tool deletes part of a file, not the file itself. */
 const PART_OF_FILE = /(?:^|_)(?:lines?|cell|range|key|section)(?:_|$)/;
 const DELETING_TOOL = /(?:^|_)(?:delete|remove|rm|unlink|trash|erase)(?:_(?:paths?|items?|entry))?$/;
 
-/** A tool as a request declares it. Any value is accepted as its description and its schema. */
+/** A tool as declared in a request. Its description and schema are not validated. */
 export type DeclaredTool = {
   readonly name: string;
   readonly description?: unknown;
@@ -99,7 +102,7 @@ type Scope = {
   readonly hasShellLanguage: boolean;
   /** The name of the parameter with which a call can choose a language that is not a shell. */
   readonly language: string | undefined;
-  /** The only parameter that can be the command of a tool that runs commands. */
+  /** The only candidate for the command parameter, if the tool runs commands and has exactly one candidate. */
   readonly onlyText: Parameter | undefined;
   /** The parameter with the path of a whole file; undefined if there is none, or if the tool acts on something else. */
   readonly path: Parameter | undefined;
@@ -114,7 +117,7 @@ function toScope(
   const isPath = (each: Parameter): boolean =>
     FILE_PATH.test(each.words) ||
     (ANY_PATH.test(each.words) && (isFileTool || DELETION.test(tool) || says(each, FILE_DESCRIPTION)));
-  // `manage_label` removes its `label`, not its `folder`.
+  // Detects tools that act on something other than a file: `manage_label` removes its `label`, not its `folder`.
   const isOtherObject = ({ words }: Parameter): boolean =>
     PART_OF_FILE.test(words) ||
     (!isFileTool && !OPERATION.test(words) && tool.endsWith(`_${words.replace(/_(?:id|name)$/, '')}`));

@@ -1,5 +1,5 @@
-// The adaptive limits of one process. Watches targets, and gives the decider the configured rules plus rules that
-// shrink or pause them.
+// The adaptive limits of one process. Monitors the health of targets, and passes the decider the configured rules plus
+// additional rules that throttle or pause calls to unhealthy targets.
 
 import type { Call } from '../call/call.ts';
 import { type CallCost, NO_COST, TYPICAL } from '../call/cost.ts';
@@ -52,7 +52,7 @@ export class AdaptiveLimits {
     this.#changed = changed;
   }
 
-  /** Replaces `Decider.apply`. Keeps the measurements of targets that are still watched. */
+  /** Call this instead of `Decider.apply`. Measurements are preserved for targets that are still monitored. */
   apply(policySet: PolicySet, nowMs: number): void {
     const before = this.#watches;
     this.#written = policySet;

@@ -5,17 +5,20 @@ import { UNIT_INDEX } from '../call/unit.ts';
 import { PAUSED, SHRUNK } from '../denial/violation.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
-/** The window of a shrunk rate. It bounds the wait that callers are given, and allows a pace of 0.1 calls a second. */
+/**
+ * The window of a reduced rate. It bounds the retry time reported to callers, and is long enough to express 0.1 calls
+ * per second.
+ */
 const WINDOW_MS = 10_000;
 /** The burst of a reduced rate, expressed as a duration at that rate. */
 const BURST_MS = 250;
 
-/** Whether this is the name of an added limit. */
+/** Whether the name belongs to a limit that was generated for an unhealthy target, rather than configured. */
 export function isAdded(limit: string): boolean {
   return limit.endsWith(SHRUNK) || limit.endsWith(PAUSED);
 }
 
-/** Whether the rules that are added to this rule only report, and deny nothing. */
+/** Whether the rules generated for this rule are report-only and never deny calls. */
 export function isOnlyReported({ shadow, adaptive }: LimitRule): boolean {
   return shadow || adaptive?.mode === 'Shadow';
 }
@@ -38,9 +41,9 @@ export function toShrunkRule(written: LimitRule, upstream: string, calls: number
 }
 
 /**
- * A rule that refills one call per millisecond. So its debt is the length of a pause, and calls are held or denied as
- * under any limit. `sinceMs`, the start of the watch, is part of its id. A bucket is kept longer than its rule, and a
- * new watch must not inherit the debt of an earlier one.
+ * Builds the rule that implements a pause. It refills one call per millisecond, so its debt equals the remaining pause,
+ * and calls are held or denied as under any other limit. The rule id includes `sinceMs`, the start of the watch,
+ * because a bucket outlives its rule and a new watch must not inherit an earlier watch's debt.
  */
 export function toPausedRule(written: LimitRule, upstream: string, sinceMs: number): LimitRule {
   return toAddedRule({ ...written, id: `${written.id}/${sinceMs}` }, upstream, PAUSED, {

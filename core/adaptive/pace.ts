@@ -4,7 +4,10 @@
 // then further, by the latency gradient, until the target's queue has drained. It then returns to that throughput, and
 // grows faster the longer the target stays healthy.
 
-/** Why a pace fell: responses were slow, calls failed, or the provider reported that little of its limit is left. */
+/**
+ * Why a pace was reduced: responses were slow, calls failed, or the provider reported that its quota is nearly
+ * exhausted.
+ */
 export const TROUBLES = ['slow', 'failing', 'ceiling'] as const;
 export type Trouble = (typeof TROUBLES)[number];
 
@@ -24,7 +27,7 @@ export type TargetSample = {
   readonly isQueueing: boolean;
   /** The mean latency of the responses. */
   readonly latencyMs: number;
-  /** See `ProviderHeadroom.take`. */
+  /** The factor by which usage may grow within the provider's quota. See `ProviderHeadroom.take`. */
   readonly room: number;
 };
 
@@ -33,22 +36,30 @@ export type PaceBounds = {
   readonly isAtOnce: boolean;
   /** The configured limit, in calls. */
   readonly written: number;
-  /** What `written` applies to: all calls of this process, each key among them, or also the calls of other sidecars. */
+  /**
+   * What the configured limit covers: all calls of this process (`these`), each key separately (`key`), or the calls of
+   * other sidecars too (`shared`).
+   */
   readonly scope: 'these' | 'key' | 'shared';
   readonly minPercent: number;
   /**
-   * Above 1 if other sidecars have a higher priority. A shrinking step is applied this many times, and divides the pace
-   * by at most this much more.
+   * The backoff multiplier: above 1 if other sidecars have a higher priority. Each reduction is applied this many
+   * times, but the repeats divide the pace by at most this value.
    */
   readonly depth: number;
 };
 
-/** A shrinking step keeps a fraction of the served calls between these bounds. */
+/** Bounds on the fraction of the measured throughput that remains after one reduction. */
 const LEAST_GRADIENT = 0.3;
 const MOST_GRADIENT = 0.9;
-/** One step keeps at least this fraction of the sent calls: a moment without responses is weak evidence. */
+/**
+ * One reduction never lowers the pace below this fraction of the sent calls, because a brief gap in responses is weak
+ * evidence of overload.
+ */
 const LEAST_LEFT = 0.2;
-/** The lowest rate, regardless of `minPercent`: only calls can show that a target has recovered. */
+/**
+ * The minimum rate, regardless of `minPercent`. Some calls must get through to detect that the target has recovered.
+ */
 const LEAST_PER_S = 0.1;
 /** After an overload, a rate resumes at this fraction of the throughput measured during the overload. */
 const RESUMED = 0.95;
@@ -64,7 +75,7 @@ const LATE_ROUNDS = 2;
 const LONGEST_QUEUE_MS = 120_000;
 /** A very low pace grows as if it were this fraction of the usage before the overload. */
 const LEAST_BASE = 0.25;
-/** A pace restricts calls while at least this fraction of it is used. */
+/** The pace is considered binding while at least this fraction of it is used. */
 const BINDING = 0.9;
 /** A pace this many times higher than the usage no longer restricts calls. */
 const AMPLE = 2;
@@ -111,7 +122,8 @@ export class Pace {
     if (this.#calls === undefined) return;
     const least = bounds.isAtOnce ? 1 : LEAST_PER_S;
     this.#calls = Math.max(this.#calls, least, (this.wholeOf(bounds) * bounds.minPercent) / 100);
-    // Keep the pace while it is in use: held calls would all start at once, with the burst of the configured limit.
+    // Do not lift the pace while it is binding, or all held calls would start simultaneously using the configured
+    // limit's burst.
     const isWhole =
       this.#calls >= this.#mostOf(bounds) && (bounds.isAtOnce || seen.sent < BINDING * this.#calls);
     const isAmple = seen.verdict === 'well' && this.#calls >= AMPLE * Math.max(this.#before, seen.sent);
@@ -124,7 +136,7 @@ export class Pace {
     this.#served = undefined;
   }
 
-  /** The pace above which the configured limit is the tighter one. */
+  /** The pace above which the configured limit becomes the stricter constraint. */
   #mostOf({ scope, written }: PaceBounds): number {
     return scope === 'key' ? Number.POSITIVE_INFINITY : Math.max(written, this.#before);
   }

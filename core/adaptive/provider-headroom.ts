@@ -1,9 +1,9 @@
-// Derives a ceiling from the remaining quota that a provider reports. The rate at which it falls shows what all callers
-// use together. So each caller can slow down by the same factor, in any unit, without knowing the others.
+// Derives a rate ceiling from the remaining quota that a provider reports. How fast that quota falls reveals the
+// combined usage of all callers, so each caller can slow down by the same factor, in any unit, without coordination.
 
 /** One limit of a provider, as reported in a response. */
 export type ProviderLimit = {
-  /** Distinguishes it from the other limits in the same response. */
+  /** Identifies this limit among those in the same response. */
   readonly name: string;
   readonly perMinute: number;
   readonly remaining: number;
@@ -16,14 +16,14 @@ export type ProviderLimit = {
 const LOW_SHARE = 0.5;
 /** The fraction that is kept free for calls in flight. */
 const SPARE_SHARE = 0.1;
-/** The time within which the rest of the remaining quota may be used up. */
+/** The period over which the remaining quota, excluding the spare fraction, may be consumed. */
 const HORIZON_MS = 10_000;
 /** Minimum interval between two readings to compute a usable rate. */
 const LEAST_GAP_MS = 300;
 /** Maximum number of limits that are tracked. Each model has its own, and model names are client-supplied. */
 const MAX_LIMITS = 256;
 
-/** Whether so little is left that the limit may become a ceiling. */
+/** Whether the remaining quota is low enough that this limit may constrain the pace. */
 export function isLow({ perMinute, remaining }: ProviderLimit): boolean {
   return remaining <= LOW_SHARE * perMinute;
 }
@@ -48,8 +48,8 @@ export class ProviderHeadroom {
   }
 
   /**
-   * The factor by which usage since the last call of this method could grow. Infinity if plenty is left, or nothing was
-   * reported.
+   * Returns the factor by which the usage measured since the previous call could grow within the provider's quota.
+   * Returns Infinity if ample quota remains or none was reported.
    */
   take(): number {
     let room = Number.POSITIVE_INFINITY;
@@ -57,7 +57,7 @@ export class ProviderHeadroom {
       const { perMinute, before, newest } = readings;
       if (newest.atMs - before.atMs < LEAST_GAP_MS) continue;
       readings.before = newest;
-      // Some gateways always report the same value, which fewer calls would never change.
+      // Ignore unchanged readings: some gateways report a constant value, so slowing down would have no effect on it.
       if (newest.remaining === before.remaining) continue;
       const refill = perMinute / 60_000;
       const use = refill + (before.remaining - newest.remaining) / (newest.atMs - before.atMs);

@@ -16,7 +16,10 @@ const LEAST_STEP_MS = 400;
 const STEP_CALLS = 6;
 const LONGEST_STEP_MS = 5_000;
 
-/** If the mean latency exceeds the usual one by this factor, beyond what chance explains, calls queue at the target. */
+/**
+ * Calls are assumed to be queueing at the target if the mean latency exceeds the baseline by this factor, after
+ * allowing for random variation.
+ */
 const QUEUEING_FACTOR = 1.07;
 
 /** Maximum number of models and tools whose usual latency is learned. Their names are client-supplied. */
@@ -29,16 +32,16 @@ const MAX_KINDS = 64;
 const MAX_UNJUDGED = 10_000;
 
 /**
- * A target is just slower, not overloaded, if its latency stays within this factor for this time and this many
- * responses.
+ * A target is considered slower rather than overloaded if its latency stays within STEADY_FACTOR for both STEADY_MS and
+ * the duration of STEADY_ANSWERS responses.
  */
 const STEADY_FACTOR = 1.5;
 const STEADY_MS = 5_000;
 const STEADY_ANSWERS = 4;
 
 /**
- * The latencies of one model or tool. `unjudged` has calls in the order in which they were sent, with the latency of
- * the served ones. In response order, the slow calls of a burst would appear consecutively.
+ * The latencies of one model or tool. `unjudged` maps each call awaiting evaluation to its latency, once served. It is
+ * in send order, because in response order the slow calls of a burst would appear consecutively.
  */
 type KindLatencies = { readonly usual: UsualLatency; readonly unjudged: Map<SentCall, number | undefined> };
 
@@ -63,8 +66,8 @@ function createCounts(sinceMs: number, mostOpen: number) {
 export class TargetHealth {
   target: AdaptiveTarget;
   /**
-   * True while the limit is shrunk, or this sidecar waits for others to shrink. The latency baseline is not updated
-   * during this time.
+   * True while the limit is reduced, or while this sidecar waits for others to back off. The latency baseline is not
+   * updated during this time.
    */
   isUnusual = false;
   readonly #kinds = new Map<string, KindLatencies>();
@@ -168,8 +171,8 @@ export class TargetHealth {
   }
 
   /**
-   * True if a target without an objective stayed equally slow with fewer calls. That latency then becomes the baseline.
-   * Call it after each step.
+   * Adopts the current latency as the baseline, and returns true, if a target without a latency objective remained
+   * equally slow under reduced load. Call it after each step.
    */
   acceptsLatency({ verdict, latencyMs }: Omit<TargetSample, 'room'>, nowMs: number): boolean {
     if (verdict === 'well' || verdict === 'failing' || this.target.latency !== undefined)
@@ -273,7 +276,7 @@ export class Evidence {
 /** The percentile that defines the usual latency. */
 const USUAL_PERCENTILE = 95;
 
-/** A slow response takes this many times the usual latency, and at least this much longer. */
+/** A response is slow if its latency exceeds the baseline both by this factor and by LEAST_DELAY_MS. */
 const TOLERANCE = 1.5;
 const LEAST_DELAY_MS = 50;
 
@@ -282,11 +285,11 @@ const BATCH = 50;
 /** Minimum number of batches before a response can be classified as slow. */
 const FIRST_BATCHES = 2;
 /**
- * The first responses are the fast ones. So a batch counts only after calls have run for this many times its
- * percentile.
+ * Fast responses arrive first and would bias the baseline. A batch is therefore ignored until the time since the first
+ * call is this multiple of the batch's percentile latency.
  */
 const FIRST_LATENCIES = 4;
-/** The usual latency adapts within about this time, and one batch never has more than this weight. */
+/** The time over which the baseline latency adapts. MOST_WEIGHT caps the weight of a single batch. */
 const MEMORY_MS = 300_000;
 const MOST_WEIGHT = 0.1;
 
@@ -333,7 +336,9 @@ export class UsualLatency {
     this.#learnedAtMs = nowMs;
   }
 
-  /** Accepts the latest latencies as the new baseline, because fewer calls have not made the target faster. */
+  /**
+   * Adopts the latest latencies as the new baseline. Used when reducing the load has not lowered the target's latency.
+   */
   accept(): void {
     this.#usualMs = Math.max(this.#usualMs, percentileOf(this.#recent));
     this.#meanMs = Math.max(this.#meanMs, meanOf(this.#recent));

@@ -1,4 +1,4 @@
-// Watches one upstream of one limit: measures its health, and derives the rules that shrink or pause its calls.
+// Monitors one upstream of one limit: measures its health, and derives the rules that throttle or pause its calls.
 
 import { smallestOf } from '../key/overrides.ts';
 import type { LimitRule } from '../policy/plan.ts';
@@ -70,8 +70,8 @@ export class TargetWatch {
   }
 
   /**
-   * The state, if it has not been reported yet: once for each cause while the limit is shrunk, and once when it is
-   * restored.
+   * Returns the state if it has not been reported yet. It is reported once per cause while the limit is reduced, and
+   * once when the limit is restored.
    */
   takeChange(): Adaptation | undefined {
     const { adaptation } = this;
@@ -170,16 +170,20 @@ export class ApiKeys {
   isShortAlone(key: number, nowMs: number): boolean {
     this.#short.note(key, nowMs);
     const roomyAtMs = this.#roomy.otherAtMs(key);
-    // Another key counts as low on quota until a later call is served.
+    // Another key is assumed to remain low on quota until a subsequent call is served.
     return nowMs - roomyAtMs < ROOMY_MS && this.#short.otherAtMs(key) < Math.min(roomyAtMs, nowMs - SHORT_MS);
   }
 }
 
 /**
- * The extra wait for each priority above Normal. In this time lower priorities shrink, and the target's queue drains.
+ * How much longer each priority level above Normal waits before backing off. Meanwhile lower priorities back off and
+ * the target's queue drains.
  */
 const TURN_MS = 2_500;
-/** Each healthy second restores this fraction of a second of waiting, so intermittent overload accumulates. */
+/**
+ * How fast the accumulated wait decays while the target is healthy, in seconds per second. The decay is slow, so that
+ * intermittent overload accumulates.
+ */
 const REGAINED = 0.2;
 
 /**
@@ -198,8 +202,8 @@ export class PriorityBackoff {
   }
 
   /**
-   * Whether the target is unhealthy, and this sidecar still waits for lower priorities to shrink. Call it once per
-   * step.
+   * Whether this sidecar should keep waiting for lower priorities to back off from an unhealthy target. Call it once
+   * per step.
    */
   waits({ verdict, ms }: Pick<TargetSample, 'verdict' | 'ms'>): boolean {
     const longestMs = TURN_MS * Math.log2(this.weight / WEIGHTS.Normal);

@@ -1,4 +1,4 @@
-// An allowed call to a watched target. The front end reports to it how the target responds.
+// Tracks an allowed call to a monitored target. The front end uses it to report how the target responded.
 
 import type { Call } from '../call/call.ts';
 import type { CostVector } from '../call/unit.ts';
@@ -64,7 +64,10 @@ export class WatchedCall implements SentCall {
     if (retryAfterMs > 0) for (const watch of concerned) this.#pause(watch, retryAfterMs, nowMs);
   }
 
-  /** The watches for which this response is evidence about the target, not only about its API key. */
+  /**
+   * Returns the watches for which this response reflects the target's health, rather than only the state of its API
+   * key.
+   */
   #concernedBy({ status, limits }: TargetAnswer, key: number, nowMs: number): readonly TargetWatch[] {
     if (status === 429 || (status < 500 && limits.some(isLow)))
       return this.#watches.filter(({ keys }) => !keys.isShortAlone(key, nowMs));

@@ -3,7 +3,7 @@
 import type { Denial, PolicyName } from '../denial/denial.ts';
 import type { ApprovalVerdict } from './approval.ts';
 
-/** Kept short, because the retry is held again and continues as soon as there is a verdict. */
+/** The retry delay. It is short because the retried call is held again, and proceeds as soon as there is a verdict. */
 const REPEAT_MS = 1_000;
 
 const FULL_MS = 5_000;
@@ -23,7 +23,10 @@ export function isApprovalWait(result: string): boolean {
 /** What requires the approval: a policy, and for a budget the violated limits. */
 export type ApprovalRequirement = Pick<Denial, 'violations'> & { readonly policy: PolicyName };
 
-/** The denial for a call whose client can wait no longer. `verdict` is undefined if the request could not be opened. */
+/**
+ * The denial for a call that timed out waiting for approval. `verdict` is undefined if the approval request could not
+ * be created.
+ */
 export function denyWaiting(requirement: ApprovalRequirement, verdict: ApprovalVerdict | undefined): Denial {
   if (verdict === undefined || verdict.kind === 'full') {
     const cause =
@@ -49,14 +52,19 @@ export function denyUnasked(policy: PolicyName): Denial {
   };
 }
 
-/** The denial after a person has rejected a tool call, or a top-up of the budget that caused `ofBudget`. */
+/**
+ * The denial returned after an approver rejects a tool call or a budget top-up. For a top-up, `ofBudget` is the
+ * budget's original denial.
+ */
 export function denyRejected(policy: PolicyName, id: string, ofBudget: Denial | undefined): Denial {
   if (ofBudget === undefined)
     return forbid(policy, `A person has denied this call (approval request ${id}).`);
   return { ...ofBudget, policy, detail: `A person has denied more (approval request ${id}).` };
 }
 
-/** The denial for a call whose arguments cannot be shown, so that a person could not know what they approve. */
+/**
+ * The denial for a call whose arguments cannot be displayed, since the approver could not see what they are approving.
+ */
 export function denyUnseen(policy: PolicyName): Denial {
   return forbid(
     policy,

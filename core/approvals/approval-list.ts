@@ -1,5 +1,5 @@
-// The state changes of approval requests, as pure functions over the list of one namespace's requests, oldest first.
-// The caller applies one step at a time, and stores the new list before it returns the result.
+// State transitions of approval requests, as pure functions over one namespace's list of requests (oldest first). The
+// caller must apply one transition at a time, and persist the new list before returning the result.
 
 import { freeForMember } from '../common/member-share.ts';
 import { parseAmount } from '../policy/value/amount.ts';
@@ -14,8 +14,8 @@ import {
 export type ApprovalList = readonly Approval[];
 
 /**
- * `list` is the new list, or the same object if nothing has changed.
- * `answered` is the newly answered request, for the audit record.
+ * The result of a transition. `list` is the new list, or the same object if nothing changed. `answered` is the request
+ * that was just decided, for the audit record.
  */
 export type ApprovalStep<Result> = {
   readonly list: ApprovalList;
@@ -23,7 +23,7 @@ export type ApprovalStep<Result> = {
   readonly answered?: Approval;
 };
 
-/** Maximum number of open requests in a list, and of one agent in it. */
+/** Maximum number of open requests per list, and per agent within a list. */
 export const MAX_OPEN = 64;
 export const MAX_OPEN_OF_AGENT = 16;
 
@@ -37,8 +37,8 @@ export const MAX_ANSWERED = 64;
 export const ARRIVAL_MS = 3_000;
 
 /**
- * `claim` is random, and stays the same if the request is retried because no verdict arrived. `id` is used for a new
- * request.
+ * A sidecar's request for a verdict. `claim` is a random token that is reused on retries. `id` is assigned to the
+ * approval request if a new one is created.
  */
 export type Consultation = {
   readonly question: Question;
@@ -48,15 +48,18 @@ export type Consultation = {
 };
 
 /**
- * `approval` is the current state. invalid: `problem` is the error text that follows "--amount". failed: the top-up was
- * not applied.
+ * The result of submitting a verdict. `approval` is the request's current state. `invalid`: the amount is invalid, and
+ * `problem` is the error text to print after "--amount". `failed`: the top-up was not applied.
  */
 export type AnswerOutcome =
   | { readonly outcome: 'done' | 'unchanged' | 'used'; readonly approval: Approval }
   | { readonly outcome: 'unknown' }
   | { readonly outcome: 'invalid' | 'failed'; readonly problem: string };
 
-/** Opens a request unless one exists. The approval of a tool call goes only to the first claim. */
+/**
+ * Returns the current verdict, creating an approval request if none exists. A tool call's approval is single-use: only
+ * the first claim receives it.
+ */
 export function consult(
   stored: ApprovalList,
   asked: Consultation,
@@ -106,7 +109,8 @@ function hasRoom(list: ApprovalList, question: Question): boolean {
   const ofNamespace = open.filter(({ namespace }) => namespace === question.namespace);
   const countSame = (part: 'agent' | 'user'): number =>
     ofNamespace.filter((each) => each[part] === question[part]).length;
-  // Cluster budgets have one list for all namespaces, and each namespace can name many agents. So count by namespace.
+  // Cluster budgets share one list across namespaces, and a namespace can use any number of agent names, so apply the
+  // quota per namespace.
   const isOfCluster = question.budget !== undefined && question.policy.startsWith('/');
   const free = Math.min(
     MAX_OPEN - open.length,

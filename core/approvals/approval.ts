@@ -8,11 +8,11 @@ export const REQUEST_MS = 24 * 3_600_000;
 /** Maximum length of the arguments shown to the approver. */
 export const MAX_SHOWN = 1_000;
 
-/** The bucket of a budget that is used up. Amounts are in the unit's smallest step. */
+/** The bucket of an exhausted budget. Amounts are in the unit's smallest denomination, such as micro-dollars. */
 export type AskedBudget = {
   /** The id of the budget's rule. */
   readonly rule: string;
-  /** For this field and the next, see `BucketName`. */
+  /** `key` and `payer` identify the bucket. See `BucketName`. */
   readonly key: readonly string[];
   readonly payer: string;
   readonly unit: Unit;
@@ -67,7 +67,7 @@ export type Approval = Question & {
  */
 export type ApprovalVerdict = {
   readonly kind: 'open' | 'yes' | 'no' | 'full';
-  /** The id of the request, and who answered it; '' if there is none. */
+  /** The request's id and, in `by`, the approver. Each is '' if there is none. */
   readonly id: string;
   readonly by: string;
 };

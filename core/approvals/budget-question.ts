@@ -28,7 +28,8 @@ export function toBudgetQuestion(
 ): Question | undefined {
   // Keys in the overflow bucket have no bucket of their own to raise.
   if (reason !== 'BUDGET_EXHAUSTED' || binding === undefined || detail === OVERFLOW_DETAIL) return undefined;
-  // A top-up would go to this agent's bucket, not the payer's. The payer gets an approval request on its own next call.
+  // Skip denials caused by a payer's budget: the top-up would go to this agent's bucket instead. The payer's own next
+  // call creates an approval request.
   if (isOfPayer(detail)) return undefined;
   const ruleOf = ({ limit, policy }: Violation): LimitRule | undefined =>
     rules.find((each) => each.limit === limit && policyLabel(policyOf(each)) === policyLabel(policy));

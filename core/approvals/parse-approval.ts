@@ -64,5 +64,6 @@ function pick<Of>(checks: Checks<Of>, data: unknown): Of | undefined {
   const fields = mapOf(data);
   const entries: [string, ValueCheck][] = Object.entries(checks);
   if (!entries.every(([name, isValid]) => isValid(fields[name]))) return undefined;
-  return Object.fromEntries(entries.map(([name]) => [name, fields[name]])) as Of; // Each field was checked.
+  // The cast is safe because every field was validated.
+  return Object.fromEntries(entries.map(([name]) => [name, fields[name]])) as Of;
 }

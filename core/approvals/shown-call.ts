@@ -40,7 +40,10 @@ export function showCall(
   }
 }
 
-/** One argument. `within` first truncates long nested strings, and only then the entire value. */
+/**
+ * One formatted argument. `within` shortens it to a maximum length, truncating long nested strings before the value as
+ * a whole.
+ */
 type Field = { readonly whole: string; within(most: number): string };
 
 function toField(name: string, value: unknown): Field {
@@ -68,7 +71,7 @@ function joinWithin(fields: readonly Field[], room: number): string {
   return cut(fields.map(({ within }) => within(most)).join(','), room);
 }
 
-/** The length to which items must be cut so that all fit. */
+/** The largest per-item length at which all items fit in `room`. */
 function longestWithin(lengths: readonly number[], room: number): number {
   let most = Math.max(LEAST_SHOWN, room);
   while (most > LEAST_SHOWN && sumOf(lengths, most) > room)

@@ -15,8 +15,8 @@ import { setDrawn } from './chunk-rows.ts';
 const { LEVEL, CAPACITY, LIMIT, WINDOW } = FIELDS;
 
 /**
- * Adds a bucket that starts with `level` units, at most its capacity. A drawn bucket starts empty and unused, whatever
- * `level` is: only the hub knows what its key has left.
+ * Adds a bucket that starts with `level` units, capped at its capacity. A drawn bucket (one that leases its units from
+ * the hub) ignores `level` and starts with no units and no usage, because only the hub knows the key's balance.
  */
 export function allocateBucket(table: BucketTable, shape: BucketShape, level: number, nowMs: number): Slot {
   const slot = table.addRow(shape, shape.isDrawn ? shape.capacity : level, nowMs);
@@ -25,7 +25,9 @@ export function allocateBucket(table: BucketTable, shape: BucketShape, level: nu
   return slot;
 }
 
-/** True if the bucket is full and no reservation can change it. A new bucket would then be the same. */
+/**
+ * True if the bucket can be evicted: it is full and no reservation can change it, so it is equivalent to a new bucket.
+ */
 export function isForgettable(table: BucketTable, slot: Slot, nowMs: number): boolean {
   if (table.isOpen(slot) || table.shares.has(slot) || extrasOf(table, slot) !== undefined) return false;
   if ((table.chunks.get(slot) ?? table.accounts.get(slot)) !== undefined) return false;
@@ -36,9 +38,12 @@ export function isForgettable(table: BucketTable, slot: Slot, nowMs: number): bo
   return isFull && table.forgiven.of(slot, table.at(slot, WINDOW)) === 0;
 }
 
-/** Gives a bucket a new shape. Its usage (capacity - level) stays, but a lower limit puts no token bucket into debt. */
+/**
+ * Applies a new configuration to a bucket. Usage (capacity - level) is preserved, except that lowering the limit never
+ * puts a token bucket into debt.
+ */
 export function reshapeBucket(table: BucketTable, slot: Slot, shape: BucketShape, nowMs: number): void {
-  // The owner sets the shape of a share.
+  // A leased share is configured by the limit's owner, not by the local policy.
   if (table.shares.has(slot)) return;
   if (table.at(slot, WINDOW) !== shape.windowMs) {
     throw new Error(`bucket ${slot} cannot change its window`);

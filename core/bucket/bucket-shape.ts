@@ -13,17 +13,20 @@ export type WindowKind = 'Log' | 'Sessions';
 export type BucketShape = {
   /** Bucket size in units: burst, the maximum of a gauge, or the limit of a budget. */
   readonly capacity: number;
-  /** Units per window; 0 for a gauge. */
+  /** The refill in units per window; 0 for a gauge. */
   readonly limit: number;
   readonly windowMs: number;
   readonly calendar?: Calendar;
   /** If set, the bucket is a window log or a session set. */
   readonly side?: WindowKind;
-  /** If set, the budget has only the units that its cluster draws from the hub. See chunk-rows.ts. */
+  /**
+   * If set, the budget is "drawn": it can spend only the units that its cluster has leased from the hub. See
+   * chunk-rows.ts.
+   */
   readonly isDrawn?: true;
 };
 
-/** A budget never refills by monotonic time. */
+/** The window of a budget. It is infinite because budgets reset by the calendar instead of refilling over time. */
 export const BUDGET_WINDOW_MS = Number.POSITIVE_INFINITY;
 
 /** Index of a bucket in the table. */

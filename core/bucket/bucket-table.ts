@@ -31,18 +31,24 @@ import { WindowLog } from './window-log.ts';
 /** The buckets that a call is charged to, and for each the position of its amount in the call's cost. */
 type ChargedBuckets = { readonly slots: Int32Array; readonly chargeAt: Uint16Array };
 
-/** A token bucket at its owner, while sidecars hold shares or fallback allowances of it. */
+/** The owner's lease state for a token bucket, while sidecars have shares or fallback allowances of it. */
 export type LeasedBucket = {
-  /** Refill rates in units per window: the owner's remaining rate, and the rate of the entire limit. */
+  /**
+   * Refill rates in units per window: `limit` is the rate that the owner has not leased out, and `wholeLimit` is the
+   * total.
+   */
   readonly limit: number;
   readonly wholeLimit: number;
-  /** The bucket stays this many units below its capacity. */
+  /** Units of capacity set aside for leases. The bucket never refills into them. */
   readonly held: number;
-  /** Units that were taken from the bucket, but do not count as used. */
+  /** Units that were deducted from the bucket but do not count as usage. */
   readonly aside: number;
 };
 
-/** The rate at which an owner is expected to lease, in thousandths of a unit per second, and a budget's period. */
+/**
+ * The rate at which an owner is expected to lease more units, in thousandths of a unit per second, and the end of the
+ * period if the limit is a budget.
+ */
 export type ExpectedUnits = { readonly milliPerS: number; readonly periodEndMs: number };
 
 const INITIAL_ROWS = 256;
@@ -56,7 +62,10 @@ const LIMIT = 3;
 const WINDOW = 4;
 /** The partly refilled unit, as a numerator over the window, in [0, window). */
 const FRACTION = 5;
-/** The level has not risen since the reservations with this mark or a later one. Earlier ones are "old". */
+/**
+ * Reservations with at least this mark (sequence number) were made after the level last rose. Earlier ones are called
+ * "old".
+ */
 const FRESH_MARK = 6;
 /** How many old reservations are open. Their refund may not fit in full: see `#closeOld`. */
 const OPEN_OLD = 7;
@@ -73,7 +82,7 @@ export class BucketTable {
   #state = new Float64Array(INITIAL_ROWS << ROW_SHIFT);
   /** The number of open reservations of each bucket. */
   #open = new Int32Array(INITIAL_ROWS);
-  /** A token bucket or drawn budget stays this many units below its capacity. */
+  /** Units of capacity that each token bucket or drawn budget may not fill. */
   withheld = new Float64Array(INITIAL_ROWS);
   readonly forgiven = new ForgivenUse();
   /** Additional state per bucket. Token buckets and gauges have none. */
@@ -92,18 +101,18 @@ export class BucketTable {
 
   // State managed by lease-rows.ts.
   readonly leased = new Map<Slot, LeasedBucket>();
-  /** The buckets that hold this sidecar's share of a shared bucket. */
+  /** The buckets that represent this sidecar's share of a shared bucket. */
   readonly shares = new Set<Slot>();
-  /** How fast the owners of shares are expected to lease more. */
+  /** The rate at which each share's owner is expected to lease more units. */
   readonly expected = new Map<Slot, ExpectedUnits>();
 
-  // State managed by chunk-rows.ts. Chunks and accounts stay after their period, until they are replaced.
+  // State managed by chunk-rows.ts. Chunks and accounts are retained after their period ends, until they are replaced.
   readonly drawn = new Set<Slot>();
   readonly chunks = new Map<Slot, Chunk>();
   readonly accounts = new Map<Slot, readonly ChunkAccount[]>();
 
   // State managed by bucket-usage.ts.
-  /** Units that open calls of other processes may refund to a budget. No entry if they have no call open. */
+  /** Units that open calls in other processes may refund to each budget. A budget without such calls has no entry. */
   readonly heldElsewhere = new Map<Slot, number>();
 
   /** The number of rows in use. */
@@ -128,7 +137,7 @@ export class BucketTable {
     return slot;
   }
 
-  /** Frees a row. Release only a bucket that `isForgettable`: anything else would reset a limit. */
+  /** Frees a row. The bucket must satisfy `isForgettable`; releasing any other bucket would reset its limit. */
   release(slot: Slot): void {
     if (this.isOpen(slot)) throw new Error(`bucket ${slot} released with open reservations`);
     this.forgiven.forget(slot);
@@ -162,18 +171,18 @@ export class BucketTable {
   }
 
   /**
-   * Units that a token bucket can still refill. Negative if it holds too much, because its limit was lowered while
+   * The units needed to fill a token bucket. Negative if the bucket is overfull because its limit was lowered while
    * units were leased. Leased units never put the bucket into debt.
    */
   missingOf(slot: Slot): number {
     const level = this.at(slot, LEVEL);
     const missing = this.at(slot, CAPACITY) - (this.withheld[slot] as number) - level;
     if (missing >= 0) return missing;
-    // A share may keep every unit that was leased to it.
+    // A share is never overfull: it retains all units that were leased to it.
     return this.shares.has(slot) ? 0 : Math.max(missing, Math.min(0, -level));
   }
 
-  /** True for a gauge (concurrency). It gets units back only when calls end. */
+  /** True for a gauge (a concurrency limit), which regains units only when calls end. */
   isGauge(slot: Slot): boolean {
     return this.at(slot, WINDOW) === 0;
   }
@@ -317,7 +326,11 @@ export class BucketTable {
     return side instanceof SessionSet ? side : undefined;
   }
 
-  /** The additional state of a budget. Throws for other buckets. */
+  /**
+   * Returns the additional state of a budget.
+   *
+   * @throws Error if the bucket is not a budget.
+   */
   budgetOf(slot: Slot): Budget {
     const side = this.sides[slot];
     if (side instanceof Budget) return side;
@@ -364,7 +377,7 @@ export class BucketTable {
     this.#state[row + OPEN_OLD] = this.at(slot, OPEN_OLD) - 1;
     const side = this.sides[slot];
     if (side !== undefined) {
-      // A refund may pay back a debt that a person has reset since.
+      // Cap the level, because the refund may repay a debt that has since been reset manually.
       this.#state[row + LEVEL] = Math.min(
         this.levelOf(slot) + side.close(mark, unused),
         this.capacityOf(slot) - this.undrawnOf(slot),
@@ -395,7 +408,7 @@ export class BucketTable {
     const missing = this.missingOf(slot);
     if (!this.forgiven.isNone) this.#payForgiven(slot, elapsedMs, missing);
     const refilled = elapsedMs * (state[row + LIMIT] as number) + (state[row + FRACTION] as number);
-    // `refilled` may be rounded, but `wanted` is exact.
+    // `refilled` may have a floating-point rounding error, but `wanted` is exact.
     const wanted = missing * windowMs;
     const open = this.#open[slot] as number;
     if (refilled >= wanted && wanted <= EXACT_PRODUCT) {
@@ -411,7 +424,7 @@ export class BucketTable {
     if (open !== 0) this.#recordRise(slot, open);
   }
 
-  /** Pays off forgiven usage with the refill that a full bucket cannot hold. */
+  /** Uses the refill that overflows a full bucket to pay off its forgiven usage. */
   #payForgiven(slot: Slot, elapsedMs: number, missing: number): void {
     const refilled = BigInt(elapsedMs) * BigInt(this.at(slot, LIMIT)) + BigInt(this.at(slot, FRACTION));
     const surplus = refilled - BigInt(missing) * BigInt(this.at(slot, WINDOW));

@@ -49,7 +49,7 @@ export function usedSince(table: BucketTable, slot: Slot, saved: SavedUse, nowMs
   );
 }
 
-/** True if a process that resumed from `saved` would forget charges that were made since. */
+/** True if `saved` is out of date: a process restored from it would lose later charges. */
 export function isStale(table: BucketTable, slot: Slot, saved: SavedUse, nowMs: number): boolean {
   return table.sides[slot]?.isStale(saved, table.wallMs(nowMs)) === true;
 }
@@ -57,7 +57,7 @@ export function isStale(table: BucketTable, slot: Slot, saved: SavedUse, nowMs: 
 /** Restores usage that an earlier run, or another process, has saved. */
 export function resumeUsage(table: BucketTable, slot: Slot, saved: SavedUse, nowMs: number): void {
   const capacity = table.limitOf(slot);
-  // This comes first: after a change of the calendar, the saved period may seem to have ended early.
+  // Restore the period first, because after a calendar change the saved period may appear to have ended early.
   if (table.isBudget(slot)) {
     table.budgetOf(slot).resume(saved, capacity, nowMs);
     expectReset(table, table.budgetOf(slot));
@@ -71,9 +71,9 @@ export function resumeUsage(table: BucketTable, slot: Slot, saved: SavedUse, now
 }
 
 /**
- * Applies what other processes have spent of a budget: the difference between the usage that was saved `before` and is
- * `saved` now. Their open calls may refund `held` units; undefined if they have none open. Returns true if anything
- * changed.
+ * Charges a budget for what other processes have spent: the difference between the snapshots `before` and `saved`.
+ * `held` is the amount that their open calls may still refund, or undefined if they have no open calls. Returns true if
+ * anything changed.
  */
 export function useElsewhere(
   table: BucketTable,

@@ -14,7 +14,10 @@ export function periodLeftMs(table: BucketTable, slot: Slot, nowMs: number): num
   return Math.max(1, Math.ceil(endMs - table.wallMs(nowMs)));
 }
 
-/** Whole milliseconds until the bucket holds `amount`, without other charges; Infinity for never. Refill it first. */
+/**
+ * Integer milliseconds until the bucket has `amount` units, assuming no other charges; Infinity if it never will.
+ * Refill the bucket first.
+ */
 export function waitMsFor(table: BucketTable, slot: Slot, amount: number, nowMs: number): number {
   const missing = amount - table.levelOf(slot);
   if (missing <= 0) return 0;
@@ -27,7 +30,7 @@ export function waitMsFor(table: BucketTable, slot: Slot, amount: number, nowMs:
   return msToRefill({ limit, windowMs: table.at(slot, WINDOW) }, missing, table.at(slot, FRACTION));
 }
 
-/** Fractional milliseconds in which the bucket refills `amount`; Infinity at a rate of 0. Not for budgets. */
+/** The time to refill `amount` units, in fractional milliseconds; Infinity if the rate is 0. Not valid for budgets. */
 export function refillMsFor(table: BucketTable, slot: Slot, amount: number): number {
   const limit = refillLimit(table, slot);
   return limit === 0 ? Number.POSITIVE_INFINITY : (amount * table.at(slot, WINDOW)) / limit;
@@ -51,7 +54,10 @@ export function roomOf(table: BucketTable, slot: Slot): WindowRoom | undefined {
   return table.windowOf(slot)?.roomOf(table.rowOf(slot));
 }
 
-/** The rate from which waits are computed. A tenth of a leased rate is reclaimed as soon as a call needs it. */
+/**
+ * The refill rate used to compute waits. For a leased bucket it is at least a tenth of the total rate, because the
+ * owner reclaims that much as soon as a call needs it.
+ */
 function refillLimit(table: BucketTable, slot: Slot): number {
   const leased = table.leased.get(slot);
   const tenth = leased === undefined ? 0 : Math.ceil(leased.wholeLimit / 10);

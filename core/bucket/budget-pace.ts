@@ -1,6 +1,6 @@
-// `budget.pace`: a budget becomes available gradually over its period. Calls are decided as if the bucket lacked the
-// units that are not due yet. Saved usage, views and warnings refer to the entire budget.
-// Invariant: the pace has no state, so it is the same after a restart and at another owner.
+// Implements `budget.pace`, which releases a budget gradually over its period. Units that have not been released yet
+// are unavailable to calls, but saved usage, views and warnings refer to the entire budget. Invariant: pacing is
+// stateless, so it is unaffected by restarts and owner changes.
 
 import { type Calendar, periodAt } from '../common/calendar.ts';
 import type { BucketShape, Slot } from './bucket-shape.ts';
@@ -35,8 +35,9 @@ export class BudgetPace {
   }
 
   /**
-   * Milliseconds until `amount` units of a paced budget are left and due, if nothing else is charged; Infinity for
-   * never. If the amount needs the refunds of open calls (`returnable`), it assumes that they come.
+   * Milliseconds until `amount` units of a paced budget are both unspent and released, assuming no other charges;
+   * Infinity if they never are. If the amount depends on refunds from open calls (`returnable`), those refunds are
+   * assumed.
    */
   waitMs(rule: PacedRule, slot: Slot, wanted: { amount: number; returnable: number }, nowMs: number): number {
     const buckets = this.#buckets;
@@ -53,7 +54,7 @@ export class BudgetPace {
     if (resetMs === Number.POSITIVE_INFINITY) return resetMs;
     const { used, mostAllowed, extras, wallMs } = useOf(buckets, slot, nowMs);
     const { capacity } = rule.shape;
-    // A period in which the debt leaves too little for the call is skipped.
+    // Skip any period in which carried-over debt leaves too few units for the call.
     const afterDebt = capacity - (Math.max(0, used - mostAllowed - (extras?.units ?? 0)) % capacity);
     const period = periodOf(rule, wallMs + resetMs);
     const spareThen = Math.max(0, (afterDebt < amount ? capacity : afterDebt) - amount);
@@ -62,7 +63,8 @@ export class BudgetPace {
 }
 
 function periodOf({ shape, headStartPercent = 100 }: PacedRule, wallMs: number): PacedPeriod {
-  const { startMs, endMs } = periodAt(shape.calendar as Calendar, wallMs); // Only budgets have a pace.
+  // The cast is safe because only budgets are paced.
+  const { startMs, endMs } = periodAt(shape.calendar as Calendar, wallMs);
   return {
     limit: BigInt(shape.capacity),
     headStartPercent: BigInt(headStartPercent),

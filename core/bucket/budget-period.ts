@@ -1,11 +1,12 @@
-// Which period a budget is in, under a wall clock that may jump either way.
+// Determines a budget's current period when the wall clock may jump in either direction.
 //
-// A jump ahead looks like a machine that slept, so it resets a budget. Only the jump back shows that a clock was wrong,
-// and not which of the two times was. So these invariants hold for both:
-// - A jump back clears no usage, and the period ends no later than the next one by the clock.
-// - A clock that advances normally into the following period always resets the budget, so every announced wait is
+// A forward jump is indistinguishable from a suspended machine, so it resets the budget. A backward jump shows that the
+// clock was wrong, but not whether it was wrong before or after the jump. These invariants hold in both cases:
+// - A backward jump clears no usage, and the period ends no later than the clock's next period.
+// - A clock that advances normally into the following period always resets the budget, so every reported wait is
 //   accurate.
-// - A jump to where the clock came from resets nothing. Nor does any jump ahead, once two were undone in a row.
+// - A forward jump that returns to the period before a backward jump does not reset the budget. After two consecutive
+//   forward jumps have been reverted, no forward jump does.
 
 import { type Calendar, periodAt } from '../common/calendar.ts';
 import { isMap } from '../common/plain-value.ts';

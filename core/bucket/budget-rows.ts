@@ -61,12 +61,12 @@ export function setWallClock(table: BucketTable, nowMs: number, wallMs: number):
 function beginNextPeriod(table: BucketTable, slot: Slot, nowMs: number): void {
   table.advanceSide(slot, table.budgetOf(slot), nowMs);
   if (!table.drawn.has(slot)) return;
-  // The new period has begun with the whole limit.
+  // A new period starts with the full limit, so nothing is withheld.
   table.withheld[slot] = 0;
   withholdUndrawn(table, slot);
 }
 
-/** Starts a budget from zero. Earlier reservations get no refund. Not for drawn budgets. */
+/** Resets a budget's usage to zero. Earlier reservations get no refund. Not valid for drawn budgets. */
 export function restartBudget(table: BucketTable, slot: Slot, nowMs: number): void {
   setExtras(table, slot, undefined);
   beginBudget(table, slot, table.budgetOf(slot).calendar, nowMs);
@@ -79,7 +79,7 @@ export function extrasOf(table: BucketTable, slot: Slot): Extras | undefined {
   return table.isBudget(slot) ? table.budgetOf(slot).extras : undefined;
 }
 
-/** Enlarges a budget by these amounts until its period ends. Its usage stays. */
+/** Sets the top-ups that enlarge a budget until its period ends. Usage is unchanged. */
 export function setExtras(table: BucketTable, slot: Slot, extras: Extras | undefined): void {
   const more = table.limitOf(slot) + (extras?.units ?? 0) - table.capacityOf(slot);
   table.budgetOf(slot).extras = extras;
@@ -113,7 +113,7 @@ export function isPeriodMoved(table: BucketTable, slot: Slot): boolean {
   return table.isBudget(slot) && table.budgetOf(slot).isMoved;
 }
 
-/** Whether the mark belongs to a budget's current period. Always true for other buckets. */
+/** Whether the reservation with this mark was made in the budget's current period. Always true for other buckets. */
 export function isOfPeriod(table: BucketTable, slot: Slot, mark: number): boolean {
   return !table.isBudget(slot) || mark >= table.at(slot, FRESH_MARK);
 }

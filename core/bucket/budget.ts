@@ -13,7 +13,7 @@ import type { WallClock } from './wall-clock.ts';
 /** How many ended periods are kept. A call of an older period gets no refund, and its overrun is charged now. */
 export const MAX_CLOSED = 4;
 
-/** The longest wait, in periods. A debt that takes longer to pay counts as never paid. */
+/** The longest wait that is computed, in periods. A debt that would take longer to repay is treated as permanent. */
 const MAX_AHEAD = 400;
 
 /** An ended period that is kept because calls from it, or from an earlier one, were still open. */
@@ -23,8 +23,8 @@ type ClosedPeriod = {
   /** Units left; below 0 if more than the limit was used. */
   level: number;
   /**
-   * Usage above the limit that is not carried over as debt: an earlier, higher limit allowed it, or idle periods paid
-   * it.
+   * Usage above the limit that is not carried over as debt, because an earlier, higher limit allowed it or idle periods
+   * have repaid it.
    */
   readonly cleared: number;
   open: number;
@@ -108,8 +108,8 @@ export class Budget implements SideBucket {
   }
 
   /**
-   * Resets the budget. Call it only when the period has ended. If several have passed, each has paid one limit of the
-   * debt. They are counted as if each had the greatest possible length, so that no debt is forgotten.
+   * Resets the budget. Call it only when the period has ended. Each elapsed period repays one full limit of debt.
+   * Periods are counted using their maximum possible length, so that the repayment is never overestimated.
    */
   advance({ level, limit, mark, open }: BucketRow, nowMs: number): number {
     const wallMs = this.#clock.at(nowMs);
@@ -154,7 +154,7 @@ export class Budget implements SideBucket {
     return left < needed ? Number.POSITIVE_INFINITY : Math.max(1, Math.ceil(endMs - this.#clock.at(nowMs)));
   }
 
-  /** All saved usage counts while its period runs. After that, only its unpaid debt counts. */
+  /** All saved usage counts during its own period. In later periods, only its unpaid debt counts. */
   usedSince(saved: SavedUse, limit: number, wallMs: number): number {
     if (this.isRunning(saved, wallMs)) return saved.used;
     const begun = leastPeriodsSince(this.#calendar.period, Math.max(0, wallMs - saved.periodEndMs));
@@ -162,7 +162,7 @@ export class Budget implements SideBucket {
     return Math.max(0, saved.used - allowed - (begun - 1) * limit);
   }
 
-  /** True if the usage was saved in the current period, perhaps before the clock has moved its end. */
+  /** True if the usage was saved in the current period, even if a clock jump has since moved the period's end. */
   isRunning(saved: SavedUse, wallMs: number): boolean {
     if (saved.periodEndMs >= this.#endMs) return true;
     if (saved.setBack === undefined) return false;
@@ -170,7 +170,7 @@ export class Budget implements SideBucket {
     return !period.isReset && period.periodEndMs >= this.#endMs;
   }
 
-  /** Within a period the time of a charge does not matter. */
+  /** Always false: within a period, the time of a charge is irrelevant. */
   isStale(): boolean {
     return false;
   }
@@ -185,7 +185,7 @@ export class Budget implements SideBucket {
     this.#setBack = setBack;
   }
 
-  /** Charges an ended period, and passes the change of its debt on to the next ones. */
+  /** Charges an ended period, and propagates the change in its debt to the following periods. */
   #take(from: number, amount: number): number {
     let change = -amount;
     for (let at = from; at < this.#closed.length && change !== 0; at++) {

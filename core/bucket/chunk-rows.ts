@@ -14,14 +14,14 @@ import type { Slot } from './bucket-shape.ts';
 import type { BucketTable } from './bucket-table.ts';
 import type { Chunk, ChunkAccount } from './chunk.ts';
 
-/** Replaces the chunk of a budget. The level of a drawn bucket follows its chunk, and its usage stays. */
+/** Replaces a budget's chunk. The level of a drawn bucket changes accordingly, and its usage is unchanged. */
 export function setChunk(table: BucketTable, slot: Slot, chunk: Chunk | undefined): void {
   if (chunk === undefined) table.chunks.delete(slot);
   else table.chunks.set(slot, chunk);
   withholdUndrawn(table, slot);
 }
 
-/** Stores the hub's accounts of a budget. The caller charges the bucket what it leases. */
+/** Stores the hub's per-cluster accounts for a budget. The caller must charge the leased units to the bucket. */
 export function setAccounts(
   table: BucketTable,
   slot: Slot,

@@ -17,11 +17,14 @@ export type Chunk = {
   readonly returned: number;
   /** The cluster's peak unspent balance in the period, which bounds its sidecars' shares. */
   readonly most: number;
-  /** When an override ends and lowers the amount, in wall-clock time. The cluster then returns what it holds. */
+  /**
+   * The wall-clock time at which an override expires and the budget shrinks. The cluster then returns its unspent
+   * units.
+   */
   readonly untilMs?: number | undefined;
 };
 
-/** The hub's view of a chunk. `leasedBefore` of its units went to earlier holders, and count as spent. */
+/** The hub's view of a chunk. `leasedBefore` is the number of units leased to earlier holders, which count as spent. */
 export type ChunkAccount = Chunk & {
   readonly cluster: string;
   readonly leasedBefore: number;

@@ -1,6 +1,6 @@
-// Usage that was forgiven when a limit was lowered, so that the change put no token bucket into debt.
-// Invariant: lowering and raising a limit gives no units away. Forgiven usage counts again if the limit is raised,
-// until a full bucket has paid it off with the refill that it cannot hold.
+// Usage that was forgiven when a limit was lowered, to keep the token bucket out of debt. Invariant: lowering and then
+// raising a limit grants no extra units. Forgiven usage counts again if the limit is raised, unless refill overflowing
+// the full bucket has already paid it off.
 
 import type { Slot } from './bucket-shape.ts';
 
@@ -13,7 +13,7 @@ export class ForgivenUse {
     return this.#owed.size === 0;
   }
 
-  /** Units that are not paid off, rounded up. */
+  /** The forgiven units that have not been paid off, rounded up. */
   of(slot: Slot, windowMs: number): number {
     const owed = this.#owed.get(slot);
     return owed === undefined ? 0 : Number((owed + BigInt(windowMs) - 1n) / BigInt(windowMs));

@@ -16,15 +16,15 @@ import { beginBudget } from './budget-rows.ts';
 
 const { LEVEL, UPDATED_AT, CAPACITY, LIMIT, WINDOW, FRACTION } = FIELDS;
 
-/** The window of a share, in which its limit counts millionths of a unit per second. */
+/** The window of a share, chosen so that its limit is expressed in millionths of a unit per second. */
 const MICRO_WINDOW_MS = 1e9;
 
 /** The refill rate of a share, in thousandths of a unit per second, and its capacity. */
 type ShareShape = { readonly milliPerS: number; readonly burst: number };
 
 /**
- * Keeps a token bucket `amount` units further below its capacity, because a sidecar may still spend units that were
- * taken from it. A negative `amount` ends that. Does nothing to other kinds.
+ * Lowers the level to which a token bucket can refill by `amount`, because a sidecar may still spend units that were
+ * deducted from it. A negative `amount` reverses this. A no-op for other kinds of bucket.
  */
 export function withhold(table: BucketTable, slot: Slot, amount: number, nowMs: number): void {
   if (!table.isEven(slot)) return;
@@ -46,17 +46,17 @@ export function giveBack(table: BucketTable, slot: Slot, units: number): void {
   if (table.missingOf(slot) <= 0) roundDown(table, slot);
 }
 
-/** Drops the partly refilled unit, because the bucket was full a moment ago. */
+/** Discards the fractional unit of refill. Used when the bucket has just been full. */
 export function roundDown(table: BucketTable, slot: Slot): void {
   table.put(slot, FRACTION, 0);
 }
 
 /**
- * Makes the bucket hold this sidecar's share, with this rate and capacity. A new share starts empty. An existing one
- * keeps its units as far as they fit.
+ * Configures the bucket as this sidecar's share, with the given rate and capacity. A new share starts empty. An
+ * existing share retains its units, up to the new capacity.
  */
 export function setShare(table: BucketTable, slot: Slot, part: ShareShape, nowMs: number): void {
-  // A share that does not refill must keep room for the refunds of all open calls.
+  // A share that does not refill must retain enough capacity to accept refunds from all open calls.
   const staysWithoutRefill = table.shares.has(slot) && table.at(slot, LIMIT) === 0 && part.milliPerS === 0;
   if (table.shares.has(slot)) table.refill(slot, nowMs);
   else {
@@ -76,19 +76,25 @@ export function setShare(table: BucketTable, slot: Slot, part: ShareShape, nowMs
   if (part.milliPerS === 0) table.put(slot, FRACTION, 0);
 }
 
-/** Makes a gauge hold this sidecar's idle slots of a limit of `max`. A new share has none, and no open reservation. */
+/**
+ * Configures a gauge as this sidecar's share of a concurrency limit of `max`. Its level is the number of idle leased
+ * slots. A new share starts with no slots and no open reservations.
+ */
 export function setSlotShare(table: BucketTable, slot: Slot, max: number): void {
   if (!table.shares.has(slot)) table.put(slot, LEVEL, 0);
   table.shares.add(slot);
   table.put(slot, CAPACITY, max);
 }
 
-/** Records how fast the owner will lease more to this share. Announced waits are computed from that. */
+/**
+ * Records the rate at which the owner is expected to lease more units to this share. Reported waits are computed from
+ * it.
+ */
 export function expectUnits(table: BucketTable, slot: Slot, expected: ExpectedUnits): void {
   table.expected.set(slot, expected);
 }
 
-/** Ends a share. The bucket gets this shape, and only mirrors the owner's bucket again. */
+/** Ends a share. The bucket takes the given shape and reverts to mirroring the owner's bucket. */
 export function endShare(
   table: BucketTable,
   slot: Slot,

@@ -7,7 +7,7 @@ export const EXACT_PRODUCT = 2 ** 52;
 /** A rate: `limit` units in `windowMs`. */
 export type RefillRate = { readonly limit: number; readonly windowMs: number };
 
-/** The refill in this time: whole units, and the numerator of the next unit. */
+/** The refill over the elapsed time: the whole units, and the numerator of the remaining fractional unit. */
 export function refilledUnits(
   { limit, windowMs }: RefillRate,
   elapsedMs: number,
@@ -19,7 +19,10 @@ export function refilledUnits(
   return { units: Number(exact / window), part: Number(exact % window) };
 }
 
-/** Whole milliseconds in which `units` refill, given the numerator `part` of the first. Not for a rate of 0. */
+/**
+ * Integer milliseconds needed to refill `units`, where `part` is the numerator of the fraction already refilled. The
+ * rate must not be 0.
+ */
 export function msToRefill({ limit, windowMs }: RefillRate, units: number, part: number): number {
   const product = units * windowMs;
   if (product <= EXACT_PRODUCT) return Math.ceil((product - part) / limit);

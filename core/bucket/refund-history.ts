@@ -31,7 +31,10 @@ const ROW = MAX_CLASSES * STRIDE;
 
 const INITIAL_ROWS = 16;
 
-/** The classes of open reservations by bucket. Only buckets that may get a refund take memory for them. */
+/**
+ * Groups each bucket's open reservations into classes with equal headroom. Memory is allocated only for buckets that
+ * may receive a refund.
+ */
 export class RefundHistory {
   /** The result of the last `end`: the refund is `refundUnits - refundPart / windowMs` units. */
   refundUnits = 0;
@@ -48,7 +51,7 @@ export class RefundHistory {
     this.#count = new Uint8Array(slots);
   }
 
-  /** Grows the storage to `slots` buckets, preserving existing data. */
+  /** Grows the storage to the given number of buckets, preserving existing data. */
   grow(slots: number): void {
     this.#rowOf = copyInto(this.#rowOf, new Int32Array(slots));
     this.#count = copyInto(this.#count, new Uint8Array(slots));

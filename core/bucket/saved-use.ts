@@ -7,7 +7,10 @@ import type { Chunk, ChunkAccount } from './chunk.ts';
 import type { Extras } from './extras.ts';
 import { refilledUnits } from './refill.ts';
 
-/** `resetAfterIdle` (`afterMs`), and the wall-clock time at which it resets the budget unless a call comes. */
+/**
+ * The `resetAfterIdle` duration (`afterMs`), and the wall-clock time at which the budget resets unless another call
+ * arrives (`atMs`).
+ */
 export type IdleEnd = {
   readonly afterMs: number;
   readonly atMs: number;
@@ -20,7 +23,10 @@ export type SavedUse = {
   readonly used: number;
   /** The wall-clock time at which `used` was measured. */
   readonly wallMs: number;
-  /** The highest limit in the current period, and the wall-clock end of a budget's period (otherwise 0). */
+  /**
+   * `mostAllowed` is the highest limit in the current period. `periodEndMs` is the wall-clock end of a budget's period,
+   * or 0 for other buckets.
+   */
   readonly mostAllowed: number;
   readonly periodEndMs: number;
   /** The top-ups of a budget in that period. */

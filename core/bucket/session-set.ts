@@ -7,14 +7,16 @@ import type { BucketRow } from './side-bucket.ts';
 import { WindowBucket } from './window-bucket.ts';
 import type { Release } from './window-room.ts';
 
-/** When each active session last had a call allowed. */
+/** Tracks the time of each active session's last allowed call. */
 export class SessionSet extends WindowBucket {
   readonly kind = 'Sessions';
   /** Keyed by name, least recently active first. Sessions with an unknown name have a numeric key. */
   readonly #activeAtMs = new Map<string | number, number>();
   #unnamed = 0;
 
-  /** A session stays active even if its call was never sent, so the table must refund nothing by itself. */
+  /**
+   * Returns Infinity to disable the table's automatic refunds: a session stays active even if its call was never sent.
+   */
   freshMark(): number {
     return Number.POSITIVE_INFINITY;
   }
@@ -42,7 +44,10 @@ export class SessionSet extends WindowBucket {
     this.#unnamed = Math.max(this.#unnamed, replaced.#unnamed);
   }
 
-  /** Each unit that was charged without a name counts as a session, as when a key leaves an overflow bucket. */
+  /**
+   * Units charged without a session name each count as one anonymous session. This happens when a key moves out of an
+   * overflow bucket.
+   */
   advance({ level, capacity, atMs }: BucketRow, nowMs: number): number {
     for (let known = this.#activeAtMs.size; known < capacity - level; known++)
       this.#activeAtMs.set(this.#unnamed++, atMs);

@@ -16,14 +16,16 @@ export type BucketRow = {
    * The time of the charges that the SideBucket has not recorded yet. Infinity for a budget, which does not need it.
    */
   readonly atMs: number;
-  /** The first mark of those charges, and how many of their reservations are open. */
+  /** The first mark among the unrecorded charges and, in `open`, how many of their reservations are still open. */
   readonly mark: number;
   readonly open: number;
 };
 
 /** The additional state of one bucket. Times are integer monotonic milliseconds, unless their name contains "wall". */
 export interface SideBucket {
-  /** The first mark whose reservations the table may close on its own, with a full refund of unused units. */
+  /**
+   * The lowest mark for which the table may close a reservation without calling `close`, refunding all unused units.
+   */
   freshMark(nextMark: number): number;
   /** Advances to `nowMs` and returns the new level. */
   advance(row: BucketRow, nowMs: number): number;
@@ -36,6 +38,6 @@ export interface SideBucket {
   waitMs(row: BucketRow, amount: number, nowMs: number): number;
   /** The units of saved usage that still count at `wallMs`. */
   usedSince(saved: SavedUse, limit: number, wallMs: number): number;
-  /** True if a process that resumed from `saved` would forget charges that were made since. */
+  /** True if `saved` is out of date: a process restored from it would lose later charges. */
   isStale(saved: SavedUse, wallMs: number): boolean;
 }

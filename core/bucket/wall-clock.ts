@@ -7,7 +7,7 @@ export const JUMP_MS = 1_000;
 /** Smaller backward steps are treated as routine clock corrections. */
 const SET_BACK_MS = 60_000;
 
-/** How long a clock that was set back is expected to jump again. */
+/** How long the clock is considered unstable after it was set back. */
 const UNSTEADY_MS = 86_400_000;
 
 /** Converts monotonic time to wall-clock time. Until the first `set`, the two are equal. */

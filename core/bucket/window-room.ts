@@ -37,7 +37,10 @@ export function roomAtMs(room: WindowRoom, ahead: readonly Ahead[], amount: numb
   return Number.POSITIVE_INFINITY;
 }
 
-/** The same bucket after it has served `amount` to other calls, each unit as soon as there is room. */
+/**
+ * Projects the bucket's state after `amount` units have been granted to other calls, each as soon as capacity is
+ * available.
+ */
 export function roomBehind(room: WindowRoom, amount: number): WindowRoom {
   if (amount === 0 || room.capacity < 1) return room;
   return {
@@ -46,7 +49,7 @@ export function roomBehind(room: WindowRoom, amount: number): WindowRoom {
     *releases() {
       yield* room.releases();
       let left = amount;
-      // Each window serves the capacity once. The rest waits for the next window.
+      // At most one full capacity is granted per window. The remainder is deferred to the next window.
       for (let lastsMs = room.lastsMs; left > 0; lastsMs += room.lastsMs) {
         for (const { atMs, units } of servings(room)) {
           const served = Math.min(left, units);
@@ -58,7 +61,7 @@ export function roomBehind(room: WindowRoom, amount: number): WindowRoom {
   };
 }
 
-/** When each unit of the bucket's capacity is free for the first time. */
+/** Yields the earliest time at which each unit of the bucket's capacity becomes available. */
 function* servings({ nowMs, capacity, used, releases }: WindowRoom): Iterable<Release> {
   let surplus = used - capacity;
   if (surplus < 0) yield { atMs: nowMs, units: -surplus };

@@ -1,7 +1,8 @@
-// Decides when to tell a model that its budget is nearly spent, and how much a call may reserve until then.
+// Decides when to send a model a note that its budget is nearly spent, and how much a call may reserve until then.
 //
-// Invariant under `reserve: Strict`: a call before the note takes at most half of what is left. Its response becomes
-// input of the next call, so the other half pays for that call, unless its tool results are unusually large.
+// Invariant under `reserve: Strict`: a call made before the note reserves at most half of the remaining budget. Its
+// response becomes input to the next call, so the other half covers that call unless its tool results are unusually
+// large.
 
 import { LEARNED, TYPICAL } from '../call/cost.ts';
 import type { Chain } from '../chain/chain.ts';
@@ -12,7 +13,7 @@ import type { Balance } from '../view/standing.ts';
 /** The final response is never capped below this many tokens. */
 const MIN_LAST_TOKENS = 1_024;
 
-/** A budget with `tellModelAtPercent`, at its position in a call's chain. */
+/** A budget with `tellModelAtPercent`, and its position in a call's chain. */
 export type WatchedBudget = {
   readonly rule: LimitRule;
   readonly chain: Chain;
@@ -65,8 +66,8 @@ export function isNearEnd(budget: WatchedBudget, call: CappedCall): boolean {
 }
 
 /**
- * Whether a note still describes the budget. It does not after a top-up or in a new period. The margin of one call
- * ignores refunds.
+ * Whether an earlier note is still accurate. It becomes outdated after a top-up or in a new period. A margin of one
+ * call's cost keeps refunds from invalidating it.
  */
 export function isStillTrue(told: ToldBudget, budget: WatchedBudget, call: CappedCall): boolean {
   const { rule, balance } = budget;
@@ -75,7 +76,10 @@ export function isStillTrue(told: ToldBudget, budget: WatchedBudget, call: Cappe
   );
 }
 
-/** The call with an output cap that keeps room for a last response. Only a strict budget lowers a cap. */
+/**
+ * Returns the call with its output cap lowered to leave enough budget for a final response. Only strict budgets lower
+ * the cap.
+ */
 export function keepRoom<T extends CappedCall>(call: T, budget: WatchedBudget): T {
   const { chain, at, balance } = budget;
   if (balance === undefined || !chain.capped.includes(at) || isNearEnd(budget, call)) return call;
@@ -84,8 +88,9 @@ export function keepRoom<T extends CappedCall>(call: T, budget: WatchedBudget): 
 }
 
 /**
- * The call that carries the note, with an output cap that fits what is left. A strict budget would deny it if it had no
- * room for the agent's usual responses. `leastTokens` is the smallest cap that the provider accepts.
+ * Lowers the output cap of the call that carries the note to fit the remaining budget. Otherwise a strict budget would
+ * deny the call if the agent's usual response no longer fits. `leastTokens` is the smallest cap that the provider
+ * accepts.
  */
 export function fitLastResponse<T extends CappedCall>(
   call: T,
@@ -102,8 +107,8 @@ export function fitLastResponse<T extends CappedCall>(
 }
 
 /**
- * The most that a call before the note may reserve. A model then needs one call to save its work, and one to reply. The
- * third typical call is a margin, because each call is longer than the one before.
+ * The maximum that a call may reserve before the note is sent. After the note, a model needs one call to save its work
+ * and one to respond. A third typical call is set aside as a margin, because each call is larger than the previous one.
  */
 function allowanceOf({ rule }: WatchedBudget, { cost }: CappedCall, left: number): number {
   const typical = cost[TYPICAL + rule.unitIndex] ?? 0;

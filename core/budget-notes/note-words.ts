@@ -4,10 +4,10 @@ import { toWords } from '../denial/amount.ts';
 import { UNIT_LABELS } from '../denial/unit-label.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
-/** Withdraws the note of {@link toEndNote}, which stays in the conversation. */
+/** Retracts the note from {@link toEndNote}, which remains in the conversation. */
 export const RESUME_NOTE = 'The earlier note about the budget no longer applies. You can continue your work.';
 
-/** Tells the model that `left` units remain. */
+/** Builds the note that warns the model that only `left` units remain. */
 export function toEndNote({ unit }: Pick<LimitRule, 'unit'>, left: number): string {
   const amount = `${toWords(unit, left)} ${UNIT_LABELS[unit].words}`;
   return (

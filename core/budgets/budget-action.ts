@@ -7,7 +7,7 @@ import { parseBucketName } from './budget-name.ts';
 /** The format of an action's id. */
 export const ACTION_ID = /^[\w.:-]{1,64}$/;
 
-/** Amounts are in the smallest steps of the budget's unit. */
+/** A manual change to a budget. Amounts are integers in the unit's smallest denomination, such as micro-dollars. */
 export type BudgetChange =
   | { readonly kind: 'add'; readonly units: number }
   /** Adds as much as is needed to make the whole limit available again. */
@@ -15,7 +15,7 @@ export type BudgetChange =
   /** Revokes the unspent part of the action with this id. */
   | { readonly kind: 'undo'; readonly of: string };
 
-/** Applies to the period that contains `atMs`. Idempotent by `id`. */
+/** A budget change that applies to the period containing `atMs`. `id` is the idempotency key. */
 export type BudgetAction = BudgetChange & {
   readonly id: string;
   readonly bucket: BucketName;

@@ -27,7 +27,7 @@ export type BudgetTables = {
   changed(slot: Slot, nowMs: number): void;
 };
 
-/** Changes budgets that this process keeps. Times are integer monotonic milliseconds. */
+/** Edits the budgets managed by this process. Times are integer monotonic milliseconds. */
 export class BudgetEditor {
   readonly #tables: BudgetTables;
 
@@ -35,7 +35,7 @@ export class BudgetEditor {
     this.#tables = tables;
   }
 
-  /** The bucket of a budget that this process keeps. Creates it if necessary. */
+  /** Returns the bucket of a budget managed by this process, creating it if necessary. */
   find(name: BucketName, nowMs: number): Slot | 'unknown' | 'overflow' {
     const { keys } = this.#tables;
     const rule = keys.ruleOf(name.ruleId);
@@ -62,8 +62,8 @@ export class BudgetEditor {
   }
 
   /**
-   * Charges an overrun now, to a budget or a rate. Gives a refund only to a budget, and only in the period that was
-   * charged. Returns the bucket if it has changed.
+   * Applies a correction. An overrun is charged immediately, to a budget or a rate. A refund applies only to a budget,
+   * and only within the period that was charged. Returns the bucket if it changed.
    */
   correct({ bucket, units, atMs }: Correction, nowMs: number): Slot | undefined {
     const { keys, buckets, engine, durable } = this.#tables;
@@ -103,7 +103,7 @@ export class BudgetEditor {
     );
   }
 
-  /** The status of the budget now. */
+  /** Returns the current status of the budget. */
   figuresOf(slot: Slot, nowMs: number): BudgetFigures {
     const state = this.#stateOf(slot, nowMs);
     return figuresOf(state, state.extras);

@@ -15,7 +15,7 @@ const MAX_FOUND = 10;
  */
 export type BudgetSearch = { readonly limit: string; readonly key: Readonly<Record<string, string>> };
 
-/** `rules`: the ids of all budgets. `buckets`: some of the keys that match, each once. */
+/** A search result. `rules` lists the ids of all budgets. `buckets` is a deduplicated subset of the matching keys. */
 export type FoundBudgets = { readonly rules: readonly string[]; readonly buckets: readonly BucketName[] };
 
 /** True if `limit` names this rule. */

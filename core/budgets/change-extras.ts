@@ -21,7 +21,7 @@ export type BudgetState = Omit<BudgetFigures, 'extra' | 'left'> & {
   readonly startMs: number;
 };
 
-/** `extras`: the new top-ups; absent if nothing changes. */
+/** The outcome of an action. `extras` is the new set of top-ups, and is absent if nothing changed. */
 export type ExtrasChange = { readonly result: BudgetResult; readonly extras?: Extras };
 
 /**
@@ -42,13 +42,16 @@ export function changeExtras(state: BudgetState, action: BudgetAction): ExtrasCh
   return done(state, raise(before, entry, units), entry);
 }
 
-/** True if an undo would revoke more after sidecars have returned their shares. */
+/** True if an undo could revoke more units once sidecars have returned their leased shares. */
 export function wantsLeased(state: BudgetState, action: BudgetAction): boolean {
   const takenOf = ({ result }: ExtrasChange): number => (result.outcome === 'done' ? result.units : 0);
   return takenOf(changeExtras({ ...state, leased: 0 }, action)) > takenOf(changeExtras(state, action));
 }
 
-/** Whether a reset at or after `atMs` is in effect. A reset that is no longer among the entries may be that recent. */
+/**
+ * Whether a reset made at or after `atMs` is in effect. A reset that was evicted from the entries is assumed to be
+ * recent enough.
+ */
 export function isResetSince(extras: Extras | undefined, atMs: number): boolean {
   const { entries, resetUnits, fromMs } = extras ?? NO_EXTRAS;
   if (atMs < fromMs) return resetUnits > 0;

@@ -6,9 +6,9 @@ import { parseBucketName } from './budget-name.ts';
 
 export type Correction = {
   readonly bucket: BucketName;
-  /** In the smallest steps of the limit's unit. A refund is negative. */
+  /** The difference in the unit's smallest denomination, such as micro-dollars. Negative for a refund. */
   readonly units: number;
-  /** When the call was allowed, in wall-clock time. It belongs to that period of a budget. */
+  /** The wall-clock time at which the call was allowed, which determines the budget period to correct. */
   readonly atMs: number;
 };
 

@@ -11,7 +11,7 @@
  */
 export type ParameterKind = 'command' | 'commands' | 'patch' | 'operation' | 'fileOperation' | 'deletedPath';
 
-/** A parameter that can perform an action. `parents` are the fields that lead to it, through any lists between them. */
+/** A parameter that can perform an action. `parents` is the path of enclosing fields, with any array levels omitted. */
 export type ActionParameter = {
   readonly parents: readonly string[];
   readonly name: string;

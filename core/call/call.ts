@@ -1,4 +1,4 @@
-// A call: what an agent wants to do, who makes it, and its estimated size.
+// Describes a call: the operation, the caller's identity, and its estimated size.
 
 import type { ActionParameter } from './action-parameter.ts';
 import type { ClaimList } from './claim-list.ts';
@@ -60,7 +60,7 @@ export type Subagent = {
  */
 export type Call = {
   readonly kind: CallKind;
-  /** Namespace. */
+  /** The namespace of the calling agent. */
   readonly tenant: string;
   readonly agent: string;
   /** The name of this run of the agent, which stops and policies also match. Never used as a bucket key. */
@@ -70,9 +70,12 @@ export type Call = {
   readonly user: string;
   /** True if the user is verified: by a signed token, or because the process was started for this user alone. */
   readonly userVerified: boolean;
-  /** Covers an agent and all of its subagents. The session id that the caller sends, else its run, else the pod. */
+  /**
+   * The session, shared by an agent and all of its subagents. It is the id that the caller sends, falling back to the
+   * run id and then the pod.
+   */
   readonly session: string;
-  /** The id in the caller's base URL, if it has one. */
+  /** The run id embedded in the caller's base URL, if any. */
   readonly run?: string | undefined;
   /** The calling subagent. Undefined for a main agent, or if the client does not report subagents. */
   readonly subagent?: Subagent | undefined;
@@ -83,7 +86,7 @@ export type Call = {
    * rules never apply.
    */
   readonly payerRules?: readonly string[] | undefined;
-  /** True if the session is the pod of a payer, which need not be `pod`. */
+  /** True if the session id is a payer's pod name, which may differ from `pod`. */
   readonly podSession?: boolean;
   /** The tool. For HTTP calls, the first path segment after the upstream; UNKNOWN for LLM calls. */
   readonly tool: string;
@@ -93,11 +96,14 @@ export type Call = {
    */
   readonly toolNames: readonly string[];
   /**
-   * For an MCP call over HTTP: the first path segment, which names its server. `toolNames` then begins with the two
-   * names of the tool itself.
+   * For an MCP call over HTTP: the first path segment, which identifies the MCP server. The tool's own two names then
+   * come first in `toolNames`.
    */
   readonly pathTool?: string | undefined;
-  /** True for a tool call in a model's response. The agent or the provider runs it, so only the request is seen. */
+  /**
+   * True for a tool call in a model's response. The agent or the provider runs the tool, so Flyball sees the call but
+   * not its execution.
+   */
   readonly isFromModel?: boolean;
   /** Whether this tool call only wraps other calls, which are decided separately. Only rules that name it apply. */
   readonly isWrapper?: boolean;

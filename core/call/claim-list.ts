@@ -1,6 +1,6 @@
-// A claim that is not a single value: a list with several members, or a claim that is not fully known.
+// A token claim that is not a single value: either a list with several members, or a claim that is not fully known.
 //
-// A call counts once for each member. So a further member can add limits and buckets to a call, but never removes one.
+// A call is counted once per member, so an additional member can add limits and buckets to a call but never remove any.
 
 /**
  * Why a claim may have members beyond the known ones. Every rule on the claim then applies (docs/adr/0005).
@@ -29,14 +29,14 @@ export class ClaimList {
     this.recorded = recorded;
   }
 
-  /** Equal for equal lists, and never equal to a single value. */
+  /** An identity string that is the same for equal lists, and never collides with a single value. */
   get id(): string {
     this.#id ??= `${this.gap ?? ''}\n${this.members.join('\n')}`;
     return this.#id;
   }
 }
 
-/** Every way to choose one value for each part; undefined if there are more than MAX_COMBINATIONS. */
+/** The Cartesian product of the parts' values; undefined if it has more than MAX_COMBINATIONS entries. */
 export function combinationsOf<Value>(
   choices: readonly (readonly [part: string, values: readonly Value[]])[],
 ): Record<string, Value>[] | undefined {

@@ -1,17 +1,18 @@
-// The estimated cost of one call in every unit, for each way in which a limit may reserve.
+// The estimated cost of one call in every unit, for each reservation mode.
 
 import type { InputTokens } from './counted-tokens.ts';
 import { knownStrictOutput, type TokenEstimate } from './token-estimate.ts';
 import { UNIT_INDEX, VECTOR_LENGTH, WITH_CACHE_READS } from './unit.ts';
 
 /**
- * Six cost vectors (blocks) in one array, followed by a 0. A limit reads its unit from the block for its `reserve`.
+ * Six cost vectors (blocks) in one array, followed by a 0. A limit reads its unit from the block for its `reserve`
+ * mode.
  *
  * - LEARNED, STRICT: the amounts that are charged.
- * - KNOWN_LEARNED, KNOWN_STRICT: lower bounds. They can make a call too large for any bucket.
- * - TYPICAL: the median of such calls. A budget that has less left is used up.
- * - PROMPT: a lower bound on the cost of an ordinary prompt, at most LEARNED and STRICT. It can make a call too large
- *   for a budget.
+ * - KNOWN_LEARNED, KNOWN_STRICT: lower bounds. A call is too large for any bucket whose capacity they exceed.
+ * - TYPICAL: the median cost of similar calls. A budget with less than this remaining is exhausted.
+ * - PROMPT: a lower bound on the cost of an ordinary prompt, at most LEARNED and STRICT. A call is too large for a
+ *   budget whose capacity it exceeds.
  */
 export type CallCost = ArrayLike<number>;
 
@@ -25,7 +26,7 @@ export const PROMPT = 5 * VECTOR_LENGTH;
 export const STRENGTHS = [LEARNED, STRICT, KNOWN_LEARNED, KNOWN_STRICT, TYPICAL] as const;
 /** The index of the 0 after the blocks: the charge for a call whose session a limit has already counted. */
 export const NOTHING = PROMPT + VECTOR_LENGTH;
-/** From this index on, a cost may have the amounts for limits on the sum of an argument. */
+/** The index at which the amounts for ArgumentSum limits start, if the cost has any. */
 export const FIRST_SUM = NOTHING + 1;
 
 /** How much of a call's cost is known. */
@@ -34,10 +35,10 @@ export type Metering =
   | 'complete'
   /** A model call whose model has no price: dollars are unknown. */
   | 'without-price'
-  /** A paid route that we cannot read: tokens and dollars are unknown. */
+  /** A paid route whose requests cannot be parsed: tokens and dollars are unknown. */
   | 'unreadable';
 
-/** The largest amount of one call. Sums of several stay exact in a double (2^53 is about 9e15). */
+/** The maximum amount for one call. Sums of several such amounts remain exact in a double (2^53 is about 9e15). */
 const MAX_AMOUNT = 1e15;
 
 /** The time that a tool call reserves, in whole milliseconds. */
@@ -52,14 +53,14 @@ export type ToolTime = {
 export type OutputCap = {
   /** The current cap. The call's cost is based on it. */
   readonly tokens: number;
-  /** The smallest cap that is useful for such a call; at most `tokens`. */
+  /** The smallest cap that still allows a useful response; at most `tokens`. */
   readonly least: number;
   /**
-   * The smallest cap while open calls may still refund units, so that few responses are cut off. From `least` to
-   * `tokens`.
+   * The smallest cap to use while other open calls may still refund units, so that few responses are truncated. Between
+   * `least` and `tokens`.
    */
   readonly leastBeside: number;
-  /** True if the unchanged call stays within the cap: its caller set the cap, or it is the model's maximum. */
+  /** True if the cap holds without rewriting the request, because the caller set it or it is the model's maximum. */
   readonly isKept: boolean;
   readonly price: OutputPrice;
 };
@@ -110,7 +111,7 @@ export function createRequestCost(): CallCost {
   return REQUEST_COST;
 }
 
-/** The cost of a request about a call that is still open: one request, and no concurrency slot of its own. */
+/** The cost of a follow-up request for a call that is still open: one request, and no additional concurrency slot. */
 export function createReportCost(): CallCost {
   return REPORT_COST;
 }
@@ -140,7 +141,7 @@ export function createModelCost(estimate: TokenEstimate, spend: SpendEstimate | 
   const cost = [...REQUEST_COST];
   const { learned, typical, strict, known, prompt = known } = estimate;
   writeTokens(cost, LEARNED, learned, learned.output);
-  // The total uses the typical input: the doubled output estimate has enough margin for the input too.
+  // The total uses the typical input, because the doubled output estimate already provides enough margin.
   writeTotals(cost, LEARNED, typical, learned.output);
   writeTokens(cost, STRICT, strict, strict.output);
   writeTokens(cost, KNOWN_LEARNED, known, known.output);

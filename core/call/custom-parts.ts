@@ -34,12 +34,15 @@ export function valueOfPart(call: Pick<Call, FixedPart | 'keys'>, part: KeyPart)
   return isFixedPart(part) ? call[part] : (call.keys?.[part] ?? UNKNOWN);
 }
 
-/** A string that is equal for equal values. */
+/** Returns an identity string for a value: equal values give equal strings. */
 export function idOfValue(value: string | ClaimList): string {
   return typeof value === 'string' ? value : value.id;
 }
 
-/** The values as logs and the usage history show them. `members` replace the lists that they are from. */
+/**
+ * Returns the values to record in logs and the usage history. An entry in `members` replaces the list that it belongs
+ * to.
+ */
 export function toRecordedValues(keys: CallKeys, members?: CustomValues): CustomValues {
   const values = Object.entries(keys).map(([part, value]) => [
     part,
@@ -70,7 +73,7 @@ function isId(value: unknown): value is string {
   return typeof value === 'string' && CLEAN_ID.test(value);
 }
 
-/** Reads stored or received values, and drops invalid ones. Undefined if none is left. */
+/** Parses stored or received values, dropping invalid ones. Returns undefined if no valid value remains. */
 export function parseCustomValues(data: unknown): CustomValues | undefined {
   if (typeof data !== 'object' || data === null) return undefined;
   const valid = Object.entries(data).filter(([part, value]) => isCustomPart(part) && isId(value));

@@ -5,7 +5,10 @@ import type { ClaimList } from './claim-list.ts';
 /** Hard limit on the length of a delegation chain, regardless of policies. */
 export const MAX_DELEGATION_DEPTH = 16;
 
-/** A caller whose limits are charged for the calls of the agent that it called. The fields are those of its call. */
+/**
+ * An A2A caller whose limits are also charged for the called agent's calls. The fields are copied from the caller's own
+ * call.
+ */
 export type Payer = {
   readonly agent: string;
   readonly agentAlias?: string | undefined;
@@ -24,6 +27,6 @@ export type Payer = {
 export type Delegation = {
   /** Ordered from the nearest caller to the furthest. */
   readonly payers: readonly [Payer, ...Payer[]];
-  /** 1 if a main agent called this agent. */
+  /** The delegation depth: 1 if a main agent called this agent directly. */
   readonly depth: number;
 };

@@ -1,14 +1,14 @@
-// The models that a request can run besides the one that it asks for, and what each of them used.
+// The models that a request can run in addition to the requested one, and the usage of each.
 
 import type { CountedTokens } from './counted-tokens.ts';
 import type { Usage } from './usage.ts';
 
 /**
- * How a request can run a model.
+ * The role of an additional model in a request.
  *
- * - fallback: it may generate the response instead of the requested model. The response names it then.
+ * - fallback: it may generate the response instead of the requested model, in which case the response names it.
  * - helper: it may run as a tool, such as an advisor. The response reports its usage separately.
- * - unreported-helper: like a helper, but the response does not say whether it ran.
+ * - unreported-helper: like a helper, but the response does not report whether it ran.
  */
 export type ModelRole = 'fallback' | 'helper' | 'unreported-helper';
 

@@ -3,10 +3,10 @@
 
 import { MEDIA, type MediaTokens, type Usage } from './usage.ts';
 
-/** A hundred times the largest context window, and less than the largest 32-bit integer. */
+/** The largest plausible token count: 100 times the largest context window, but below the 32-bit integer maximum. */
 const MAX_COUNT = 1e9;
 const MAX_SEARCHES = 100_000;
-/** $10,000. */
+/** The largest plausible cost of one call: $10,000. */
 const MAX_MICROS = 1e10;
 
 /** Whether every amount in the report is possible for a single call. */

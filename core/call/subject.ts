@@ -1,11 +1,14 @@
-// The identity by which waiting calls share a limit fairly: party, user and session.
+// The identity used for fair queueing of waiting calls: party, user and session.
 
 import type { Call } from './call.ts';
 
-/** Unverified users and sessions divide their party's portion. Inventing ids or adding pods gains a caller nothing. */
+/**
+ * The fair-queueing hierarchy of a call. Unverified users and sessions only subdivide their party's portion, so a
+ * caller cannot gain capacity by inventing ids or adding pods.
+ */
 export type FairnessSubject = { readonly party: string; readonly user: string; readonly session: string };
 
-/** The party of a call: its user if verified, otherwise its agent. */
+/** The call's party, the top level of fair queueing: its user if verified, otherwise its agent. */
 export function partyOf(call: Call): string {
   return call.userVerified ? `user\n${call.tenant}\n${call.user}` : agentPartyOf(call);
 }
@@ -15,7 +18,7 @@ export function agentPartyOf({ tenant, agent }: Call): string {
   return `agent\n${tenant}\n${agent}`;
 }
 
-/** The subject of a call. In the party of a verified user, agents take the role of users. */
+/** The call's fair-queueing identity. For a verified user, the `user` level holds the agent name instead. */
 export function subjectOf(call: Call): FairnessSubject {
   return { party: partyOf(call), user: call.userVerified ? call.agent : call.user, session: call.session };
 }

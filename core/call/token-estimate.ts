@@ -1,4 +1,4 @@
-// The estimated tokens of one call before it runs, for each way in which a limit may reserve.
+// The estimated tokens of one call before it runs, for each reservation mode.
 
 import type { CountedTokens, InputTokens } from './counted-tokens.ts';
 
@@ -8,8 +8,9 @@ import type { CountedTokens, InputTokens } from './counted-tokens.ts';
  * - learned: the p90 input and twice the expected output. Charged under `reserve: Learned`.
  * - typical: the expected input and the median output.
  * - strict: the p99 input and the full output cap. Charged under `reserve: Strict`.
- * - known: a lower bound of the input, whatever the text is. It can make a call too large for any limit.
- * - prompt: a lower bound of the input for ordinary text, at most `typical`. It can make a call too large for a budget.
+ * - known: a lower bound on the input for any text. Used to detect calls that are too large for a limit.
+ * - prompt: a lower bound on the input for ordinary text, at most `typical`. Used to detect calls that are too large
+ *   for a budget.
  *
  * `strict` and `known` assume that no input is cached.
  */
@@ -18,7 +19,7 @@ export type TokenEstimate = {
   readonly typical: CountedTokens;
   readonly strict: CountedTokens;
   readonly known: CountedTokens;
-  /** The prompt's lower bound. Absent if only `known` is certain. */
+  /** A lower bound on the input for ordinary text. Absent if `known` is the only reliable bound. */
   readonly prompt?: InputTokens | undefined;
   /**
    * True if the caller capped its output. Then `strict.output` is that cap, and may make the call too large. Otherwise

@@ -43,7 +43,7 @@ export const UNITS = [...VECTOR_UNITS, 'ArgumentSum'] as const;
 export type VectorUnit = (typeof VECTOR_UNITS)[number];
 export type Unit = (typeof UNITS)[number];
 
-/** The units that only model calls cost, and that are read from the request and the response. */
+/** The units that only model calls consume. Their amounts are parsed from the request and the response. */
 export const METERED_UNITS: ReadonlySet<Unit> = new Set([
   'InputTokens',
   'OutputTokens',

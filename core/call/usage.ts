@@ -62,10 +62,10 @@ export type Usage = {
    */
   readonly summedChoices?: 'all' | 'some' | undefined;
   /**
-   * If the counts above are not billed as one prompt: each billed prompt with its own model, starting with the one that
-   * produced the response. Each is priced separately, in place of the counts. The provider ran several prompts
-   * (compaction, an advisor, a fallback), or some tokens are free and in no part (a model's refusal, what a search
-   * retrieved). So it may be empty.
+   * Set if the counts above are not billed as a single prompt: either the provider ran several prompts (compaction, an
+   * advisor, a fallback), or some tokens are free (a model's refusal, retrieved search results). Lists each billed
+   * prompt with its model, starting with the one that produced the response. The parts are priced separately, instead
+   * of the counts. Free tokens belong to no part, so the list may be empty.
    */
   readonly parts?: readonly Usage[] | undefined;
 };

@@ -25,8 +25,8 @@ import {
 } from './chain-tree.ts';
 
 /**
- * A bounded cache of chains by the attributes of a call. It has two generations: when the newer one reaches half of the
- * bound, the older one is dropped. That loses no usage, because a chain only refers to slots.
+ * A bounded cache of chains, keyed by call attributes. It has two generations: when the newer one reaches half of the
+ * bound, the older one is dropped. Eviction loses no usage, because a chain only references bucket rows.
  */
 export class ChainCache {
   readonly #keys: KeyTable;
@@ -45,7 +45,7 @@ export class ChainCache {
     this.#maxChains = maxChains;
   }
 
-  /** The number of cached chains. The chain of a call with lists counts as several. */
+  /** The weighted number of cached chains. A chain for a call with list claims counts as several. */
   get size(): number {
     return this.#newer.size + this.#older.size;
   }
@@ -59,14 +59,17 @@ export class ChainCache {
     this.#clear();
   }
 
-  /** The chain of this call. Slots in it are valid until the key table's generation changes. */
+  /** Returns the chain for this call. Its bucket rows are valid until the key table's generation changes. */
   chainOf(call: Call, nowMs: number): Chain {
     if (call.payerRules !== undefined) return this.#buildForPayer(call.payerRules, call, nowMs);
     if (this.#generation !== this.#keys.generation) this.#clear();
     return this.#newer.find(this.#parts, call) ?? this.#remember(call, nowMs);
   }
 
-  /** The chain of exactly these rules, ignoring their `match`: for a reserve request at an owner. Skips unknown ids. */
+  /**
+   * Returns the chain of exactly these rules, ignoring their `match`. Owners use it for reserve requests. Unknown ids
+   * are skipped.
+   */
   chainOfRules(ids: readonly string[], call: Call, nowMs: number): Chain {
     const rules = this.#rulesOf(ids);
     return this.#toChain(rules, call, nowMs);
@@ -79,7 +82,7 @@ export class ChainCache {
 
   #remember(call: Call, nowMs: number): Chain {
     const chain = this.#older.find(this.#parts, call) ?? this.#build(call, nowMs);
-    // Building may have swept the key table, so chains cached earlier may refer to evicted slots.
+    // Building the chain may have swept the key table, so previously cached chains may refer to evicted rows.
     if (this.#generation !== this.#keys.generation) return this.chainOf(call, nowMs);
     if (this.#newer.size >= this.#maxChains / 2) {
       this.#older = this.#newer;
@@ -102,7 +105,7 @@ export class ChainCache {
     return toConditionGroups([...conditions].filter((condition) => condition !== undefined));
   }
 
-  /** The result of `when` for each member of a list in `per`, which decides whether that member's bucket is charged. */
+  /** One `when` condition per member of a list claim in `per`. Each decides whether that member's bucket is charged. */
   #memberConditionsOf(rule: LimitRule, call: Call): CallCondition[] {
     if (rule.match.when === undefined) return [];
     return memberRulesOf(rule, call)
@@ -137,7 +140,7 @@ export class ChainCache {
     return { ...chain, forbiddenBy: undefined, shadowForbiddenBy: undefined };
   }
 
-  /** Repeats each rule once for every bucket that the call has under it. */
+  /** Expands each rule into one entry per bucket that the call is charged to. */
   #expand(rules: readonly LimitRule[], call: Call): readonly LimitRule[] {
     if (call.keys === undefined) return rules;
     return rules
@@ -183,10 +186,10 @@ export class ChainCache {
   }
 }
 
-/** Characters of a list that take about as much memory as one ordinary chain. */
+/** The number of list-claim characters that use about as much memory as one ordinary chain. */
 const CHARACTERS_PER_CHAIN = 1_024;
 
-/** How many ordinary chains this one counts as, so that long lists cannot make the cache larger. */
+/** The chain's cache weight, in ordinary chains, so that long list claims cannot inflate the cache's memory. */
 function weightOf({ rules }: Chain, { keys = {} }: Call, groups: ConditionGroups): number {
   const lists = Object.values(keys).filter((value) => typeof value === 'object');
   if (lists.length === 0) return 1;
@@ -196,9 +199,9 @@ function weightOf({ rules }: Chain, { keys = {} }: Call, groups: ConditionGroups
 }
 
 /**
- * The attributes that some rule reads. Calls with equal values for them have the same chain. Other attributes, such as
- * a new session for each call, must not fill the cache. `toolNames` must be last: its length varies, so a name could be
- * confused with the next part.
+ * The call attributes that at least one rule reads, which form the cache key. Other attributes are excluded, so that a
+ * new session per call, for example, cannot fill the cache. `toolNames` must be last: its length varies, so a name
+ * could be confused with the next part.
  */
 function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {
   const parts = new Set<ChainPart>(rules.flatMap(({ per, match }) => [...per, ...matchedParts(match)]));
@@ -207,7 +210,7 @@ function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {
   if (rules.some(({ match }) => match.agents !== undefined)) parts.add('agent').add('agentAlias');
   if (rules.some(({ match }) => match.kinds !== undefined)) parts.add('kind');
   if (rules.some(({ match }) => match.kinds?.includes('Tool'))) parts.add('isTool');
-  // The model also marks a call as unreadable.
+  // Kind filters also depend on the model, because UNREADABLE_MODEL marks an unparseable call.
   if (rules.some(({ match }) => match.models !== undefined || match.kinds !== undefined)) parts.add('model');
   if (rules.some(({ match }) => match.upstreams !== undefined)) parts.add('upstream');
   if ([...rules, ...tools].some(({ appliesToTenant }) => appliesToTenant !== undefined)) parts.add('tenant');
@@ -240,10 +243,10 @@ export function matches(rule: LimitRule, call: Call): boolean {
 }
 
 function matchedParts({ keys = {} }: Match): CustomPart[] {
-  return Object.keys(keys) as CustomPart[]; // `Object.keys` loses the type of the names.
+  return Object.keys(keys) as CustomPart[]; // The cast is needed because `Object.keys` returns plain strings.
 }
 
-/** Whether the call has the values that `match.keys` asks for. */
+/** Whether the call's key values satisfy `match.keys`. */
 export function matchesKeys(match: Match, call: Call): boolean {
   return matchedParts(match).every((part) =>
     match.keys?.[part]?.some((glob) => matchesValue(glob, valueOfPart(call, part))),

@@ -27,7 +27,10 @@ export function toConditionGroups(conditions: readonly CallCondition[]): Conditi
   return starts.map((start) => conditions.slice(start, start + GROUP_SIZE));
 }
 
-/** `groups`: the conditions that select a leaf. `weight`: how much it adds to the size of the tree. */
+/**
+ * Where to insert a leaf. `groups` are the conditions that select it, and `weight` is its contribution to the tree's
+ * size.
+ */
 type Placement = { readonly groups: ConditionGroups; readonly weight: number };
 
 /** A node of the trie. `next` is keyed by an attribute value, or by the result bits of a group. */
@@ -47,7 +50,10 @@ export class ChainTree<Leaf> {
   /** The sum of the weights given to `add`. */
   size = 0;
   readonly #root = createBranch<Leaf>();
-  /** Tool calls in model responses have different rules. A second root saves every call one more lookup. */
+  /**
+   * A separate root for tool calls in model responses, which have different rules. This avoids an extra trie level for
+   * every call.
+   */
   readonly #fromModel = createBranch<Leaf>();
   readonly #wrappers = createBranch<Leaf>();
 
@@ -111,7 +117,7 @@ export function isTool({ kind, toolNames }: Call): boolean {
   return kind === 'Tool' || toolNames.length > 0;
 }
 
-/** A bit for each condition of a group. */
+/** Evaluates a group of conditions into a bitmask, one bit per condition. */
 function resultsOf(group: readonly CallCondition[], call: Call): number {
   let bits = 0;
   for (const condition of group) bits = (bits << 1) | (condition(call) ? 1 : 0);

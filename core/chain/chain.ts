@@ -7,7 +7,7 @@ import type { Restriction } from '../policy/restriction.ts';
 
 /** The buckets of one call, as parallel arrays over its rules. A position (`at`) is an index into them. */
 export type Chain = {
-  /** The complete chain, if this one has only its local buckets; otherwise undefined. */
+  /** The complete chain, if this chain contains only the locally decided buckets; otherwise undefined. */
   readonly whole: Chain | undefined;
   readonly rules: readonly LimitRule[];
   readonly slots: Int32Array;
@@ -30,15 +30,15 @@ export type Chain = {
   readonly shared: readonly number[];
   /** Positions of enforced strict rules that count output: the cap of a call may be lowered for them. */
   readonly capped: readonly number[];
-  /** Positions of enforced rules with a limit or maximum of 0. They forbid every call that costs their unit. */
+  /** Positions of enforced rules with a limit or maximum of 0. They forbid every call that consumes their unit. */
   readonly zeros: readonly number[];
   /** Like `zeros`, for Shadow rules. */
   readonly shadowZeros: readonly number[];
   /** Positions of rules with a `keyProblem`. */
   readonly unkeyed: readonly number[];
-  /** True if several members of a list share one overflow bucket. */
+  /** True if several members of a list claim share one overflow bucket. */
   readonly repeatsSlot: boolean;
-  /** The tool restriction that denies this call regardless of levels, if any. */
+  /** The tool restriction that denies this call regardless of available capacity, if any. */
   readonly forbiddenBy: Restriction | undefined;
   /** Like `forbiddenBy`, for Shadow rules. */
   readonly shadowForbiddenBy: Restriction | undefined;

@@ -23,7 +23,7 @@ export type SharedTerms =
 
 export type DecideRequest = {
   readonly call: Call;
-  /** Kept by reference until the call is settled: it must not change. */
+  /** Retained by reference until the call is settled, so it must not be mutated. */
   readonly cost: CallCost;
   readonly metering: Metering;
   /** Set if the front end can lower the call's output cap. If omitted, the cost is fixed. */
@@ -39,12 +39,15 @@ export type DecideRequest = {
   /** Whether the call costs dollars but no tokens. A token limit then allows it only if a USD limit also applies. */
   readonly isWithoutTokens?: boolean | undefined;
   readonly hold: HoldPolicy;
-  /** Identifies the caller in the retry queue: the same caller has the same 32-bit number. */
+  /** A stable 32-bit hash that identifies the caller in the retry queue. */
   callerHash(): number;
   /** Ids of the rules that counted this call in a model's response. They are not checked or charged again. */
   readonly countedBy?: readonly string[] | undefined;
   readonly terms?: SharedTerms | undefined;
-  /** The weight of the call's priority under a limit. Only owners set it: all calls of a sidecar have one priority. */
+  /**
+   * The weight of the call's priority under a limit. Only owners set it, because all calls within one sidecar have the
+   * same priority.
+   */
   readonly weightUnder?: ((rule: LimitRule) => number) | undefined;
 };
 

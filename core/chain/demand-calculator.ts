@@ -23,11 +23,12 @@ export type Demand = {
   /** Units that are missing now; 0 or less when the call fits. */
   readonly missing: number;
   /**
-   * Units that open calls may refund when they end. Infinity if the call only has to wait for open calls to end: under
-   * a concurrency limit, or under a budget that may have enough then. A learned budget needs enough for a typical call.
+   * Units that open calls may refund when they end. Infinity if the call only needs to wait for open calls to end,
+   * either under a concurrency limit or under a budget that may then have enough. For a learned budget, "enough" means
+   * the cost of a typical call.
    */
   readonly returnable: number;
-  /** The time until the bucket holds the amount if no other call takes from it; Infinity for never. */
+  /** The time until the bucket has the amount, assuming no other charges; Infinity if it never will. */
   readonly waitMs: number;
   /** True if a budget has enough left, and only its pace makes the call wait. */
   readonly isPaced?: boolean;
@@ -101,13 +102,13 @@ export class DemandCalculator {
   /** The amount charged at this position: its cost, clamped to the bucket's capacity. */
   clampedAmount(chain: Chain, cost: CallCost, at: number): number {
     const slot = chain.slots[at] as number;
-    // The hub may lease more than the cluster's own policy gives.
+    // The hub may lease more than the limit in the cluster's own policy.
     const drawn = this.#buckets.drawn.has(slot) ? this.#buckets.levelOf(slot) : 0;
     const most = Math.max(this.#buckets.capacityOf(slot), drawn);
     return Math.min(cost[chain.chargeAt[at] as number] as number, most);
   }
 
-  /** The first position from `from` on whose pace does not allow the call yet; the chain's length if there is none. */
+  /** The first position at or after `from` where budget pacing blocks the call; the chain's length if there is none. */
   firstAheadOfPace(chain: Chain, cost: CallCost, nowMs: number, from: number): number {
     const isAhead = (at: number): boolean =>
       (cost[chain.chargeAt[at] as number] as number) > Math.max(0, this.#available(chain, at, nowMs));
@@ -132,7 +133,7 @@ export class DemandCalculator {
     return isAlone && this.#fitsTypicalCall(chain, cost, at, nowMs) ? 0 : missing;
   }
 
-  /** The level of a bucket, less the units that its pace holds back. */
+  /** The bucket's level, minus the units withheld by pacing. */
   #available({ rules, slots }: Chain, at: number, nowMs: number): number {
     const slot = slots[at] as number;
     return this.#buckets.levelOf(slot) - this.#pace.notDue(rules[at] as LimitRule, slot, nowMs);
@@ -166,7 +167,10 @@ export class DemandCalculator {
     };
   }
 
-  /** The units that the call waits for: its amount, or the typical amount if a learned budget lacks even that. */
+  /**
+   * The units that the call must wait for: its own amount, or the typical amount if a learned budget has less than
+   * that.
+   */
   #awaitedAmount(
     chain: Chain,
     cost: CallCost,

@@ -58,10 +58,9 @@ export class Engine {
   // Reserving
 
   /**
-   * The fast path. It allocates nothing, unless a budget has a pace.
-   * Charges every bucket if each holds the full amount. Otherwise charges none
-   * and returns NOT_RESERVED: call `reserve` then. `cost` is not copied, and must not change while the reservation is
-   * open.
+   * The fast path. Charges every bucket if each has the full amount. Otherwise it charges none and returns
+   * NOT_RESERVED, and the caller should fall back to `reserve`. It allocates nothing unless a budget is paced. `cost`
+   * is not copied, and must not be mutated while the reservation is open.
    */
   tryReserve(chain: Chain, cost: CallCost, nowMs: number): ReservationId {
     const short = this.#firstShort(chain, cost, nowMs, 0);
@@ -122,7 +121,7 @@ export class Engine {
   #track(row: ReservationRow, { timed, chargeAt }: Chain, cost: CallCost): ReservationId {
     const reservation = this.#reservations.idOf(row);
     const [at] = timed;
-    // Only tool calls, and calls to models on the user's own machines, cost time.
+    // Only tool calls and calls to self-hosted models consume compute time.
     if (at !== undefined && (cost[chargeAt[at] as number] as number) > 0) this.#running.add(reservation);
     return reservation;
   }
@@ -135,9 +134,10 @@ export class Engine {
   // Settling
 
   /**
-   * Ends a reservation with the call's actual usage, by unit. Returns false, and does nothing, if it had already ended.
+   * Ends a reservation with the call's actual usage, by unit. Returns false, and does nothing, if it has already ended.
    *
-   * - Unused units are refunded as far as the bucket would still hold them. Top-ups count from the first top-up.
+   * - Unused units are refunded to the extent that the bucket would still have them. Charges added by `topUp` are
+   *   treated as made at the first `topUp`.
    * - Usage beyond the reservation is charged, into debt if necessary.
    * - If `actual` is undefined, or an amount is negative or NaN, the reserved amount counts as used.
    * - Concurrency is always released.
@@ -167,8 +167,8 @@ export class Engine {
   }
 
   /**
-   * Settles the top-ups of one bucket, which are refunded first. Returns the part of the reported usage that counts
-   * against the initial charge. UNKNOWN stays UNKNOWN.
+   * Settles the charges that `topUp` added to one bucket, which are refunded first. Returns the part of the reported
+   * usage that counts against the initial charge, or UNKNOWN if the usage is unknown.
    */
   #closeToppedUp(row: ReservationRow, at: number, reserved: number, reported: number): number {
     const toppedUp = this.#reservations.toppedUpOf(row);
@@ -180,7 +180,7 @@ export class Engine {
     return reported === UNKNOWN ? UNKNOWN : Math.min(reported, reserved);
   }
 
-  /** The mark under which this bucket recorded the reservation's charge. */
+  /** The mark (sequence number) under which this bucket recorded the reservation's charge. */
   #markAt(row: ReservationRow, slot: Slot): number {
     const releasedMark = this.#reservations.releasedMarkOf(row);
     return releasedMark !== undefined && this.#buckets.isEven(slot)
@@ -191,8 +191,9 @@ export class Engine {
   // While a call is open
 
   /**
-   * Reports the progress of an open call: renews its deadline, and charges usage beyond the reservation now. Learned
-   * limits are charged `held` if that is more. Both vectors are cumulative. False if the reservation had ended.
+   * Reports the progress of an open call: renews its deadline, and immediately charges any usage beyond the
+   * reservation. Learned limits are charged the greater of `usedSoFar` and `held`. Both vectors are cumulative. Returns
+   * false if the reservation has ended.
    */
   topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, held = usedSoFar): boolean {
     const reservations = this.#reservations;
@@ -267,8 +268,8 @@ export class Engine {
   }
 
   /**
-   * Ends `withhold`: the call has started, or never will. No other call could use the withheld units meanwhile, so
-   * token buckets later refund unused units as if they had been reserved now.
+   * Reverses `withhold` once the call has started or been abandoned. No other call could use the withheld units in the
+   * meantime, so token buckets later refund unused units as if they had been reserved now.
    */
   release(reservation: ReservationId, nowMs: number): void {
     this.#withhold(reservation, -1, nowMs);
@@ -339,7 +340,7 @@ export class Engine {
     return isCharged ? Math.max(0, reservations.chargedAt(row, at)) : 0;
   }
 
-  /** The total charged to a bucket by open reservations made since `sinceMs`, including top-ups. */
+  /** The total charged to a bucket by open reservations made since `sinceMs`, including charges added by `topUp`. */
   reservedOf(slot: Slot, sinceMs: number): number {
     const reservations = this.#reservations;
     let units = 0;
@@ -364,7 +365,7 @@ export class Engine {
     return row === NO_ROW ? undefined : this.#reservations.startedAtMs(row);
   }
 
-  /** Reservations whose deadline has passed; the caller settles them as reserved. */
+  /** Reservations whose deadline has passed. The caller settles them at their reserved amounts. */
   overdue(nowMs: number): ReservationId[] {
     return this.#reservations.overdue(nowMs);
   }
@@ -375,7 +376,9 @@ export class Engine {
   }
 }
 
-/** A reported amount as an integer, or UNKNOWN. For a sum, the report only shows whether the call was made. */
+/**
+ * A reported amount as an integer, or UNKNOWN. For ArgumentSum, the report only indicates whether the call was made.
+ */
 function reportedOf(actual: CostVector | undefined, unit: number, chargeAt: number): number {
   const reported = actual === undefined ? UNKNOWN : toAmount(actual[unit] as number, UNKNOWN);
   return chargeAt >= FIRST_SUM && reported > 0 ? UNKNOWN : reported;

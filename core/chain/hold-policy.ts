@@ -1,11 +1,11 @@
-// How long a call may be held instead of denied. A front end derives this from the client's timeout, and it travels
-// with the call to the decider.
+// How long a call may be held instead of denied. A front end derives this from the client's timeout and passes it to
+// the decider with the call.
 
 import type { LimitRule } from '../policy/plan.ts';
 
 /**
- * The client's side of a hold. Each limit has its own bounds as well: a normal hold lasts at most its `maxWaitMs`, and
- * an extended hold at most its `maxEndWaitMs`. The two are equal if the limit sets `onLimit.maxWait`.
+ * The client's constraints on a hold. Each limit has its own bounds as well: a normal hold lasts at most its
+ * `maxWaitMs`, and an extended hold at most its `maxEndWaitMs`. The two are equal if the limit sets `onLimit.maxWait`.
  */
 export type HoldPolicy = {
   /** The longest hold of any kind that the client's timeout allows. With 0, the call is never held. */
@@ -21,7 +21,10 @@ export type HoldPolicy = {
   readonly maxExtendedHoldMs?: number | undefined;
   /** The longest wait for a person's approval, including any holds. If omitted, a timeout is assumed. */
   readonly maxApprovalWaitMs?: number | undefined;
-  /** How long the request has been held so far. It is already deducted from the client's bounds, but not a limit's. */
+  /**
+   * How long the request has already been held. This has been deducted from the client's bounds, but must still be
+   * deducted from each limit's.
+   */
   readonly alreadyHeldMs?: number | undefined;
 };
 

@@ -22,14 +22,14 @@ export function isIdleEnd(data: unknown): data is IdleEnd {
   return isMap(data) && Number.isFinite(data.afterMs) && Number.isFinite(data.atMs);
 }
 
-/** True if the end is so far away that the clock must have been set back. */
+/** True if the idle deadline is so far in the future that the clock must have been set back. */
 function isTooLate({ afterMs, atMs }: IdleEnd, wallMs: number): boolean {
   return atMs > wallMs + 2 * afterMs;
 }
 
 /** Resets the budgets of idle keys. Times are integer monotonic milliseconds. */
 export class IdleBudgets {
-  /** True if an active rule has `resetAfterIdle`. Otherwise `called` may be skipped. */
+  /** True if an active rule has `resetAfterIdle`. Otherwise callers need not invoke `called`. */
   isOn = false;
   /** Whether some calls may not have been reported to this process yet. No key is reset while this is true. */
   isInDoubt = false;
@@ -39,7 +39,7 @@ export class IdleBudgets {
   /** The buckets that had a call since the last `catchUp`, with their idle times. */
   readonly #called = new Map<Slot, number>();
 
-  /** `isInUse`: calls are held on the bucket, or shares of it are leased. */
+  /** `isInUse` reports whether a bucket has held calls or leased shares. */
   constructor(buckets: BucketTable, durable: DurableUse | undefined, isInUse: (slot: Slot) => boolean) {
     this.#buckets = buckets;
     this.#durable = durable;
@@ -89,7 +89,7 @@ export class IdleBudgets {
     const end = idleEndOf(this.#buckets, slot);
     const wallMs = this.#buckets.wallMs(nowMs);
     if (end?.afterMs !== idleMs || wallMs < end.atMs) return false;
-    // The clock is back where it was before it was set back, so the key has not been idle.
+    // If the clock merely returned to its time before it was set back, the key has not really been idle.
     const { formerMs = wallMs } = end;
     if (wallMs < formerMs && !isTooLate({ ...end, atMs: formerMs }, wallMs)) return false;
     const isKnown = !this.isInDoubt && this.#durable?.isUpToDate(slot) !== false;

@@ -18,7 +18,7 @@ export const NO_ROW: ReservationRow = -1;
 /** The amount recorded for a Shadow rule that was not charged. The reservation still keeps its bucket alive. */
 export const NOT_CHARGED = -1;
 
-/** An open reservation is settled as reserved after this long without a top-up or renewal. */
+/** An open reservation is settled at its reserved amount after this long without a progress report or renewal. */
 export const RESERVATION_DEADLINE_MS = 15 * 60_000;
 
 /** At most 2^20 reservations are open. The other bits of an id count how often its row was used. */
@@ -35,7 +35,10 @@ const SCANS_PER_INDEX = 16;
 /** The amounts charged to a running call beyond its reservation, by position in the chain. */
 export type TopUpCharges = {
   readonly amounts: Float64Array;
-  /** The mark of each bucket's first top-up. Later top-ups are refunded as if they had been made then. */
+  /**
+   * The mark of each bucket's first additional charge. Later additional charges are refunded as if they had been made
+   * at that time.
+   */
   readonly marks: Float64Array;
 };
 
@@ -54,7 +57,7 @@ export class ReservationTable {
   readonly #releasedMarks: (number | undefined)[] = [];
   readonly #free: ReservationRow[] = [];
   #changes = 0;
-  /** The scans since `changes` last rose, and the index that replaces further ones. */
+  /** The number of scans since `changes` was last incremented, and the index that is built to avoid further scans. */
   #scanned: { readonly changes: number; scans: number; index?: Map<Slot, ReservationRow[]> } | undefined;
 
   /** A counter that increments whenever a reservation is opened, reports usage or ends. */
@@ -103,12 +106,12 @@ export class ReservationTable {
 
   /** The chain of an open reservation. */
   chainOf(row: ReservationRow): Chain {
-    return this.#chains[row] as Chain; // Every open row has one.
+    return this.#chains[row] as Chain; // The cast is safe because the row is open.
   }
 
   /** The cost with which the reservation was made. */
   costOf(row: ReservationRow): CallCost {
-    return this.#costs[row] as CallCost; // Every open row has one.
+    return this.#costs[row] as CallCost; // The cast is safe because the row is open.
   }
 
   /** The reservation's initial charge at this position, or NOT_CHARGED. */
@@ -139,12 +142,12 @@ export class ReservationTable {
     this.#adjusted[row] = amounts;
   }
 
-  /** The reservation's top-ups; undefined if there are none. */
+  /** The charges added while the call was running; undefined if there are none. */
   toppedUpOf(row: ReservationRow): TopUpCharges | undefined {
     return this.#toppedUp[row];
   }
 
-  /** The reservation's top-ups, for the caller to modify. Created on first use. */
+  /** The charges added while the call is running, for the caller to modify. Created on first use. */
   topUp(row: ReservationRow): TopUpCharges {
     const known = this.#toppedUp[row];
     if (known !== undefined) return known;
@@ -170,7 +173,7 @@ export class ReservationTable {
     return this.#marks[row] as number;
   }
 
-  /** Records the end of `Engine.withhold`. Buckets that refill evenly keep the charge under this mark from now on. */
+  /** Records the end of `Engine.withhold`. From then on, token buckets track the charge under this new mark. */
   release(row: ReservationRow, mark: number): void {
     this.#releasedMarks[row] = mark;
   }
@@ -190,8 +193,8 @@ export class ReservationTable {
   }
 
   /**
-   * Calls `visit` for every open reservation whose chain has this bucket, with the bucket's position in the chain.
-   * Doing so for all buckets, as a listing does, takes linear time.
+   * Calls `visit` for every open reservation whose chain includes this bucket, passing the bucket's position in the
+   * chain. Calling it for every bucket takes linear time in total.
    */
   forEachAt(slot: Slot, visit: (row: ReservationRow, at: number) => void): void {
     if (this.#scanned?.changes !== this.#changes) this.#scanned = { changes: this.#changes, scans: 0 };

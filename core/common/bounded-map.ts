@@ -1,9 +1,9 @@
-// A map of bounded size, for caches and for state whose keys come from outside.
-// Invariant: `weight` is the sum of the weights of all values, and at most `maxWeight`.
+// A map of bounded size, for caches and for state keyed by untrusted input. Invariant: `weight` is the sum of the
+// weights of all values, and at most `maxWeight`.
 
 /**
- * Evicts its oldest keys when it is full. `get` and `set` leave a key in its place, so it is a FIFO; call
- * {@link setNewest} on each access to make it an LRU.
+ * A map that evicts its oldest keys when full. `get` and `set` do not reorder keys, so eviction is FIFO; call {@link
+ * setNewest} on each access for LRU eviction.
  */
 export class BoundedMap<Value extends NonNullable<unknown>, Key = string> extends Map<Key, Value> {
   readonly #maxWeight: number;
@@ -40,7 +40,7 @@ export class BoundedMap<Value extends NonNullable<unknown>, Key = string> extend
     this.set(key, value);
   }
 
-  // The inherited versions of these two do not call `set`, so they would ignore the bound.
+  // The inherited `getOrInsert` and `getOrInsertComputed` do not call `set`, so they would ignore the bound.
   override getOrInsert(key: Key, value: Value): Value {
     return this.getOrInsertComputed(key, () => value);
   }

@@ -54,7 +54,11 @@ const LENGTHS = {
  */
 const found = new WeakMap<Calendar, readonly Period[]>();
 
-/** The period that contains this moment: `startMs <= wallMs < endMs`. Throws a RangeError for an unknown zone. */
+/**
+ * Returns the period that contains this time: `startMs <= wallMs < endMs`.
+ *
+ * @throws RangeError if the time zone is unknown.
+ */
 export function periodAt(calendar: Calendar, wallMs: number): Period {
   const known = found.get(calendar) ?? [];
   const same = known.find(({ startMs, endMs }) => startMs <= wallMs && wallMs < endMs);
@@ -91,7 +95,10 @@ export function leastPeriodsSince(period: PeriodName, elapsedMs: number): number
   return 1 + Math.floor(elapsedMs / LONGEST_MS[period]);
 }
 
-/** An hour of the zone's own clock. If the clock changes by less than an hour, the interrupted hour continues. */
+/**
+ * The local hour that contains this time. If the UTC offset changes by less than an hour, the interrupted hour
+ * continues.
+ */
 function hourAt(moment: Temporal.ZonedDateTime): Period {
   const nowMs = moment.epochMilliseconds;
   const intoHourMs = (moment.minute * 60 + moment.second) * 1_000 + moment.millisecond;

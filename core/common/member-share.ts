@@ -17,7 +17,7 @@ export type CapacityShare = {
   take(amount: number): void;
 };
 
-/** A fixed amount, and what each member holds of it. */
+/** A fixed capacity that tracks how much each member has acquired. */
 export class SharedCapacity {
   readonly #size: number;
   readonly #heldBy = new Map<string, number>();

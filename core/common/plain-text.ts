@@ -1,9 +1,12 @@
 // Detects look-alike and invisible characters introduced by word processors, chat apps and web pages.
 
-/** A suspicious character. `what` describes it, following "has" in a message. `plain` is the corrected string. */
+/**
+ * A suspicious character. `what` is its description, worded to follow "has" in a message. `plain` is the corrected
+ * string.
+ */
 export type Oddity = { readonly what: string; readonly plain: string };
 
-/** Cyrillic and Greek letters, and at the same index the Latin ones that they look like. */
+/** Cyrillic and Greek homoglyphs. Each resembles the letter at the same index in LATIN. */
 const FOREIGN =
   '\u0430\u0441\u0435\u0456\u0458\u043e\u0440\u0455\u0445\u0443\u04bb\u0501\u0410\u0412\u0421\u0415\u041d\u0406' +
   '\u0408\u041a\u041c\u041e\u0420\u0405\u0422\u0425\u03bf\u03bd\u0391\u0392\u0395\u0397\u0399\u039a\u039c\u039d' +
@@ -44,7 +47,7 @@ function isAscii(text: string): boolean {
   return !/[^ -~\t\n\r]/.test(text);
 }
 
-/** Emoji and some scripts need joiners and variation selectors, so those count only after ASCII. */
+/** Emoji and some scripts need joiners and variation selectors, so these are preserved after non-ASCII characters. */
 function withoutInvisible(text: string): string {
   return text
     .replace(/\p{Z}/gu, ' ')

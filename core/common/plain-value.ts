@@ -1,6 +1,6 @@
 // Reads plain data of unknown shape, such as parsed JSON.
 
-/** A map of plain data (not a list, not null). */
+/** Whether the value is an object other than an array or null. */
 export function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

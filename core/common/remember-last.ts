@@ -1,6 +1,6 @@
 // Memoization with one entry. Most calls of an agent have the same path, client, user and model as the one before.
 
-/** Wraps a pure function so that it runs only if its arguments differ from the last ones. Keeps those in memory. */
+/** Memoizes the most recent call of a pure function. The last arguments are retained in memory. */
 export function rememberLast<Arguments extends readonly unknown[], Result>(
   compute: (...given: Arguments) => Result,
 ): (...given: Arguments) => Result {

@@ -80,7 +80,7 @@ function toWords(written: unknown): string {
 
 function scale(digits: string, factor: number | undefined): number[] {
   if (factor === undefined) return [];
-  // Rounded, because 1.1 * 1000 is more than 1100.
+  // Round away floating-point error: 1.1 * 1000 evaluates to slightly more than 1100.
   return readDigits(digits).map((value) => Number((value * factor).toPrecision(15)));
 }
 

@@ -15,17 +15,17 @@ import { toViolation } from './deny.ts';
 
 const DECIMAL = /^(\d{1,32})(?:\.(\d{1,6})(\d{0,32}))?$/;
 
-/** More than any limit can allow. */
+/** A sentinel amount that exceeds every possible limit. */
 const TOO_MUCH = MAX_STEPS + 1;
 
 /**
- * Parses a number, or a string such as "12.50", into millionths, rounded up. Parses digits, so 0.1 + 0.2 is exactly
- * 0.3. Undefined if the argument is missing, negative or not a number, or if another field differs from it only in
- * case.
+ * Parses a number, or a string such as "12.50", into millionths, rounded up. It parses decimal digits, so sums such as
+ * 0.1 + 0.2 are exact. Returns undefined if the argument is missing, negative or not a number, or if another field's
+ * name differs from it only in case.
  */
 export function readSummand(args: Call['args'], argument: string): number | undefined {
   const value = argument.split('.').reduce<unknown>(fieldOf, args);
-  // `String()` would write these with an exponent.
+  // `String()` would format very small and very large numbers in exponent notation.
   if (typeof value === 'number' && value > 0 && (value < 1e-6 || value >= 1e21))
     return value < 1 ? 1 : TOO_MUCH;
   if (typeof value !== 'number' && typeof value !== 'string') return undefined;

@@ -70,7 +70,7 @@ export class ChainSelector {
     nowMs: number,
   ): readonly number[] {
     const known = terms?.kind === 'granted' ? terms : undefined;
-    // A call with terms is returning from an owner, and was already counted as demand.
+    // A call with `terms` is being decided again after an owner's reply, and was already counted as demand.
     const demand = { call, cost, isNew: isNew && terms === undefined };
     return shared.filter((at) => {
       const rule = rules[at] as LimitRule;
@@ -93,8 +93,8 @@ export class ChainSelector {
 }
 
 /**
- * The local chain with each bucket once, as the engine requires. All `remote` positions stay in its whole chain:
- * members that share an overflow bucket here may have their own buckets at the owner.
+ * Returns the local chain with duplicate buckets removed, as the engine requires. All `remote` positions remain in its
+ * `whole` chain, because list members that share an overflow bucket here may have separate buckets at the owner.
  */
 function withDistinctSlots(whole: Chain, remote: readonly number[]): Chain {
   const repeated = repeatedPositionsOf(whole, remote);

@@ -9,7 +9,10 @@ import type { Price } from '../prices/price.ts';
 /** A `cheaperModels` entry that matches the call's model, with the budget that lists it. */
 export type ModelOffer = CheaperModel & {
   readonly rule: LimitRule;
-  /** Whole percent spent, less what open calls may refund; undefined while only the budget's owner knows it. */
+  /**
+   * The integer percentage of the budget that is spent, excluding what open calls may refund; undefined while only the
+   * budget's owner knows it.
+   */
   readonly spentPercent: number | undefined;
 };
 
@@ -20,7 +23,10 @@ export type ModelChange = {
   /** The policy as `namespace/name`, and the name of the budget in it. */
   readonly policy: string;
   readonly limit: string;
-  /** The entry's threshold. If less is spent, the budget had denied the call with a more expensive model. */
+  /**
+   * The entry's threshold. If spending is below it, the substitution happened because the budget denied the call with a
+   * more expensive model.
+   */
   readonly fromSpentPercent: number;
   /** The percentage of the budget that is spent. Omitted if unknown. */
   readonly spentPercent?: number;
@@ -50,12 +56,15 @@ export function offersFor(
   return offers.sort((a, b) => b.fromSpentPercent - a.fromSpentPercent);
 }
 
-/** True if the budget is known to be spent up to the offer's threshold. */
+/** True if the budget's spending is known to have reached the offer's threshold. */
 export function isDue({ spentPercent = 0, fromSpentPercent }: ModelOffer): boolean {
   return spentPercent >= fromSpentPercent;
 }
 
-/** The offers of the budgets that denied the call, however much is spent: lowest `fromSpentPercent` first. */
+/**
+ * The cheaper models offered by the budgets that denied the call, regardless of their thresholds. Sorted by ascending
+ * `fromSpentPercent`.
+ */
 export function offersInsteadOf({ violations }: Denial, offers: readonly ModelOffer[]): ModelOffer[] {
   const denies = ({ namespace, policy: name, limit: own, shadow }: LimitRule): boolean =>
     !shadow &&

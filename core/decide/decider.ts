@@ -44,7 +44,7 @@ import type { LimitTables, SharedBuckets } from './shared-buckets.ts';
 export type DeciderCounts = {
   readonly reservations: number;
   readonly held: number;
-  /** Buckets of a single key, and overflow buckets, for verified and for unverified keys. */
+  /** The number of per-key buckets and of overflow buckets, each split into verified and unverified keys. */
   readonly keys: Readonly<Record<Trust, number>>;
   readonly overflow: Readonly<Record<Trust, number>>;
 };
@@ -185,7 +185,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     };
   }
 
-  /** Decides a new call, unless it must wait. It must wait behind held calls even if it fits. */
+  /** Decides a new call unless it must wait. A new call queues behind held calls even if it would fit. */
   #attempt(request: DecideRequest, chain: Chain, nowMs: number): Attempt<FinalDecision> {
     if (!this.#queue.isAheadOf(chain, request.cost)) return this.#reserve(request, chain, nowMs);
     const denial = findPermanentDenial(request, chain, 'Enforce');
@@ -199,7 +199,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     const denial = findPermanentDenial(request, chain, 'Enforce');
     if (denial !== undefined) return { kind: 'final', final: { kind: 'deny', denial } };
 
-    // A tool call in a response ends as soon as it is allowed. So if no limit counts it, there is nothing to settle.
+    // A tool call in a model's response ends as soon as it is allowed, so it needs no reservation if no limit counts
+    // it.
     if (request.call.isFromModel && request.terms === undefined && (chain.whole ?? chain).rules.length === 0)
       return this.#allow(request, chain, NOT_RESERVED, undefined);
 
@@ -234,7 +235,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return fitOutput(request, this.#engine, chain, nowMs);
   }
 
-  /** `shadow`: the denial from Shadow rules that lacked capacity. */
+  /** Builds an allow decision. `shadow` is the denial from any Shadow rules that lacked capacity. */
   #allow(
     request: DecideRequest,
     chain: Chain,
@@ -272,7 +273,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     nowMs: number,
   ): Denial | undefined {
     if (shadowed.length === 0) return undefined;
-    // Enforced rules would have lowered the output cap before denying.
+    // Use the smallest output cap, because an enforced rule would have lowered the cap before denying the call.
     const { cost } = lowerOutput(request, request.output?.least ?? 0);
     const { kind, shortages } = this.#engine.demandsAt(chain, cost, shadowed, nowMs);
     if (kind === 'too-large') return denyTooLarge(chain, shortages);
@@ -318,7 +319,10 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return this.#queue.giveUp(held);
   }
 
-  /** Tries a held call again. Policies and levels may have changed, so a limit that never holds may now deny it. */
+  /**
+   * Retries a held call. Policies and bucket levels may have changed, so a limit that does not hold calls may now deny
+   * it.
+   */
   #tryHeld(held: HeldCall, nowMs: number): HeldAttempt<Woken['decision']> {
     const chain = this.#selector.localChainOf(held, false, nowMs);
     const ungranted = ungrantedRulesOf(chain, held.terms);
@@ -333,7 +337,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return tried.shortages.every(isHoldable) ? { ...tried, chain } : { kind: 'unholdable' };
   }
 
-  /** Decides a held call that may wait no longer, like a new call that cannot be held. */
+  /** Decides a held call whose deadline has passed, treating it as a new call that cannot be held. */
   #decideFinally(held: HeldCall, nowMs: number): Woken['decision'] {
     const decision = this.decide(asRequest(held), nowMs);
     if (decision.kind === 'hold') throw new Error('a call was held beyond its deadline');
@@ -342,7 +346,10 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
 
   // Open calls
 
-  /** Ends a reservation and charges the actual usage; undefined means as reserved. False if it had already ended. */
+  /**
+   * Ends a reservation and charges the actual usage, or the reserved amount if `actual` is undefined. Returns false if
+   * the reservation has already ended.
+   */
   settle(reservation: ReservationId, actual: CostVector | undefined, nowMs: number): boolean {
     const chain = this.#engine.chainOf(reservation);
     const startedAtMs = this.#engine.startedAtMs(reservation);
@@ -405,7 +412,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /**
-   * Sets the wall clock, which ends overrides and the periods of budgets. Call it periodically, and at
+   * Sets the wall clock, which expires overrides and ends budget periods. Call it periodically, and at
    * `nextResetWallMs` before any other method. Until the first call, the wall clock is assumed to equal `nowMs`.
    */
   setWallClock(nowMs: number, wallMs: number): void {
@@ -419,7 +426,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /**
-   * Settles overdue reservations as reserved and returns them. Evicts unused buckets. Call it every few seconds.
+   * Settles overdue reservations at their reserved amounts and returns them. Also evicts unused buckets. Call it every
+   * few seconds.
    */
   sweep(nowMs: number): readonly ReservationId[] {
     const overdue = this.#engine.overdue(nowMs);
@@ -431,7 +439,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return overdue;
   }
 
-  /** Connects the key table to everything else that keeps state by slot. */
+  /** Connects the key table to the other components that store state per bucket row. */
   #createSlotUse(): SlotUse {
     return {
       swept: (slot, rule, nowMs) => this.idle.sweep(slot, rule, nowMs),
@@ -457,15 +465,15 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   // Persisting usage
 
   /**
-   * Loads the saved usage of budgets that other processes spend too. Call it before `apply`, which creates the buckets.
+   * Loads the saved usage of budgets shared with other processes. Call it before `apply`, which creates the buckets.
    */
   remember(saved: readonly UseRecord[]): void {
     this.#keys.remember(saved);
   }
 
   /**
-   * Loads the saved usage of budgets that other processes spend too: of all budgets if `isAll`, and of each budget
-   * created before the next `durable.due`. No other process may change them until that use is saved.
+   * Loads the saved usage of budgets shared with other processes: all budgets if `isAll`, and any budget created before
+   * the next `durable.due`. Other processes must not modify them until this process has saved its usage.
    */
   adoptUse(find: FindUse, isAll: boolean, nowMs: number): void {
     // Held calls also wait for refunds from calls of other processes.
@@ -486,8 +494,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /**
-   * Records the remaining units that owners reported, by `memberIdOf`. Statuses and previews read them. They are enforced
-   * only if this process takes a limit over under `failureMode: Open`.
+   * Records the remaining units that owners reported, keyed by `memberIdOf`. They are used for statuses and previews,
+   * and are enforced only if this process takes over a limit under `failureMode: Open`.
    */
   noteShared(call: Call, remaining: ReadonlyMap<string, number>, nowMs: number): void {
     const { rules, slots, shared } = this.#chains.chainOf(call, nowMs);
@@ -496,7 +504,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       const slot = slots[at] as number;
       if (level === undefined) continue;
       if (!this.#buckets.shares.has(slot)) mirrorLevel(this.#buckets, slot, level, nowMs);
-      // Unlike rate shares, leased slots do not get a reply with each grant.
+      // Unlike rate shares, leased concurrency slots receive no share reply with each grant, so update their status
+      // here.
       else if (this.#buckets.isGauge(slot))
         this.standings.setElsewhere(slot, level - this.#buckets.levelOf(slot));
     }
@@ -509,7 +518,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 }
 
-/** A held call as a request that cannot be held again. */
+/** Converts a held call into a request that cannot be held again. */
 function asRequest({ callerHash, ...held }: HeldCall): DecideRequest {
   return { ...held, hold: NO_HOLD, callerHash: () => callerHash };
 }

@@ -10,8 +10,8 @@ import type { SentCap } from './output-cap.ts';
 
 export type Decision =
   /**
-   * `cap`: the output cap that must be sent with the call; undefined if the call goes out unchanged.
-   * `shadow`: the denial that Shadow policies would have caused, if any.
+   * `cap`: the output cap that must be sent with the call; undefined if the request is forwarded unchanged. `shadow`:
+   * the denial that Shadow policies would have caused, if any.
    */
   | {
       readonly kind: 'allow';
@@ -41,5 +41,5 @@ export type Preview =
   | { readonly kind: 'hold'; readonly chain: Chain; readonly waitMs: number }
   | { readonly kind: 'deny'; readonly chain: Chain | undefined; readonly denial: Denial };
 
-/** A call that is no longer held, and its decision. */
+/** A call released from the hold queue, and its decision. */
 export type Woken = WokenCall<Exclude<Decision, { kind: 'hold' }>>;

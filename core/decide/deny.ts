@@ -91,7 +91,9 @@ export function denyForbidden(chain: Chain, call: Call, cost: CallCost, mode: Mo
   return undefined;
 }
 
-/** Denies a call that costs something under a limit per list claim, if its buckets cannot be determined. */
+/**
+ * Denies a call with a nonzero cost under a limit that is keyed by a list claim, if its buckets cannot be determined.
+ */
 export function denyUnkeyed(chain: Chain, cost: CallCost, mode: Mode): Denial | undefined {
   if (chain.unkeyed.length === 0) return undefined;
   for (const at of chain.unkeyed) {
@@ -200,7 +202,7 @@ export function unavailable(reason: Reason, callerHash: number, detail: string):
   return { class: 'UNAVAILABLE', reason, waitMs: spreadWaitMs(callerHash), violations: [], detail };
 }
 
-/** Denies a tool, or this call of it, that a policy forbids. */
+/** Denies a call because a policy forbids the tool, or this particular invocation of it. */
 export function denyRestricted({ rule, what, readsArgs, toCause }: Restriction, call: Call): Denial {
   const { args = UNREADABLE_ARGS } = call;
   const cause = toCause === undefined ? '' : ` (${toCause(call)})`;

@@ -16,7 +16,7 @@ import { quoteModel } from './deny.ts';
 import { bucketIdOf } from './payer-call.ts';
 import { actualOf, UNSENT } from './settlement.ts';
 
-/** A request as it would be if it asked for only one of its models. */
+/** A multi-model request, restricted to one of its models. */
 export type ModelRequest = Pick<DecideRequest, 'call' | 'cost' | 'metering' | 'output' | 'ownServerFlag'> & {
   readonly role: ModelRole | 'requested';
 };
@@ -72,7 +72,7 @@ function bucketsOf(models: readonly LimitedModel[]): Bucket[] {
   const buckets = new Map<string, Bucket>();
   for (const each of models)
     for (const rule of each.rules) {
-      // The requested model already covers an unknown one in a limit that does not select by model.
+      // If a limit does not filter by model, the requested model's reservation already covers any unknown model.
       if (isUnknown(each) && rule.match.models === undefined && rule.match.when === undefined) continue;
       const id = bucketIdOf(rule, each.call);
       buckets.getOrInsert(id, { id, rule, models: [] }).models.push(each);
@@ -119,9 +119,9 @@ export function hasRequestedModel({ models }: ModelGroup): boolean {
 }
 
 /**
- * The charge to a group for a call whose total usage is `whole`. Without `parts` it is not known which models ran, so
- * every group is charged everything. The requested model counts the request even if a fallback served it. Responses do
- * not report time by model, so each group that is charged at all is charged the time of the whole call.
+ * The amounts to charge a group for a call whose total usage is `whole`. Without `parts`, it is unknown which models
+ * ran, so every group is charged the total. The request counts against the requested model even if a fallback served
+ * it. Responses do not report time per model, so every charged group is charged the call's full duration.
  */
 export function actualOfGroup(
   group: ModelGroup,
@@ -145,7 +145,10 @@ export function actualOfGroup(
   return actual;
 }
 
-/** Usage under a name that the request does not have, such as the target of an alias, counts wherever it may belong. */
+/**
+ * Whether this usage counts towards the group. Usage under a model name that is not in the request, such as an alias
+ * target, counts towards every group that it could belong to.
+ */
 function counts({ models, globs }: ModelGroup, { requested, served, isBeside }: ModelUsage): boolean {
   return models.some(({ model, role }) => {
     if (role === 'unreported-helper') return true;

@@ -19,15 +19,18 @@ export type CappedCall = { readonly cost: CallCost; readonly output?: OutputCap 
 /** The output cap that must be sent with a call, and the cost that it guarantees. */
 export type SentCap = { readonly tokens: number; readonly cost: CallCost };
 
-/** The cap that must be sent with the call under these limits; undefined if the call may go out unchanged. */
+/**
+ * The output cap that must be sent with the call under these limits; undefined if the request can be forwarded
+ * unchanged.
+ */
 export function sentCapOf({ cost, output }: CappedCall, { whole, capped }: Chain): SentCap | undefined {
   if (output === undefined || output.isKept || (whole?.capped ?? capped).length === 0) return undefined;
   return { tokens: output.tokens, cost };
 }
 
 /**
- * The call with the largest cap that fits its strict limits now. If no useful cap fits, returns the call with the
- * smallest useful cap, which does not fit.
+ * Returns the call with the largest output cap that currently fits its strict limits. If no useful cap fits, returns it
+ * with the smallest useful cap, which still exceeds the limits.
  */
 export function fitOutput<T extends CappedCall>(call: T, engine: Engine, chain: Chain, nowMs: number): T {
   const { cost } = call;

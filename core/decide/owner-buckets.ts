@@ -44,7 +44,7 @@ export class OwnerBuckets {
     return this.#leased.has(slot);
   }
 
-  /** Runs `decide` with the `kept` units temporarily taken out of their buckets. */
+  /** Runs `decide` with the `kept` units temporarily deducted from their buckets. */
   keeping<T>(kept: ReadonlyMap<Slot, number>, decide: () => T): T {
     for (const [slot, units] of kept) this.tables.buckets.chargeMore(slot, units);
     const decided = decide();

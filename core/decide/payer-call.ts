@@ -43,8 +43,8 @@ export function isOfPayer(detail: string): boolean {
 }
 
 /**
- * The payer's message already has a slot and a session. If the called agent needed another slot, it could deadlock with
- * its caller.
+ * Whether the payer's rule also applies to delegated calls. The payer's own call already has a concurrency slot and a
+ * session, and requiring another slot could deadlock the called agent with its caller.
  */
 function isPassedOn({ unit, per }: LimitRule): boolean {
   return unit !== 'Concurrency' && unit !== 'Sessions' && !per.includes('pod');

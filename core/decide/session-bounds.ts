@@ -20,7 +20,10 @@ export class SessionBounds {
     if (this.#beganAtMs.get(key) === undefined) this.#beganAtMs.set(key, wallMs);
   }
 
-  /** The denial by a rule of this mode, if any. Tool calls in a model's response pass: their model call was allowed. */
+  /**
+   * Returns the denial from a rule of this mode, if any. Tool calls in a model's response are exempt, because their
+   * model call was already allowed.
+   */
   denialOf(call: Call, rules: readonly SessionRule[], mode: Mode, wallMs: number): Denial | undefined {
     if (call.isFromModel === true) return undefined;
     const depth = (call.subagent?.depth ?? 0) + (call.delegation?.depth ?? 0);
@@ -49,8 +52,8 @@ function denialBy(
 }
 
 /**
- * Includes agent and verified user, so that a caller cannot age another's session by using its id first. Namespace and
- * pod differ only in a simulation, which replays the calls of many processes.
+ * The key includes the agent and verified user, so that a caller cannot start another caller's session clock by using
+ * its id first. Namespace and pod vary only in a simulation, which replays calls from many processes.
  */
 function keyOf({ tenant, pod, agent, user, userVerified, session }: Call): string {
   return `${tenant}\n${pod}\n${agent}\n${userVerified ? user : ''}\n${session}`;

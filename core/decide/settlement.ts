@@ -41,7 +41,10 @@ export function actualOf(ending: CallEnding): CostVector {
   return actual;
 }
 
-/** Like `actualOf`, for a model call that also costs its time. Without an ending, all other units stay as reserved. */
+/**
+ * Like `actualOf`, for a model call that is also charged for its duration. If `ending` is undefined, all other units
+ * are charged as reserved.
+ */
 export function timedActualOf(ending: CallEnding | undefined, ranMs: number): CostVector {
   const actual = ending === undefined ? createCostVector().fill(Number.NaN) : actualOf(ending);
   if (ending?.kind !== 'unsent') actual[UNIT_INDEX.ComputeSeconds] = ranMs;

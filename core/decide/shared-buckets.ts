@@ -35,7 +35,10 @@ export interface SharedBuckets {
   beforeSettling(slots: Int32Array, nowMs: number): void;
   /** Call after settling a call that was allowed at `sinceMs`. Forwards its refunds to the owners. */
   afterSettling(slots: Int32Array, sinceMs: number, nowMs: number): void;
-  /** Calls `look` as if this process held all remaining units of these buckets. */
+  /**
+   * Calls `look` while these buckets temporarily include the units available elsewhere, so that it sees the whole limit
+   * rather than the local share.
+   */
   lookAtAll<T>(slots: Iterable<Slot>, look: () => T): T;
   /** Whether the bucket must not be evicted. */
   isPinned(slot: Slot): boolean;

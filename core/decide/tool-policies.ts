@@ -16,7 +16,9 @@ export type RestrictedTool = { readonly denial: Denial; readonly hides: boolean 
 /** When a call becomes a task, and how long its result is kept. */
 export type TaskTimes = Omit<LongRunning, 'tools'>;
 
-/** Tool globs of enforced rules: those that deny every call, those of other limits, and each list of allowed tools. */
+/**
+ * The tool globs of enforced rules: tools that are always denied, tools matched by other limits, and each allowlist.
+ */
 type ToolGlobs = {
   readonly denied: readonly string[];
   readonly limited: readonly string[];
@@ -71,8 +73,8 @@ export class ToolPolicies {
   }
 
   /**
-   * True if an enforced `match.tools`, `match.when` or `restrictedTools` names this tool, other than by a glob for all
-   * tools. A limit does not count if `allowedTools` omits the name, because those calls would be denied.
+   * True if an enforced `match.tools`, `match.when` or `restrictedTools` names this tool, other than through a
+   * catch-all glob. Limits are ignored if `allowedTools` omits the name, because those calls are denied anyway.
    */
   hasRuleFor(name: string): boolean {
     const { denied, limited, allowed } = this.#globs;

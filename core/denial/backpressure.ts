@@ -22,7 +22,7 @@ type PolicyReference = {
   readonly revision: number;
 };
 
-/** The numbers of a limit and of the denied call, in whole steps of `unit`. */
+/** The amounts of a limit and of the denied call, as integers in the smallest denomination of `unit`. */
 type LimitReading = {
   readonly unit: string;
   readonly quota: number;
@@ -42,7 +42,7 @@ export type Backpressure = {
   readonly class: DenyClass;
   readonly reason: Reason;
   readonly action: AdvisedAction;
-  /** False guarantees that the call reached no upstream. Null: it may have. */
+  /** False guarantees that the call did not reach an upstream. Null means that it may have. */
   readonly executed: false | null;
   /** Whether the same call, unchanged, may pass later. */
   readonly retryable: boolean;

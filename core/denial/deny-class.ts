@@ -16,7 +16,7 @@ type RetryAfterRule =
   | { readonly kind: 'wait'; readonly minMs: number; readonly maxMs: number; readonly inMs: boolean };
 
 export type DenyClassRule = {
-  /** The status in OpenAI's dialect and in plain HTTP. */
+  /** The HTTP status for the OpenAI API format and for plain HTTP. */
   readonly httpStatus: number;
   /** Name of the gRPC status code. */
   readonly grpcCode:
@@ -27,7 +27,10 @@ export type DenyClassRule = {
     | 'UNAUTHENTICATED'
     | 'UNAVAILABLE';
   readonly retryAfter: RetryAfterRule;
-  /** `x-should-retry`, which the OpenAI and Anthropic SDKs obey. Absent: they decide by status and Retry-After. */
+  /**
+   * The `x-should-retry` header, which the OpenAI and Anthropic SDKs honor. If it is absent, they decide by status and
+   * Retry-After.
+   */
   readonly shouldRetry: 'absent' | 'false';
   readonly action: AdvisedAction;
   /** True when the same call, unchanged, may pass later. */
@@ -39,7 +42,7 @@ export const MAX_WAIT_MS = 2_147_483_647_000;
 
 const NO_WAIT: RetryAfterRule = { kind: 'none' };
 
-/** The rule of every class. */
+/** The protocol mapping and retry behavior of each deny class. */
 export const DENY_CLASS_RULES: Readonly<Record<DenyClass, DenyClassRule>> = {
   THROTTLED: {
     httpStatus: 429,
@@ -49,7 +52,7 @@ export const DENY_CLASS_RULES: Readonly<Record<DenyClass, DenyClassRule>> = {
     action: 'wait',
     retryable: true,
   },
-  // No retry-after-ms: SDKs that sleep for any length read it first, and they should not sleep this long in a call.
+  // Omit retry-after-ms: some SDKs prefer it and honor any duration, which would block their caller for too long.
   DEFERRED: {
     httpStatus: 429,
     grpcCode: 'RESOURCE_EXHAUSTED',
@@ -130,7 +133,10 @@ export type ReasonRule = {
 
 const BY_WAIT = ['THROTTLED', 'DEFERRED'] as const;
 
-/** The rule of every reason. Building a denial whose class is not listed under its reason is a bug. */
+/**
+ * The allowed classes and default message of each reason. Building a denial whose class is not listed under its reason
+ * is a bug.
+ */
 export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
   REQUEST_RATE_EXCEEDED: {
     classes: BY_WAIT,
@@ -320,7 +326,10 @@ export function mayCarry(denyClass: DenyClass, reason: Reason): boolean {
   return REASON_RULES[reason].classes.includes(denyClass);
 }
 
-/** Reasons with their own status. After 426, WebSocket clients fall back to HTTP; after 400 they give up. */
+/**
+ * Reasons that override their class's HTTP status. WebSocket clients fall back to HTTP after a 426, but give up after a
+ * 400.
+ */
 const REASON_STATUS: Partial<Readonly<Record<Reason, number>>> = {
   UPSTREAM_TIMEOUT: 504,
   UPGRADE_NOT_FORWARDED: 426,

@@ -31,7 +31,7 @@ const LOWERED = 'The upstream is slow, failing or near its own limit, so this li
 /** Maximum number of limits listed in a message. */
 const MAX_NAMED = 3;
 
-/** Words that make a framework give up. A name that contains one is omitted if waiting helps. */
+/** Words that make agent frameworks stop retrying. A name that contains one is omitted from retryable denials. */
 const STOP_WORDS = /billing|quota|credit|reset at/i;
 
 /**
@@ -66,7 +66,7 @@ export function toShortMessage(denial: Denial, maxLength: number): string {
   return (cause.length <= room ? cause : `${cause.slice(0, room - 3)}...`) + ending;
 }
 
-/** The first sentences of the text: what happened. */
+/** The opening sentences of a denial message, which state its cause. */
 export function toCause(denial: Denial): string {
   const [binding, ...others] = countedViolations(denial).slice(0, MAX_NAMED);
   if (binding === undefined) return toPlainCause(denial);
@@ -81,11 +81,14 @@ export function toCause(denial: Denial): string {
   return sentences.join(' ');
 }
 
-/** The numbers of a limit that a call did not fit, from a denial or from its line in the decision log. */
+/** The amounts of an exceeded limit, taken from a denial or from its decision log entry. */
 export type ShortLimit = Pick<Violation, 'limit' | 'unit' | 'remaining' | 'requested'> &
   WaitCauses & { readonly burst?: number | undefined };
 
-/** One sentence for each cause that "limit, left, requested" does not show. `flyball explain` prints the same ones. */
+/**
+ * Returns one sentence for each cause that the limit, remaining and requested amounts do not explain. `flyball explain`
+ * prints the same sentences.
+ */
 export function explainNumbers(short: ShortLimit): string[] {
   const { limit, unit, remaining, requested, burst, ahead = 0, debt = 0, reserved = 0 } = short;
   if (limit.endsWith(PAUSED)) return [];
@@ -121,7 +124,7 @@ function toMemberWords(denyClass: DenyClass, { members = {} }: Violation): strin
     .map(([part, member]) => `${part} ${JSON.stringify(member)}`)
     .join(' and ');
   if (words === '' || (denyClass === 'THROTTLED' && STOP_WORDS.test(words))) return '';
-  // Some protocols send the text in a header.
+  // Escape the value, because some protocols send the message in a header.
   const escaped = words.replace(
     /[^ -~]/g,
     (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
@@ -133,7 +136,7 @@ function toAheadWords(ahead: number): string {
   return `${ahead === 1 ? '1 other call is' : `${toWhole(ahead)} other calls are`} ahead of this one`;
 }
 
-/** The cause of a denial that the numbers of a limit do not explain. */
+/** Describes the cause of a denial that is unrelated to a limit's amounts. */
 function toPlainCause(denial: Denial): string {
   // The detail comes from other code. Agents parse retry messages, so those may only contain details vetted here.
   const isChecked =
@@ -218,7 +221,7 @@ function toReduceAdvice(binding: Violation | undefined): string {
   return `Waiting does not help: shrink it to at most ${toWords(unit, most)} ${UNIT_LABELS[unit].words}${hint}.`;
 }
 
-/** How to make a call smaller, by unit. Other units have no such setting. */
+/** Hints for making a call smaller, by unit. Units that the caller cannot reduce have no entry. */
 const REDUCE_HINTS: Readonly<Partial<Record<Unit, (most: string) => string>>> = {
   InputTokens: () => ' by shortening the input',
   OutputTokens: (most) => `, for example with max_tokens ${most} or less`,
@@ -230,7 +233,7 @@ function ownerOf({ violations: [violation], policy = violation?.policy }: Denial
   return policy === undefined ? 'the owner of the policy' : `the owner of policy ${policy.name}`;
 }
 
-/** `75 s`; from two minutes on with a rounded-up larger unit: `7200 s (2 h)`. */
+/** Formats a wait as `75 s`. Waits of two minutes or more also show a larger unit, rounded up: `7200 s (2 h)`. */
 function toLongWait(seconds: number): string {
   if (seconds < 120) return `${seconds} s`;
   const [size, name] = seconds < 7200 ? [60, 'min'] : seconds < 172_800 ? [3600, 'h'] : [86_400, 'days'];

@@ -1,12 +1,12 @@
-// Formats the wait of a denial: whole seconds for all clients, and milliseconds for those that read them.
-// It is never 0, a float or a date, because some SDK turns each of those into an immediate retry.
+// Formats a denial's wait as whole seconds for all clients, and as milliseconds for those that support them. The value
+// is never 0, a float or a date, because each of those makes at least one SDK retry immediately.
 
 import type { Denial } from './denial.ts';
 import { DENY_CLASS_RULES, MAX_WAIT_MS } from './deny-class.ts';
 
 /**
- * The longest wait, in whole seconds, that SDKs obey reliably. From 60 on, some ignore Retry-After and retry within a
- * second, while others sleep for any length.
+ * The longest wait, in whole seconds, that SDKs honor reliably. At 60 s or more, some ignore Retry-After and retry
+ * within a second, while others sleep for the full duration, however long.
  */
 const MAX_THROTTLED_SECONDS = 59;
 

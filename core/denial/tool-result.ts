@@ -1,12 +1,14 @@
-// The text that a model reads instead of the result of a denied tool call. It must outweigh what frameworks append:
-// "Please fix your mistakes." or "Please try again.".
+// The text that a model receives in place of a denied tool call's result. It must override the advice that frameworks
+// append, such as "Please fix your mistakes." or "Please try again.".
 
 import type { Denial } from './denial.ts';
 import { executedOf } from './deny-class.ts';
 import { toCause, toMessage } from './message.ts';
 import { announcedWait } from './retry-after.ts';
 
-/** A first line for programs, then what happened and what to do. It contains no text from the caller. */
+/**
+ * Builds the text: a machine-readable first line, then the cause and the advice. It contains no caller-supplied text.
+ */
 export function toToolResultText(denial: Denial): string {
   const wait = announcedWait(denial);
   const isRate = denial.class === 'THROTTLED' || denial.class === 'DEFERRED';

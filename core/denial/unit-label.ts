@@ -2,9 +2,9 @@
 
 import type { Unit } from '../call/unit.ts';
 
-/** The three names of a unit. The accompanying amounts are in the smallest step, except in sentences. */
+/** The three names of a unit. Amounts shown with them are in the smallest denomination, except in sentences. */
 export type UnitLabel = {
-  /** In the Backpressure object. Includes the step: `cost_micros`, `compute_ms`. */
+  /** The name in the Backpressure object. It includes the denomination: `cost_micros`, `compute_ms`. */
   readonly wire: string;
   /** The plural name used in sentences. */
   readonly words: string;

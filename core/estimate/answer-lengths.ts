@@ -8,12 +8,12 @@ export const LONGEST_ANSWER_TOKENS = 2 ** 17;
 
 const STEPS = Math.log2(LONGEST_ANSWER_TOKENS) * STEPS_PER_OCTAVE + 1;
 
-/** Calls after which the weight of an old one has fallen to 1/e. */
+/** The decay constant: a call's weight falls to 1/e after this many further calls. */
 const MEMORY = 200;
 
 /**
- * The prior: as if this many calls had reached each step, and 1 / (1 + x / median) of them got longer than x tokens.
- * The tail is heavy, so a response that is longer than any before is expected to continue.
+ * The prior: as if this many calls had reached each step, and a fraction 1 / (1 + x / median) of them exceeded x
+ * tokens. The tail is heavy, so a response that is already longer than any earlier one is expected to continue.
  */
 const PRIOR = { calls: 3, medianTokens: 400 };
 
@@ -46,7 +46,7 @@ export class AnswerLengths {
     return this.#mean;
   }
 
-  /** `quantile(0.5)`, cached too. */
+  /** `quantile(0.5)`, cached. */
   get median(): number {
     return this.#median;
   }
@@ -88,8 +88,8 @@ export class AnswerLengths {
   }
 
   /**
-   * Recomputes downwards from the changed step. A response ends at its step, or is as long as one that reaches the
-   * next.
+   * Recomputes the expected lengths from the changed step downwards. A response either ends at its current step, or has
+   * the expected length of the next step.
    */
   #expect(changed = STEPS - 1): void {
     let final = changed === STEPS - 1 ? lengthAt(STEPS) : (this.#final[changed + 1] as number);
@@ -103,7 +103,8 @@ export class AnswerLengths {
 
   /** The fraction of the responses reaching a step that end at that step. */
   #endingShare(step: number): number {
-    return (this.#ended[step] as number) / (this.#reached[step] as number); // Steps are below STEPS.
+    // The cast is safe because `step` is below STEPS.
+    return (this.#ended[step] as number) / (this.#reached[step] as number);
   }
 }
 

@@ -1,9 +1,9 @@
-// Estimates what model calls will cost, and learns from what they did cost.
+// Estimates the cost of model calls, and learns from their actual cost.
 //
-// Input: a sum over the features of the body, learned per model family (input-model.ts).
-// Output (answer-lengths.ts), the share of input read from caches, and input that bodies only point to: learned per agent
-// and model (pair-history.ts).
-// Only `learn` stores anything, so invented model names cost no memory until an upstream has served them.
+// Input is a weighted sum of the body's features, learned per model family (input-model.ts). Output
+// (answer-lengths.ts), the cached fraction of input, and input that the body only references are learned per agent and
+// model (pair-history.ts). Only `learn` stores state, so an invented model name uses no memory until an upstream has
+// served it.
 
 import { MAX_ID_LENGTH } from '../call/call.ts';
 import { type CountedTokens, type InputTokens, wholeInputTokens } from '../call/counted-tokens.ts';
@@ -26,13 +26,16 @@ export const MOST_PAIRS = 1_024;
 /** The assumed output speed of a model that has not been timed yet. */
 const UNTIMED_TOKENS_PER_S = 70;
 
-/** Shorter calls measure the round trip to the model more than its speed. */
+/** The minimum call duration for measuring speed. Shorter calls are dominated by round-trip time. */
 const LEAST_TIMED_MS = 5_000;
 
 /** Weight of the newest call in the mean speed of its model. */
 const SPEED_WEIGHT = 0.1;
 
-/** The reservation for the rest of a response, as a multiple of the expected rest: calls vary, and may end together. */
+/**
+ * The reservation for the remainder of a response, as a multiple of its expected length. The margin is needed because
+ * lengths vary and several calls may end at the same time.
+ */
 const REST_FACTOR = 2;
 
 /**
@@ -81,14 +84,15 @@ type Pair = { readonly history: PairHistory; learnedAt: number };
 const PUBLISHED = /^(?:chatgpt|deepseek|gemini|gpt|o\d|qwen|text-embedding)/;
 
 /**
- * The longest token of each of those is a run of spaces, 128 bytes in the body. With every character above 0x7F written
- * as \uXXXX none is longer (121 bytes: a Thai phrase in o200k).
+ * The longest token in each published vocabulary is a run of 128 spaces. No token is longer even with every character
+ * above 0x7F escaped as \uXXXX (the longest is then 121 bytes, a Thai phrase in o200k).
  */
 const PUBLISHED_BYTES_PER_TOKEN = 128;
 
 /**
- * The longest token of any vocabulary found: the one published for older Claude models has tokens of 1,024 NULs and of
- * 1,024 spaces, and reads an ideographic space as a space. Written as \u0000 or \u3000 each has 6 bytes in the body.
+ * The longest token in any known vocabulary. The one published for older Claude models has tokens of 1,024 NULs and of
+ * 1,024 spaces, and normalizes an ideographic space to a space. Escaped as \u0000 or \u3000, each character takes 6
+ * bytes in the body.
  */
 const LONGEST_BYTES_PER_TOKEN = 6_144;
 
@@ -163,14 +167,14 @@ export class Estimator {
       strict: { input: strict, cacheReads: 0, output: strictCap ?? this.#unboundedOutput(pair) },
       known: { input: known, cacheReads: 0, output: 0 },
       prompt,
-      // The model's maximum is what the call could cost at most, not what its caller asked for.
+      // Only a cap set by the caller counts. The model's maximum is a worst case, not an amount that was requested.
       outputBounded: call.maxOutputTokens !== undefined,
     };
   }
 
   /**
-   * Output tokens to reserve for a call that has written `seen` so far: these, plus twice the expected rest. An
-   * integer, and never more than the call can write.
+   * The output tokens to reserve for a call that has generated `seen` tokens so far: `seen` plus twice the expected
+   * remainder. An integer, capped at the call's maximum output.
    */
   heldOutput(call: EstimateInput, seen: number): number {
     const rest = this.#answersOf(call).expected(seen) - seen;
@@ -178,9 +182,9 @@ export class Estimator {
   }
 
   /**
-   * The smallest output cap that is useful for this call, as an integer, and never more than it can write.
+   * The smallest useful output cap for this call, as an integer capped at its maximum output.
    * - `beside` (other open calls may still release units): 99 % of responses fit.
-   * - `alone`: 90 % of the responses seen fit, and at least half of the expected ones.
+   * - `alone`: 90 % of observed responses fit, and the cap is at least the predicted median.
    */
   usefulOutput(call: EstimateInput, when: 'alone' | 'beside'): number {
     const answers = this.#answersOf(call);
@@ -199,7 +203,10 @@ export class Estimator {
     return Math.ceil((ranMs / 1_000) * (this.#models.get(model)?.tokensPerS ?? UNTIMED_TOKENS_PER_S));
   }
 
-  /** Learns a model's speed from a call that `learn` has seen, and that wrote this many tokens in this time. */
+  /**
+   * Updates a model's output speed from a call's output tokens and duration. The call must already have been passed to
+   * `learn`.
+   */
   learnSpeed({ model }: Pick<EstimateInput, 'model'>, outputTokens: number, ranMs: number): void {
     const entry = this.#models.get(model);
     if (entry === undefined || ranMs < LEAST_TIMED_MS) return;
@@ -230,7 +237,7 @@ export class Estimator {
     const shown = entry.input.expected(this.#vector);
     const exact = exactTokens(call);
     const predicted = shown + exact + this.#unseenTokens(call, shown, history, 0.5);
-    // If the body shows only part of the input, the cost of each part is unknown.
+    // If the body references additional input, the token count cannot be attributed to the body's features.
     if (hasReferences(call)) history.learnUnseen(Math.max(0, actual - shown - exact));
     else entry.input.learn(this.#vector, Math.max(1, actual - exact));
     history.learn(usage, isCut);
@@ -300,7 +307,7 @@ export class Estimator {
     return pair;
   }
 
-  /** Linear, but only for the first call of a pair while the table is full. */
+  /** A linear scan, which runs only when a new agent and model pair is added to a full table. */
   #forgetOldestPair(): void {
     let oldest: { model: string; agent: string; pair: Pair } | undefined;
     for (const [model, { agents }] of this.#models) {
@@ -329,7 +336,7 @@ function mostOutput({ maxOutputTokens, modelMaxOutputTokens }: EstimateInput): n
   return maxOutputTokens ?? modelMaxOutputTokens ?? Number.POSITIVE_INFINITY;
 }
 
-/** Tokens that the body gives as token ids. */
+/** The number of tokens that the body supplies as token ids. */
 function exactTokens({ features }: EstimateInput): number {
   return features?.tokens ?? 0;
 }
@@ -345,7 +352,10 @@ function hasReferences({ features }: EstimateInput): boolean {
   return (features?.references ?? 0) > 0;
 }
 
-/** A pair that reads from caches may be charged next to nothing, and an unscanned body may be all inline data. */
+/**
+ * A lower bound on the input tokens. It is 0 for an agent and model that read from caches, which may be charged almost
+ * nothing, and for an unscanned body, which may consist entirely of inline data.
+ */
 function leastKnown(
   features: InputFeatures | undefined,
   bytesPerToken: number,
@@ -378,7 +388,10 @@ function isLearnable(usage: Usage): boolean {
 /** Maximum number of conversations that are kept. The least recently updated one is evicted. */
 const MOST_CONVERSATIONS = 4_096;
 
-/** Tokens by the id with which a later call continues the conversation. Only served calls are learned. */
+/**
+ * Token counts of provider-side conversations, keyed by the id that a later call uses to continue them. Only served
+ * calls are recorded.
+ */
 class ConversationLengths {
   readonly #tokens = new BoundedMap<number>(MOST_CONVERSATIONS);
 

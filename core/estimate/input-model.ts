@@ -4,8 +4,9 @@ import { QuantileSketch } from './quantile-sketch.ts';
 import { dot, type FeatureVector, GROUPS, TokenWeights, WEIGHT_RULES } from './token-weights.ts';
 
 /**
- * The ratio of actual to predicted tokens is learned separately for each group. If prose and JSON share the family, the
- * p90 of one common ratio covers 77 % of CJK calls, and four ratios cover 90 %. Bounded to [1/4, 4], in steps of 3 %.
+ * The ratio of actual to predicted tokens is learned separately for each feature group. When a family also serves prose
+ * and JSON, the p90 of a single shared ratio covers only 77 % of CJK calls, whereas four ratios cover 90 %. Ratios are
+ * bounded to [1/4, 4], in steps of 3 %.
  */
 const RATIO_SHAPE = { lowest: 1 / 4, octaves: 4, bucketsPerOctave: 24, memory: 200 };
 
@@ -60,7 +61,8 @@ export class InputModel {
     for (let i = 0; i < vector.length; i++) {
       const amount = vector[i] ?? 0;
       if (amount === 0) continue;
-      const unit = this.#perUnit[i] as InputPrediction; // One for each feature.
+      // The cast is safe because there is one entry per feature.
+      const unit = this.#perUnit[i] as InputPrediction;
       expected += unit.expected * amount;
       p90 += unit.p90 * amount;
       p99 += unit.p99 * amount;

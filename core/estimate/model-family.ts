@@ -1,6 +1,9 @@
 // Groups models that share a tokenizer, by stripping vendor, size, date and variant from their names.
 
-/** Words that name a variant of a model, not another tokenizer. What follows them is dropped too. */
+/**
+ * Words that name a model variant rather than a different tokenizer. They are stripped, along with everything after
+ * them.
+ */
 const VARIANT_WORDS = new Set([
   'base',
   'chat',

@@ -5,16 +5,19 @@ import type { Usage } from '../call/usage.ts';
 import { AnswerLengths } from './answer-lengths.ts';
 import { QuantileSketch } from './quantile-sketch.ts';
 
-/** Output tokens + 1, from 1 to 2^20, in steps of 19 %: 650 bytes a pair. */
+/** The sketch for output tokens + 1: from 1 to 2^20, in steps of 19 %. It takes 650 bytes per agent and model. */
 const OUTPUT_SHAPE = { lowest: 1, octaves: 20, bucketsPerOctave: 4, memory: 200 };
 
-/** Unseen input tokens + 1, from 1 to 2^22, in steps of 19 %. Allocated only for pairs that have unseen input. */
+/**
+ * The sketch for referenced input tokens (those not in the body) + 1: from 1 to 2^22, in steps of 19 %. Allocated only
+ * when needed.
+ */
 const UNSEEN_SHAPE = { lowest: 1, octaves: 22, bucketsPerOctave: 4, memory: 50 };
 
-/** The default for unseen input until a pair has samples: roughly a conversation of a few turns. */
+/** The default for referenced input until samples exist: roughly a conversation of a few turns. */
 export const COLD_UNSEEN_TOKENS = 4_096;
 
-/** Shares from 1/64 to 1, in steps of 9 %. */
+/** The sketch for the uncached fraction of input: from 1/64 to 1, in steps of 9 %. */
 const SHARE_SHAPE = { lowest: 1 / 64, octaves: 6, bucketsPerOctave: 8, memory: 200 };
 
 /** The prior: this many pseudo-observations with no cache reads. */
@@ -22,7 +25,7 @@ const PRIOR_UNCACHED_CALLS = 2;
 
 /** The learned statistics of one (agent, model) pair. */
 export class PairHistory {
-  /** The lengths of its responses. */
+  /** The distribution of response lengths. */
   readonly answers = new AnswerLengths();
   readonly #outputs = new QuantileSketch(OUTPUT_SHAPE);
   readonly #shares = new QuantileSketch(SHARE_SHAPE);
@@ -64,7 +67,10 @@ export class PairHistory {
     return this.#readsCache ? this.#longest : 0;
   }
 
-  /** The quantile `share` of unseen input tokens, among calls that have any. An integer. */
+  /**
+   * The number of referenced input tokens (those not in the body) at the quantile `share`, among calls that have any.
+   * An integer.
+   */
   unseen(share: number): number {
     return this.#unseen === undefined ? COLD_UNSEEN_TOKENS : Math.ceil(this.#unseen.quantile(share)) - 1;
   }

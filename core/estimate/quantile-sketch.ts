@@ -4,11 +4,11 @@
 export type SketchShape = {
   /** The minimum value, which must be positive. Smaller values are clamped to it. */
   readonly lowest: number;
-  /** Powers of two above `lowest`; anything beyond counts as the largest value, `lowest * 2^octaves`. */
+  /** The range above `lowest`, in powers of two. Larger values are clamped to `lowest * 2^octaves`. */
   readonly octaves: number;
-  /** Buckets of one octave: the relative error of a quantile is at most 2^(1/bucketsPerOctave) - 1. */
+  /** The number of buckets per octave. The relative error of a quantile is at most 2^(1/bucketsPerOctave) - 1. */
   readonly bucketsPerOctave: number;
-  /** Observations after which the weight of an old one has fallen to 1/e. */
+  /** The decay constant: an observation's weight falls to 1/e after this many further observations. */
   readonly memory: number;
 };
 
@@ -57,7 +57,7 @@ export class QuantileSketch {
       passed += this.#weights[bucket] ?? 0;
       if (passed >= wanted) break;
     }
-    return this.#edges[bucket] as number; // One for each bucket.
+    return this.#edges[bucket] as number; // The cast is safe because there is one entry per bucket.
   }
 
   #bucketOf(value: number): number {
@@ -76,7 +76,10 @@ export class QuantileSketch {
 
 const EDGES = new WeakMap<SketchShape, Float64Array>();
 
-/** The upper edge of each bucket, cached: each call needs several, and a power takes as long as the search. */
+/**
+ * The upper edge of each bucket. Cached because every call needs several, and exponentiation costs as much as the
+ * search.
+ */
 function edgesOf(shape: SketchShape): Float64Array {
   const { lowest, octaves, bucketsPerOctave } = shape;
   const edges =

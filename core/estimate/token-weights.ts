@@ -35,9 +35,9 @@ export type WeightRule = {
 };
 
 /**
- * The features of a call and the bounds of their weights. A byte of text costs 1/16 to 1 token (a tokenizer on bytes
- * cannot make more; real ones stay near 1/5 to 1/2). `digitBytes` is what a digit costs beyond its class. `call` is
- * what each call costs however short it is, hidden system prompts included.
+ * The features of a call and the bounds of their weights. A byte of text costs 1/16 to 1 token (a byte-level tokenizer
+ * cannot produce more; real ones produce about 1/5 to 1/2). `digitBytes` is the extra cost of a digit over other text
+ * of its class. `call` is the fixed overhead per call, including hidden system prompts.
  */
 export const WEIGHT_RULES: readonly WeightRule[] = [
   { feature: 'proseBytes', group: 'prose', prior: 0.22, least: 1 / 16, most: 1 },
@@ -78,7 +78,9 @@ export function readFeatures(
 const PRIOR_VARIANCE = 0.4;
 /** Variance of log(actual / predicted) between calls when all weights are right. */
 const CALL_VARIANCE = 0.03;
-/** Variance added by a call: a weight forgets what it learned about ten to fifteen calls of its class ago. */
+/**
+ * The variance added per call (process noise). It gives a weight a memory of about ten to fifteen calls of its class.
+ */
 const DRIFT_VARIANCE = 0.0003;
 /** The error of one call is clamped to a factor of two, so that outliers have little effect. */
 const MOST_LOG_ERROR = Math.LN2;
@@ -103,7 +105,8 @@ export class TokenWeights {
       const share = (at(this.values, i) * at(vector, i)) / predicted;
       // A feature that the call lacks gives no information.
       if (share === 0) continue;
-      const { least, most } = WEIGHT_RULES[i] as WeightRule; // One rule per weight.
+      // The cast is safe because there is one rule per weight.
+      const { least, most } = WEIGHT_RULES[i] as WeightRule;
       const gain = (at(this.#variances, i) * share) / surprise;
       this.values[i] = Math.min(most, Math.max(least, at(this.values, i) * Math.exp(gain * logError)));
       this.#variances[i] = at(this.#variances, i) * (1 - gain * share);

@@ -10,15 +10,15 @@ export const MOST_TOOLS = 1_024;
 /** Minimum number of calls before the learned time is used. With fewer, the p95 is just the maximum. */
 export const WARM_CALLS = 20;
 
-/** The reservation for a tool without history. A longer run is charged every second. */
+/** The reservation for a tool without history. A call that runs longer is charged for its elapsed time every second. */
 export const COLD_TOOL_TIME: ToolTime = { learnedMs: 1_000, strictMs: 1_000 };
 
-/** From 1 ms to 17 minutes in steps of 19 %: 650 bytes a tool. */
+/** The sketch for run times: from 1 ms to 17 minutes, in steps of 19 %. It takes 650 bytes per tool. */
 const SHAPE = { lowest: 1, octaves: 20, bucketsPerOctave: 4, memory: 200 };
 
 type History = { readonly sketch: QuantileSketch; calls: number; time: ToolTime };
 
-/** Learns in constant time and bounded memory (under 1 MB). Only calls that ran use memory. */
+/** Learns tool run times in constant time and bounded memory (under 1 MB). Only tools that have run use memory. */
 export class ToolTimes {
   /** Keyed by tool, least recently finished first. */
   readonly #tools = new BoundedMap<History>(MOST_TOOLS);

@@ -7,7 +7,7 @@ import type { CACHE_AMOUNTS } from './hour-sum.ts';
 /** See `AMOUNTS`. An absent amount is 0. */
 export type CacheAmounts = { readonly [Name in (typeof CACHE_AMOUNTS)[number]]?: number | undefined };
 
-/** The tokens of one call. An estimate does not show what was cached. */
+/** The cache amounts of one call. If the usage is estimated, its cache status is unknown. */
 export function toCacheAmounts(usage: Usage, isEstimated: boolean): CacheAmounts {
   return isEstimated
     ? { cacheUnknownTokens: wholeInputTokens(usage) }

@@ -29,7 +29,8 @@ export type RowLimit = {
    */
   readonly rows: number;
   /**
-   * Whether hours of one UTC day may be merged. They then count at its noon, which has the same date nearly everywhere.
+   * Whether the hours of one UTC day may be merged. Merged rows are timestamped at noon UTC, which falls on the same
+   * date in nearly every time zone.
    */
   readonly joinsHours: boolean;
 };

@@ -1,5 +1,6 @@
-// The values of custom key parts in the usage history. Each kind of part has one column, so that merging a flood of
-// tags leaves labels and claims alone. A column is a JSON object with sorted names, '' for none, or OTHERS.
+// The values of custom key parts in the usage history. Each kind of part has its own column, so that merging
+// high-cardinality tags does not affect labels and claims. A column is a JSON object with sorted keys, '' if empty, or
+// OTHERS.
 
 import { type CustomPart, type CustomValues, UNKNOWN } from '../call/call.ts';
 import { parseCustomValues } from '../call/custom-parts.ts';
@@ -14,7 +15,10 @@ export function columnOf(part: string): CustomColumn {
   return part.startsWith('claim:') ? 'claims' : 'tags';
 }
 
-/** Equal values give equal columns. Missing values are omitted, and so are the last ones if a column is too long. */
+/**
+ * Serializes values to columns deterministically. Missing values are omitted, and trailing values are dropped if a
+ * column is too long.
+ */
 export function toColumns(values: CustomValues | undefined): Readonly<Record<CustomColumn, string>> {
   const known = Object.entries(values ?? {}).filter(([, value]) => value !== UNKNOWN);
   known.sort(([a], [b]) => (a < b ? -1 : 1));

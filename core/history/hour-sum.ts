@@ -1,6 +1,6 @@
 // One row of the usage history: one caller's usage of one model or tool in one hour.
 
-/** The names that every call has. A missing one is UNKNOWN: the model of a tool call, or the tool of a model call. */
+/** The dimensions that every call has. A missing value, such as the model of a tool call, is UNKNOWN. */
 export const NAME_COLUMNS = ['namespace', 'agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
 
 /** The values of custom key parts: see custom-columns.ts. */

@@ -14,7 +14,7 @@ import {
 type Names = Readonly<Record<Dimension, string>>;
 type Row = Names & { readonly hourMs: number } & { -readonly [Name in keyof UsageAmounts]: number };
 
-/** The names to drop, step by step. Each step may use a quarter of `maxRows` more. */
+/** The dimensions to drop at each level of overflow. Each level may use an additional quarter of `maxRows`. */
 const COARSER: readonly (readonly Dimension[])[] = [
   [],
   ['session'],

@@ -8,7 +8,7 @@ import type { Span } from './usage-history.ts';
 export const TIME_STEPS = ['hour', 'day', 'week', 'month', 'quarter', 'year'] as const;
 export type TimeStep = (typeof TIME_STEPS)[number];
 
-/** The moment that words such as `today` refer to. */
+/** The reference time and time zone for relative spans such as `today`. */
 export type Now = { readonly wallMs: number; readonly timeZone: string };
 
 /**

@@ -1,4 +1,4 @@
-// The port of the usage history: who spent what, in sums per hour.
+// The port for the usage history, which stores hourly usage totals per caller.
 
 import type { Dimension, HourSum, UsageAmounts } from './hour-sum.ts';
 

@@ -9,7 +9,7 @@ import type { HistoryQuery, HistoryRow } from './usage-history.ts';
 
 export type ReportGroup = Dimension | CustomPart | TimeStep;
 
-/** `values`: one for each group, in their order. */
+/** A report row. `values` has one entry per grouping field, in the same order. */
 export type ReportRow = { readonly values: readonly string[]; readonly amounts: UsageAmounts };
 
 /** The fields that the history query must group by for this report. */
@@ -22,7 +22,7 @@ export function dimensionOf(group: Dimension | CustomPart): Dimension {
   return isCustomPart(group) ? columnOf(group) : group;
 }
 
-/** The value of a row that was grouped by `dimensionOf(group)`. Several rows may have the same one. */
+/** The row's value for this group. The row must be grouped by `dimensionOf(group)`. Several rows may share a value. */
 export function valueOfGroup(row: HistoryRow, group: Dimension | CustomPart): string {
   const text = row[dimensionOf(group)] ?? '';
   return isCustomPart(group) ? valueIn(text, group) : text;

@@ -1,9 +1,10 @@
-// Tracks the usage of budgets and slow buckets, which must persist across restarts because they would otherwise start
-// full.
+// Tracks the usage of budgets and slow-refilling buckets, which must persist across restarts because they would
+// otherwise start full.
 //
-// Usage is saved ahead in steps (hi-lo). Before a call is sent, the saved usage covers its charge plus half a step, so
-// most calls need no write. After a crash the saved usage counts as spent. No spending is ever lost, and a crash costs
-// at most one step: 1/64 of the limit, and for a budget no more than its usage in the last few minutes.
+// Usage is saved ahead in steps, as in the hi/lo algorithm. Before a call is sent, the saved usage covers its charge
+// plus half a step, so most calls need no write. After a crash the saved usage counts as spent. No spending is ever
+// lost, and a crash costs at most one step: 1/64 of the limit, and for a budget no more than its usage in the last few
+// minutes.
 
 import type { BucketShape, Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -14,13 +15,16 @@ import type { SavedUse } from '../bucket/saved-use.ts';
 import { RecentUsage } from './recent-usage.ts';
 import type { SavedBooks } from './saved-books.ts';
 
-/** Names a bucket of a rule: a key's own bucket, an overflow bucket, or the last resort when those have run out too. */
+/**
+ * Identifies a bucket of a rule: a key's own bucket, an overflow bucket, or the catch-all bucket that is used when no
+ * more overflow buckets can be created.
+ */
 export type BucketName = {
   readonly ruleId: string;
   readonly kind: 'key' | 'overflow' | 'last-resort';
   /** The key, in the format of key-name.ts. */
   readonly key: readonly string[];
-  /** Whose key quota a client-supplied key counts against; '' for other keys. */
+  /** For a client-supplied key, the identity whose key quota it counts against; '' for other keys. */
   readonly payer: string;
 };
 
@@ -52,7 +56,7 @@ export type Sharing = {
   heldOf(slot: Slot): number | undefined;
 };
 
-/** Buckets that take longer than this to fill are saved. */
+/** A bucket is persisted if it takes longer than this to refill completely. */
 export const SLOW_MS = 60_000;
 
 /** The save-ahead step is at most the bucket's capacity divided by this number. */
@@ -81,7 +85,7 @@ type TrackedBucket = {
   held: number | undefined;
   /** The version at the last `rewrite`, until a later write has succeeded. */
   rewriteAt?: number | undefined;
-  /** The lowest record of the writes since the last one that succeeded. Any of them may have replaced `saved`. */
+  /** The lowest usage sent in any write since the last confirmed one. Any of those writes may have replaced `saved`. */
   lowestSent?: SavedUse | undefined;
 };
 
@@ -98,8 +102,8 @@ export function isDurable({ capacity, limit, windowMs, calendar, side }: BucketS
 }
 
 /**
- * True if a successor knows the bucket's usage: it is saved, or the bucket never refills and its users report their
- * usage.
+ * True if a successor process can recover the bucket's usage: either it is persisted, or the bucket never refills and
+ * its consumers report their usage.
  */
 export function isRemembered(shape: BucketShape): boolean {
   return isDurable(shape) || shape.windowMs === 0 || shape.side === 'Sessions';
@@ -147,8 +151,8 @@ export class DurableUse {
   }
 
   /**
-   * Call when the bucket's limit has changed. It may be slow now, and its saved usage may no longer cover its actual
-   * usage. A bucket that has become fast stays tracked until it is full.
+   * Call when the bucket's limit has changed. The bucket may now need persisting, and its saved usage may no longer
+   * cover its actual usage. A bucket that no longer needs persisting stays tracked until it is full.
    */
   reshaped(slot: Slot): void {
     const name = this.#names.get(slot);
@@ -157,7 +161,7 @@ export class DurableUse {
     this.touch([slot]);
   }
 
-  /** True while other processes do not know of a refund to this budget yet. */
+  /** True while this budget has a refund that is not yet visible to other processes. */
   isPinned(slot: Slot): boolean {
     return this.#sharing !== undefined && this.#touched.has(slot);
   }
@@ -225,8 +229,8 @@ export class DurableUse {
   }
 
   /**
-   * True if one of these buckets had unsaved usage at the last `due`. With `version`, only what was charged until then
-   * counts: a busy bucket may be charged again during every write.
+   * True if any of these buckets had unsaved usage at the last `due`. If `version` is given, only charges made before
+   * that version count, because a busy bucket may be charged again during every write.
    */
   isUnsaved(slots: Iterable<Slot>, version = Number.POSITIVE_INFINITY): boolean {
     if (version < this.#savedVersion) return false;
@@ -272,12 +276,12 @@ export class DurableUse {
     );
   }
 
-  /** The name of a bucket that exists. */
+  /** Returns the name of an existing bucket. */
   nameOf(slot: Slot): BucketName {
-    return this.#names.get(slot) as BucketName; // Every bucket is passed to `track`.
+    return this.#names.get(slot) as BucketName; // The cast is safe because every bucket is passed to `track`.
   }
 
-  /** The usage that must be saved; undefined if there is none. It stays due until `written`. */
+  /** Returns the usage that must be saved, or undefined if there is none. It remains due until `written` is called. */
   due(nowMs: number): DueUse | undefined {
     this.#locked = undefined;
     for (const slot of this.#touched) if (!this.#isDue(slot, nowMs)) this.#touched.delete(slot);
@@ -304,7 +308,7 @@ export class DurableUse {
     return { forgotten, records, slots, version: ++this.#version };
   }
 
-  /** The usage of the buckets that are not saved, because they refill quickly. */
+  /** The exact usage of fast-refilling buckets, which are not persisted. */
   exactOfFast(nowMs: number): UseRecord[] {
     const fast = [...this.#names].filter(
       ([slot]) => !this.#tracked.has(slot) && !isRemembered(shapeOf(this.#buckets, slot)),
@@ -314,7 +318,7 @@ export class DurableUse {
       .filter(({ used }) => used > 0);
   }
 
-  /** Call this when a write starts, unless it is synchronous. It may lower the saved usage at any time from now on. */
+  /** Call this when an asynchronous write starts. From then on, the write may lower the stored usage at any time. */
   writing({ records, slots }: DueUse): void {
     slots.forEach((slot, at) => {
       const [tracked, record] = [this.#tracked.get(slot), records[at] as UseRecord];
@@ -340,7 +344,8 @@ export class DurableUse {
   }
 
   #adopt(slot: Slot, find: FindUse, nowMs: number): boolean {
-    const tracked = this.#tracked.get(slot) as TrackedBucket; // Only tracked slots are adopted.
+    // The cast is safe because only tracked buckets are adopted.
+    const tracked = this.#tracked.get(slot) as TrackedBucket;
     const found = find(tracked.name);
     if (found === undefined) return false;
     const { saved, held, hasOwn } = found;
@@ -366,7 +371,8 @@ export class DurableUse {
   #isDue(slot: Slot, nowMs: number): boolean {
     if (this.hasUnsavedExtras(slot) || this.hasUnsavedChunks(slot)) return true;
     const { used, idleEnd } = this.#use(slot, nowMs);
-    const tracked = this.#tracked.get(slot) as TrackedBucket; // Only tracked slots are touched.
+    // The cast is safe because only tracked buckets are touched.
+    const tracked = this.#tracked.get(slot) as TrackedBucket;
     const { saved, held, rewriteAt } = tracked;
     if (
       saved !== undefined &&
@@ -386,20 +392,24 @@ export class DurableUse {
     return used <= savedNow && savedNow - used <= this.#mostAhead(slot);
   }
 
-  /** Bounds a cluster's loss in a crash to a fraction of its unused chunk. The hub writes every lease anyway. */
+  /**
+   * The maximum save-ahead margin. It limits a cluster's loss in a crash to a fraction of its unused chunk. The hub
+   * needs no margin, because it writes on every lease anyway.
+   */
   #mostAhead(slot: Slot): number {
     const buckets = this.#buckets;
     if (buckets.accounts.get(slot) !== undefined) return 0;
     const chunk = chunkOf(
       buckets.drawn.has(slot) ? Math.max(0, buckets.levelOf(slot)) : buckets.limitOf(slot),
     );
-    // A rate recovers from a crash by refilling.
+    // Only budgets need the tighter bound, because a rate recovers from a crash by refilling.
     return buckets.isBudget(slot) ? Math.min(chunk, this.#recent.unitsOf(slot)) : chunk;
   }
 
   /**
-   * True if the clock was set back, and the budget's period ends at another time than is saved. That must be saved even
-   * without a call: each later process would move the end to its own period, and the budget would never reset.
+   * True if the clock was set back and the budget's period end differs from the saved one. The new end must be saved
+   * even without a call. Otherwise each later process would move it into its own period, and the budget would never
+   * reset.
    */
   #isMoved(slot: Slot, saved: SavedUse): boolean {
     return wasSetBack(this.#buckets, slot) && saved.periodEndMs !== this.#buckets.periodEndMs(slot);
@@ -407,7 +417,8 @@ export class DurableUse {
 
   /** The usage plus half a step, so that neither the next charge nor the next refund needs a write. */
   #ahead(slot: Slot, nowMs: number): UseRecord {
-    const tracked = this.#tracked.get(slot) as TrackedBucket; // Only tracked slots are touched.
+    // The cast is safe because only tracked buckets are touched.
+    const tracked = this.#tracked.get(slot) as TrackedBucket;
     const use = this.#use(slot, nowMs);
     if (this.#sharing !== undefined) return { ...tracked.name, ...use, held: this.#sharing.heldOf(slot) };
     const capacity = this.#buckets.limitOf(slot);

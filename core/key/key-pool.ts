@@ -1,4 +1,4 @@
-// The buckets of one rule's verified keys, or of its unverified keys: their own buckets and their overflow buckets.
+// One rule's buckets for either verified or unverified keys: the per-key buckets and the overflow buckets.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { KeyPart } from '../call/call.ts';
@@ -23,7 +23,7 @@ export const OVERFLOW = '(overflow)';
 
 type OverflowBucket = { readonly sharer: Sharer; readonly slot: Slot };
 
-/** Evicts a bucket if possible. True if it did. */
+/** Tries to evict a bucket, and returns true on success. */
 type Forget = (slot: Slot) => boolean;
 
 /** Stores buckets by key. key-table.ts decides which keys get one. */
@@ -32,7 +32,7 @@ export class KeyPool {
   readonly #own = new Map<string, { readonly key: OwnKey; readonly slot: Slot }>();
   readonly #keysOf = new Map<string, number>();
   readonly #overflow = new Map<string, OverflowBucket>();
-  /** Where the last sweep ended. */
+  /** An iterator positioned where the last sweep stopped. */
   #swept = this.#own.values();
   /** The bucket for all further keys once no more overflow buckets may be created. */
   lastResort: Slot | undefined;
@@ -46,7 +46,7 @@ export class KeyPool {
     return this.#own.size;
   }
 
-  /** The number of overflow buckets, without the last resort. */
+  /** The number of overflow buckets, excluding the catch-all `lastResort` bucket. */
   get sharers(): number {
     return this.#overflow.size;
   }
@@ -90,13 +90,13 @@ export class KeyPool {
     return this.#keysOf.get(payer) ?? 0;
   }
 
-  /** Gives the key a bucket of its own. */
+  /** Assigns a dedicated bucket to the key. */
   add(key: OwnKey, slot: Slot): void {
     this.#own.set(keyText(key), { key, slot });
     if (key.payer !== undefined) this.#keysOf.set(key.payer, this.keysOf(key.payer) + 1);
   }
 
-  /** Gives a group of keys an overflow bucket. */
+  /** Assigns an overflow bucket to a group of keys. */
   share(sharer: Sharer, slot: Slot): void {
     this.#overflow.set(sharerText(sharer), { sharer, slot });
   }
@@ -116,7 +116,10 @@ export class KeyPool {
     return before - this.#own.size;
   }
 
-  /** Every bucket. `per` is the rule's. With `only`: that key's bucket and the overflow buckets. */
+  /**
+   * Yields every bucket or, if `only` is given, just that key's bucket and the overflow buckets. `per` is the rule's
+   * `per`.
+   */
   *entries(per: readonly KeyPart[], only?: OwnKey): Iterable<KeyEntry> {
     const trust = this.#trust;
     const one = only && this.#own.get(keyText(only));
@@ -131,7 +134,7 @@ export class KeyPool {
     yield { key, slot: this.lastResort, trust, verifiedUser: undefined, isOverflow: true };
   }
 
-  /** The pool must have at least one key. */
+  /** Returns the next key to sweep. The pool must not be empty. */
   #nextSwept(): { readonly key: OwnKey; readonly slot: Slot } {
     const next = this.#swept.next();
     if (next.done !== true) return next.value;

@@ -28,8 +28,8 @@ export type KeyBounds = {
    */
   readonly maxBuckets: number;
   /**
-   * Maximum number of client-supplied keys of one agent in one limit. Further keys share an overflow bucket. Each pool
-   * of a limit has at most this many overflow buckets, never more than 1,000, plus the last resort.
+   * Maximum number of client-supplied keys per agent and limit. Further keys share an overflow bucket. It also caps the
+   * overflow buckets in each pool of a limit, at no more than 1,000 plus one catch-all bucket.
    */
   readonly maxKeysPerAgent: number;
   /** Buckets of other tables in this process, which count towards `maxBuckets`. */
@@ -44,22 +44,25 @@ export type KeyBounds = {
  */
 const MAX_KEYS_PER_USER = 100;
 
-/** An agent may have this many keys in one limit, however few buckets are free. */
+/** The number of keys that an agent may have in one limit, regardless of how few buckets are free. */
 const KEYS_FOR_ALL = 1_000;
 
-/** Beyond KEYS_FOR_ALL, an agent may have this many keys for each bucket that stays free for others. */
+/** Above KEYS_FOR_ALL, an agent may have at most this many keys per bucket that remains free for other agents. */
 const KEYS_PER_FREE = 4;
 
-/** Buckets for verified keys, and as many for unverified ones, that other tables cannot take from this table. */
+/**
+ * The number of buckets guaranteed to this table, regardless of other tables. It applies to verified and unverified
+ * keys separately.
+ */
 const OWN_BUCKETS = 2_048;
 
 /** Callbacks for other components that refer to bucket rows, so that no bucket is evicted while it is in use. */
 export type SlotUse = {
-  /** True if the bucket must stay although it is full, for example because calls are held on it. */
+  /** True if the bucket must not be evicted even when full, for example because it has held calls. */
   isPinned(slot: Slot): boolean;
   /** Called when a bucket is created. `saved` is its saved usage. */
   made(slot: Slot, name: BucketName, saved: SavedUse | undefined): void;
-  /** Called before the sweep checks the bucket, and evicts it if it is full. */
+  /** Called before a sweep checks whether the bucket is full and can be evicted. */
   swept?(slot: Slot, rule: LimitRule, nowMs: number): void;
   /** Called when the bucket is evicted. Its row may then be reused for another key. */
   forget(slot: Slot): void;
@@ -71,7 +74,7 @@ export type SlotUse = {
 export type Past = {
   /** The usage of slow buckets and budgets, as it was saved. */
   readonly saved?: readonly UseRecord[] | undefined;
-  /** True if other processes spend the saved budgets too. See `Decider.adoptUse`. */
+  /** True if the saved budgets are shared with other processes. See `Decider.adoptUse`. */
   readonly isShared?: boolean;
   /** The usage of other buckets, if a predecessor handed it over. It is not persisted. */
   readonly handedOver?: readonly UseRecord[] | undefined;
@@ -99,8 +102,8 @@ type EarlierUse = { readonly use: UseRecord; readonly saved?: SavedUse };
 type RuleKeys = {
   rule: LimitRule;
   /**
-   * Whether any policy still has the rule. Its buckets stay until they are full, so a rule that comes back keeps its
-   * usage.
+   * Whether any policy still contains the rule. A removed rule's buckets are retained until they are full, so re-adding
+   * the rule preserves its usage.
    */
   live: boolean;
   readonly pools: Readonly<Record<Trust, KeyPool>>;
@@ -199,7 +202,7 @@ export class KeyTable {
     return keys?.live ? keys.rule : undefined;
   }
 
-  /** The active `rule` with the amount of its bucket in this slot. */
+  /** Returns the variant of the active `rule` that has this bucket's limit. */
   ruleAt(rule: LimitRule, slot: Slot): LimitRule {
     if (rule.overrides === undefined) return rule;
     // A view may still read a rule that an edit has replaced.
@@ -238,8 +241,9 @@ export class KeyTable {
     if (known !== undefined) return known;
     if (this.#isFull(pool, key)) this.sweep(nowMs, SWEPT_AT_ONCE);
     if (this.#isFull(pool, key)) return undefined;
-    // An agent may have become listed or unlisted since an earlier run. It keeps its usage, except for gauges: their
-    // usage may be idle slots leased under the other key, which the new key would lack for as long as that lease lasts.
+    // The agent may have been added to or removed from the listed agents since an earlier run, which moves its key to
+    // the other pool. Carry its usage over, except for gauges: their usage may be idle slots leased under the old key,
+    // which would be unavailable to the new key until that lease ends.
     const other = keys.pools[key.trust === 'trusted' ? 'claimed' : 'trusted'];
     const earlier = keys.rule.shape.windowMs === 0 ? undefined : other.own(key);
     const from = [pool.overflow(key.sharer), pool.lastResort, earlier];
@@ -285,7 +289,7 @@ export class KeyTable {
   }
 
   /**
-   * Creates a bucket for keys that may have spent from an overflow bucket before. So it starts with the highest usage
+   * Creates a bucket for keys that may previously have spent from an overflow bucket. It starts with the highest usage
    * among the `earlier` buckets that they could have used.
    */
   #allocate(
@@ -319,7 +323,10 @@ export class KeyTable {
     return regained({ wallMs: this.#emptyAtMs }, shape, nowMs).units;
   }
 
-  /** An existing overflow bucket is always used, so that no key can move from a spent bucket to a fuller one. */
+  /**
+   * An existing overflow bucket always takes precedence, so that a key cannot escape an exhausted bucket by moving to a
+   * fuller one.
+   */
   #overflow(keys: RuleKeys, key: Key, nowMs: number): Slot {
     const { trust, sharer } = key;
     const pool = keys.pools[trust];
@@ -352,7 +359,8 @@ export class KeyTable {
   /** `added`: the ids of the new rules, each with the time of its own saved usage. */
   #inheritAll(added: ReadonlyMap<string, number>, removed: ReplacedRates, nowMs: number): void {
     const unclaimed = new ReplacedRates(this.#earlier.keys());
-    const keysOf = (id: string): RuleKeys => this.#rules.get(id) as RuleKeys; // Only the sweep deletes rules.
+    // The cast is safe because only the sweep deletes rules.
+    const keysOf = (id: string): RuleKeys => this.#rules.get(id) as RuleKeys;
     for (const [id, savedAtMs] of added) {
       const [replaced] = removed.of(id);
       if (replaced !== undefined) {
@@ -360,7 +368,7 @@ export class KeyTable {
         continue;
       }
       const saved = unclaimed.of(id).flatMap((other) => this.#earlier.get(other) ?? []);
-      // The rule's own saved usage includes everything saved before it.
+      // Skip older records, which the rule's own saved usage already includes.
       for (const { use } of saved.filter((each) => each.use.wallMs > savedAtMs))
         this.#inherit(keysOf(id), fromBucketName(use), use, nowMs);
     }
@@ -370,7 +378,7 @@ export class KeyTable {
     const buckets = this.#buckets;
     for (const trust of TRUSTS)
       for (const [address, from] of replaced.pools[trust].addresses()) {
-        // The owner passes on the usage of a shared bucket.
+        // Skip leased shares: the owner carries over the usage of shared buckets.
         if (buckets.shares.has(from) || isForgettable(buckets, from, nowMs)) continue;
         buckets.refill(from, nowMs);
         const slot = this.#inherit(keys, address, useOf(buckets, from, nowMs), nowMs);
@@ -455,12 +463,12 @@ function createRuleKeys(rule: LimitRule): RuleKeys {
 
 const RATE_ID = /^(?<limit>.*)\/(?<windowMs>[1-9]\d*)$/;
 
-// Finds the rate that an edit of a window has replaced.
+// Finds the rate that was replaced when a window was edited.
 //
-// The window is the last part of a rule's id, because one limit may have several rates. So an edited window makes a new
-// rule, which must take over the usage of the old one.
+// The window is the last part of a rule's id, because one limit may have several rates. Editing the window therefore
+// creates a new rule, which must inherit the old rule's usage.
 
-/** The ids of rates that the policies no longer have. */
+/** The ids of rates that were removed from the policies. */
 class ReplacedRates {
   readonly #byLimit = new Map<string, { readonly id: string; readonly windowMs: number }[]>();
 

@@ -1,8 +1,8 @@
 // The key of one call under one limit, and whether that key is verified.
 //
 // A caller can send any user, session, tool, model or tag, and over gRPC any upstream. The process itself knows its
-// tenant, its listed agents, its pod and its labels, and it can verify a user and claims. Client-supplied values must
-// neither use up the room for verified keys nor pass as verified.
+// tenant, listed agents, pod and labels, and it can verify a user and claims. Client-supplied values must neither
+// exhaust the capacity for verified keys nor be mistaken for verified values.
 
 import { type Call, type KeyPart, UNKNOWN } from '../call/call.ts';
 import { valueOfPart } from '../call/custom-parts.ts';
@@ -42,7 +42,7 @@ export type OwnKey = {
   readonly values: readonly string[];
   /** The verified user, if `per` has the user or the session. A verified user's sessions belong to that user alone. */
   readonly verifiedUser: string | undefined;
-  /** Whose key quota this key counts against; undefined if none of its values is client-supplied. */
+  /** The identity whose key quota this key counts against; undefined if none of its values is client-supplied. */
   readonly payer: string | undefined;
 };
 
@@ -61,7 +61,7 @@ export function keyOf(rule: LimitRule, call: Call): Key {
     call.userVerified && (per.includes('user') || per.includes('session')) ? call.user : undefined;
   const hasClientValue = per.some((part) => isClientSupplied(part, call));
   const isOfVerifiedUser = hasClientValue && verifiedUser !== undefined;
-  // A verified user gains nothing by inventing agent names.
+  // Ignore unlisted agent names for a verified user, so that inventing names yields no extra buckets.
   const agent = isOfVerifiedUser && !call.agentListed ? undefined : call.agent;
   return {
     trust: hasClientValue && !isOfVerifiedUser ? 'claimed' : 'trusted',

@@ -1,7 +1,7 @@
-// Expands a rule whose `per` names a list claim into one rule for each member, so that each of them has one bucket.
+// Expands a rule whose `per` names a list claim into one rule per member, each with its own bucket.
 //
-// A call is charged to the buckets of all its members. Charging only one bucket would not work: whichever one was
-// chosen, a user could leave a used-up bucket by joining another group.
+// A call is charged to the buckets of all its members. If only one bucket were charged, a user could escape an
+// exhausted bucket by joining another group.
 
 import { type Call, type CallKeys, type KeyPart, UNKNOWN } from '../call/call.ts';
 import { ClaimList, combinationsOf } from '../call/claim-list.ts';
@@ -48,7 +48,7 @@ export function toMemberCall({ members = {}, keyProblem }: LimitRule, call: Call
   return { ...call, keys };
 }
 
-/** The value of a part of `per` in the call's bucket under this rule, which `memberRulesOf` has returned. */
+/** The call's value for one part of `per` under this rule. The rule must come from `memberRulesOf`. */
 export function keyValueOf(rule: Pick<LimitRule, 'members'>, call: Call, part: KeyPart): string {
   const value = valueOfPart(call, part);
   if (typeof value === 'string') return value;
@@ -60,7 +60,7 @@ export function memberIdOf({ id, members }: Pick<LimitRule, 'id' | 'members'>): 
   return members === undefined ? id : [id, ...Object.values(members)].join('\n');
 }
 
-/** The id of the rule in a result of `memberIdOf`. */
+/** Extracts the rule id from a result of `memberIdOf`. */
 export function ruleIdOf(memberId: string): string {
   const end = memberId.indexOf('\n');
   return end < 0 ? memberId : memberId.slice(0, end);

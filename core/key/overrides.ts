@@ -1,6 +1,5 @@
-// Resolves the limit of a key under a rule with overrides.
-// Invariant: it depends only on the rule, the key's values and the wall clock. So every process derives the same one,
-// and no message carries it.
+// Resolves a key's limit under a rule with overrides. Invariant: the result depends only on the rule, the key's values
+// and the wall clock, so every process derives the same limit and it never needs to be transmitted.
 
 import { UNKNOWN } from '../call/call.ts';
 import type { LimitRule } from '../policy/plan.ts';
@@ -26,12 +25,15 @@ export function overrideAt(rule: LimitRule, address: BucketAddress): number {
   return address.kind === 'key' ? overrideOf(rule, address.key.values) : overflowOverrideOf(rule);
 }
 
-/** The rule with the amount of this bucket. Ignores `untilMs`: see `unexpiredAt`. */
+/** Returns the rule variant whose limit applies to this bucket. Ignores `untilMs`: see `unexpiredAt`. */
 export function ruleAtAddress(rule: LimitRule, address: BucketAddress): LimitRule {
   return rule.overrides?.[overrideAt(rule, address)]?.rule ?? rule;
 }
 
-/** The rule with the amount of the key that has these values of `per`. Ignores `untilMs`: see `unexpiredAt`. */
+/**
+ * Returns the rule variant whose limit applies to the key with these `per` values. Ignores `untilMs`: see
+ * `unexpiredAt`.
+ */
 export function ruleFor(rule: LimitRule, values: readonly string[]): LimitRule {
   return rule.overrides?.[overrideOf(rule, values)]?.rule ?? rule;
 }

@@ -10,15 +10,15 @@ import { isMap, isWhole } from '../common/plain-value.ts';
 export type ShareMark = readonly [sidecar: string, share: number, settled: number, held: number];
 
 export type SavedBooks = {
-  /** The units that finished calls have used, and those that were written off. */
+  /** The units used by finished calls, plus those written off. */
   readonly settled: number;
-  /** One for each share. Omitted if there are too many, or if they are unknown. */
+  /** The state of each share. Omitted if there are too many shares, or if they are unknown. */
   readonly marks?: readonly ShareMark[] | undefined;
   /** Set if nothing was saved ahead, and the sidecars in `marks` can account for all units beyond `settled`. */
   readonly isComplete?: true | undefined;
   /** Units that a restore has set aside until all sidecars have reported what they hold. */
   readonly margin?: number | undefined;
-  /** The units of `settled` that a restore has just written off. The next owner lists them. */
+  /** The portion of `settled` that a restore has just written off. The next owner reports it as a write-off. */
   readonly restored?: number | undefined;
 };
 

@@ -15,13 +15,13 @@ export class WithheldSlots {
     this.#buckets = buckets;
   }
 
-  /** Call this for a new gauge, with the buckets whose level it inherited. */
+  /** Registers a new gauge, with the overflow buckets whose level it inherited. */
   add(slot: Slot, overflows: readonly Slot[]): void {
     const slots = this.#usedOf(slot);
     if (slots > 0) this.#withheld.set(slot, { slots, overflows });
   }
 
-  /** Gives back the slots of calls that have ended. Call it before evicting buckets. */
+  /** Releases the slots of calls that have ended. Call it before evicting buckets. */
   release(): void {
     for (const [slot, withheld] of this.#withheld) {
       const slots = Math.min(

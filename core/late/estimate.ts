@@ -31,10 +31,10 @@ const METERED_POSITIONS = [
 ];
 
 /**
- * One amount for each unit: the highest that any limit has reserved. Every limit is charged that amount, so a later
- * correction need not know how an owner has clamped its reservation. A learned estimate is capped at the smallest
- * budget, so that it causes no debt by itself, but it is never below what the call is known to cost. Shadow limits
- * never change what an enforced limit is charged.
+ * Computes the provisional charge: for each unit, the highest amount that any limit has reserved. Every limit is
+ * charged that amount, so a later correction need not know how an owner clamped its reservation. A learned estimate is
+ * capped at the smallest budget, so that it cannot cause debt by itself, but is never below the call's known cost.
+ * Shadow limits never affect the charge to an enforced limit.
  */
 export function toEstimate(parts: readonly ReservedPart[], progress?: CallProgress): CostVector {
   const estimate = actualOf({ kind: 'counted' });
@@ -51,7 +51,10 @@ export function toEstimate(parts: readonly ReservedPart[], progress?: CallProgre
   return estimate;
 }
 
-/** The buckets that a correction applies to. A rate that refills within a minute has fully recovered by then. */
+/**
+ * The buckets that a correction applies to. Rates that refill within a minute are excluded, because they recover before
+ * the correction arrives.
+ */
 export function toCharges(parts: readonly ReservedPart[]): LateCharge[] {
   return parts.flatMap(({ call, rules, group }) =>
     rules

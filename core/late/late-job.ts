@@ -18,13 +18,13 @@ import type { BucketName } from '../key/durable-use.ts';
 /** The version of stored jobs, notes and corrections. */
 export const LATE_FORMAT = 1;
 
-/** Maximum number of open jobs of one namespace or state folder, and the most notes. */
+/** Maximum number of open jobs per namespace or state folder. Also the maximum number of notes. */
 export const MAX_OPEN_JOBS = 4_096;
 
-/** After this time a job may be closed at its estimate. */
+/** After this long, an open job may be closed and charged its estimate. */
 export const JOB_LIFETIME_MS = 7 * 86_400_000;
 
-/** After this time, a job or a correction that no process has dealt with is deleted. */
+/** After this long, an unprocessed job or correction is deleted. */
 export const ABANDONED_MS = 90 * 86_400_000;
 
 /** How long a note is kept. Matches OpenAI's retention of batch input files. */
@@ -46,7 +46,7 @@ export type LateCharge = {
 };
 
 export type LateCall = {
-  /** The id of its decision. */
+  /** The id of the decision that allowed the call. */
   readonly decision: string;
   readonly caller: LateCaller;
   /** The amounts charged to each bucket in `charges`. */
@@ -57,9 +57,9 @@ export type LateCall = {
 };
 
 export type LateJob = {
-  /** The provider's id. */
+  /** The job's id at the provider. */
   readonly id: string;
-  /** When it was allowed, in wall-clock time. */
+  /** The wall-clock time at which the job was allowed. */
   readonly startedMs: number;
   readonly calls: readonly [LateCall, ...LateCall[]];
 };
@@ -70,7 +70,7 @@ export type LateActual = {
   readonly byModel?: readonly ModelUsage[] | undefined;
 };
 
-/** Distinguishes two jobs to which a provider has given the same id. */
+/** The job's decision id, which distinguishes two jobs that have the same provider id. */
 export function decisionOf({ calls }: LateJob): string {
   return calls[0].decision;
 }

@@ -7,7 +7,8 @@ import type { LateJob } from './late-job.ts';
 export const LATE_KEY = /^[0-9a-f]{32}$/;
 
 /**
- * Maximum number of bytes of a stored job or note. A user with 200 groups has 200 buckets under each limit per group.
+ * Maximum size of a stored job or note, in bytes. It is large because a user in 200 groups has 200 buckets under each
+ * per-group limit.
  */
 export const MAX_STORED_BYTES = 256 * 1_024;
 
@@ -17,9 +18,10 @@ export const EXPIRED_AT_ONCE = 16;
 export type StoredJob = { readonly key: string; readonly job: LateJob };
 
 /**
- * - stored: the job is stored, by this call or an earlier one. It may have been closed since.
+ * The result of storing a job.
+ * - stored: the job was stored by this call or an earlier one. It may have been closed since.
  * - taken: another open job has the same key. Nothing was written.
- * - refused: nothing was written, for this reason.
+ * - refused: the store rejected the job for the given reason. Nothing was written.
  */
 export type PutResult =
   | { readonly kind: 'stored' }
@@ -30,7 +32,7 @@ export type Closing = {
   readonly key: string;
   /** See `decisionOf`. */
   readonly decision: string;
-  /** Identifies the attempt, so that it can be retried. */
+  /** An idempotency key for this attempt to close the job. */
   readonly claim: string;
   readonly corrections: readonly Correction[];
 };
@@ -44,7 +46,7 @@ export type Closing = {
  * const result = hasRoom ? await store.put(key, job) : undefined;
  */
 export interface LateStore {
-  /** Whether another job may start, and some jobs that are older than JOB_LIFETIME_MS. */
+  /** Returns whether there is room for another job, and a batch of jobs older than JOB_LIFETIME_MS. */
   capacity(): Promise<{ readonly hasRoom: boolean; readonly expired: readonly StoredJob[] }>;
   put(key: string, job: LateJob): Promise<PutResult>;
   /** The open job with this key, if any. */

@@ -8,7 +8,7 @@ import type { LateJob } from './late-job.ts';
 const NAMES = ['id', 'namespace', 'agent', 'upstream', 'model'] as const;
 const NUMBERS = ['startedMs', 'inputTokens', 'outputTokens', 'spendMicros'] as const;
 
-/** One call of an open job. Its amounts are the estimate that limits are charged. `id` is the provider's. */
+/** One call of an open job. Its amounts are the estimate charged to limits. `id` is the job's id at the provider. */
 export type OpenJob = Readonly<
   Record<(typeof NAMES)[number], string> & Record<(typeof NUMBERS)[number], number>
 >;

@@ -13,10 +13,10 @@ export type ModelLookup =
   | { readonly kind: 'listed' }
   | { readonly kind: 'unlisted'; readonly meant: string | undefined };
 
-/** Policies choose the globs, so the cache is bounded. */
+/** The cache is bounded because the globs come from user policies. */
 const MAX_REMEMBERED = 4_096;
 
-/** The price list is parsed at the first lookup. */
+/** Looks up globs in the price list, which is parsed lazily on the first lookup. */
 export class ListedModels {
   readonly #lookups = new BoundedMap<ModelLookup>(MAX_REMEMBERED);
   #names: readonly string[] | undefined;
@@ -35,10 +35,10 @@ export class ListedModels {
     const isAmong = (known: readonly string[]): boolean =>
       forms.some((form) => known.some((name) => matchesGlob(form, name)));
     if (isAmong(names)) return { kind: 'listed' };
-    // There are thousands of these, so they are not searched for suggestions.
+    // The catalog has thousands of names, so it is not searched for suggestions.
     this.#catalogNames ??= catalogModelNames();
     if (isAmong(this.#catalogNames)) return { kind: 'listed' };
-    // The name of a family, such as `opus`, lacks only its wildcards.
+    // A bare family name such as `opus` only needs wildcards added.
     const isFamily = names.some((name) => name.includes(`${glob}-`) && name.split(/[-/.]/).includes(glob));
     return { kind: 'unlisted', meant: isFamily ? `*${glob}*` : nearestGlob(glob, names) };
   }

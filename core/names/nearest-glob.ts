@@ -3,12 +3,18 @@
 import { didYouMean } from '../policy/did-you-mean.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
 
-/** Names of one family differ in few characters, so a more distant one is probably not what was meant. */
+/**
+ * Maximum edit distance. Names within a family differ by few characters, so a more distant name is probably not the
+ * intended one.
+ */
 const MAX_EDITS = 2;
-/** Two edits turn a shorter word into an unrelated one, such as `stream` into `team`. */
+/**
+ * Minimum word length for allowing two edits. Two edits can turn a shorter word into an unrelated one, such as `stream`
+ * into `team`.
+ */
 const MIN_LENGTH_FOR_MAX_EDITS = 7;
 
-/** Each literal part that is tried costs a search of all names. */
+/** Maximum number of literal parts to try, since each requires a search of all names. */
 const MAX_PARTS = 3;
 
 /**
@@ -29,7 +35,9 @@ export function nearestGlob(glob: string, names: readonly string[]): string | un
   return undefined;
 }
 
-/** The runs of whole words in a name; only those at its start or its end, if it is anchored there. */
+/**
+ * The sequences of consecutive whole words in a name, restricted to prefixes or suffixes if the glob is anchored there.
+ */
 function spansOf(name: string, isAtStart: boolean, isAtEnd: boolean): string[] {
   const words = [...name.matchAll(/[a-z0-9]+/gi)];
   const starts = isAtStart ? [0] : words.map(({ index }) => index);

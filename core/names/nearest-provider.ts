@@ -4,11 +4,13 @@ import { matchesGlob } from '../policy/value/glob.ts';
 import { PROVIDER_NAMES } from '../providers/names.ts';
 import { nearestGlob } from './nearest-glob.ts';
 
-/** Almost any shorter word resembles one of the many providers. */
+/** Minimum name length to check. Almost any shorter word resembles one of the many providers. */
 const MIN_LENGTH = 4;
 /** Bounds the search. No provider has a longer name. */
 const MAX_LENGTH = 64;
-/** These usual names of paths and upstreams are one edit away from `modal` and `modelis`. */
+/**
+ * Common path and upstream names to exempt, because they are one edit away from the providers `modal` and `modelis`.
+ */
 const COMMON_WORDS = ['model', 'models'];
 
 /**

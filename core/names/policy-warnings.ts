@@ -1,5 +1,5 @@
-// Warns about the parts of a valid policy that have no effect now: names that match nothing, and entries that have
-// expired. None of them is an error, because the agent or the model may come later.
+// Warns about parts of a valid policy that currently have no effect: names that match nothing, and expired entries.
+// These are not errors, because the agent or model may be added later.
 
 import { toTimestamp } from '../common/timestamp.ts';
 import type { Policy } from '../policy/policy.ts';

@@ -2,7 +2,7 @@
 
 import type { HistoryQuery, HistoryRow } from '../history/usage-history.ts';
 
-/** Long enough for an agent that runs once a week. */
+/** The lookback window. It is long enough to include an agent that runs once a week. */
 const RECENT_MS = 8 * 24 * 3_600_000;
 
 /** The query whose rows name each namespace, agent and model of the eight days before `wallMs`. */

@@ -70,7 +70,7 @@ function namesOfPart(part: string, glob: string | undefined, path: string): Writ
   return glob === undefined ? [key] : [key, { kind: 'label-value', label, path, glob }];
 }
 
-/** A string that is compared with a part of a name, as by `startsWith`, may be anywhere in it. */
+/** A string in a substring comparison such as `startsWith` may match anywhere in a name. */
 function namesInExpression(source: string | undefined, path: string): WrittenName[] {
   // Avoids parsing most expressions a second time.
   if (source === undefined || !/model|agent/.test(source)) return [];

@@ -1,4 +1,4 @@
-// Keeps the active notices, and finds what has changed since the last update.
+// Tracks the active notices, and computes what has changed since the last update.
 
 import { type Notice, subjectOf } from './notice.ts';
 
@@ -19,7 +19,8 @@ export class ActiveNotices {
   }
 
   /**
-   * Replaces the active notices. Those in the groups `elsewhere` do not count as ended: another process now reads them.
+   * Replaces the active notices. Notices in the `elsewhere` groups are not reported as ended, because another process
+   * has taken them over.
    */
   take(notices: readonly Notice[], elsewhere: ReadonlySet<string>): NoticeChanges {
     const before = this.#bySubject;

@@ -1,4 +1,4 @@
-// Creates budget notices: one for each key, for the highest `warnAt` band that it has reached, or for being used up.
+// Creates budget notices: one per key, for the highest `warnAt` threshold that it has reached or for being exhausted.
 
 import { toTimestamp } from '../common/timestamp.ts';
 import { policyLabel } from '../denial/denial.ts';
@@ -17,10 +17,10 @@ export type BudgetContext = {
   readonly toCommand: ToCommand;
 };
 
-/** The level above all bands. */
+/** The level for an exhausted budget, above all `warnAt` thresholds. */
 const USED_UP = 100;
 
-/** The keys at one level: how many, and the first of them. */
+/** The keys at one threshold: their count, and the first few. */
 type Level = {
   readonly rule: LimitRule;
   readonly percent: number;
@@ -45,7 +45,8 @@ export function* toBudgetNotices(
 
 /** A level that more than MAX_SINGLE keys have reached gets one summary notice. */
 function toNotices(levels: readonly Level[], context: BudgetContext): Notice[] {
-  // Keys at higher levels count too. Otherwise late keys would start a new storm of single notices.
+  // Include keys at higher levels. Otherwise keys that reach this level later would trigger a new flood of individual
+  // notices.
   let reached = 0;
   return levels.flatMap((level) => {
     reached += level.count;
@@ -60,7 +61,7 @@ function toNotices(levels: readonly Level[], context: BudgetContext): Notice[] {
 function countAt(levels: readonly Level[], entry: KeyStanding, wallMs: number): void {
   // The period is over, and the budget is about to reset.
   if (untilOf(entry) <= wallMs) return;
-  // Without bands, `usedPercent` includes units that open calls may still release.
+  // Without `warnAt` thresholds, `usedPercent` includes units that open calls may still release, so ignore it.
   const usedPercent = entry.standing.rule.warnAt.length === 0 ? 0 : entry.standing.usedPercent;
   const level = entry.budget?.isUsedUp ? levels[0] : levels.find(({ percent }) => usedPercent >= percent);
   if (level === undefined) return;

@@ -5,7 +5,7 @@ import { type LimitRule, policyOf } from '../policy/plan.ts';
 import type { LimitsSource } from '../view/limit-view.ts';
 import { walkBudgets } from './budget-keys.ts';
 
-/** `share` is the used fraction of the rule's fullest key; 1 if a key is used up. */
+/** The usage of one rule. `share` is the used fraction of its most used key; 1 if any key is exhausted. */
 export type RuleUse = { readonly rule: LimitRule; readonly policy: string; share: number };
 
 /** Reads the usage of each rule, in the steps of `walkBudgets`. */

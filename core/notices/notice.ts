@@ -18,7 +18,7 @@ export type Notice = {
   readonly kind: keyof typeof NOTICE_KINDS;
   /** What the notice is about. Kind and labels together identify it among the active notices. */
   readonly labels: Readonly<Record<string, string>>;
-  /** Distinguishes it from earlier and later notices with the same labels. */
+  /** Distinguishes this occurrence from earlier and later notices with the same labels. */
   readonly occasion: string;
   /** What happened. */
   readonly cause: string;
@@ -34,7 +34,7 @@ export type Notice = {
   readonly ending?: string;
 };
 
-/** Turns `VERB FLAGS` into the full command with which a user reaches the process that keeps budgets and stops. */
+/** Expands `VERB FLAGS` into the full CLI command that targets the process managing budgets and stops. */
 export type ToCommand = (words: string) => string;
 
 /** An id shared by notices with the same kind and labels. */

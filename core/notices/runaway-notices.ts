@@ -1,5 +1,5 @@
-// Notices about runaways that are not stopped. No state shows that a runaway continues, so each notice lasts for a
-// fixed time after its last report.
+// Notices about runaways that are not stopped. There is no state that indicates whether a runaway is continuing, so
+// each notice lasts for a fixed time after its last report.
 
 import { RUNAWAY_RULES } from '../runaways/runaway-rules.ts';
 import type { Notice } from './notice.ts';
@@ -10,7 +10,7 @@ export const NOTICED_RULES = [...RUNAWAY_RULES, 'creep', 'cache_misses'] as cons
 
 export type RunawayReport = {
   readonly rule: (typeof NOTICED_RULES)[number];
-  /** The agent's name, or '' for a creep. */
+  /** The agent's name, or '' for the `creep` rule, which covers many callers. */
   readonly agent: string;
   /** What was detected, and its consequence. */
   readonly sentences: string;

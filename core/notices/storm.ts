@@ -14,7 +14,7 @@ export function stepOf(count: number): number {
   return String(count).length;
 }
 
-/** The number of the current hour. A lasting condition is announced once per hour. */
+/** The index of the current hour, used to announce an ongoing condition once per hour. */
 export function hourOf(wallMs: number): number {
   return Math.floor(wallMs / HOUR_MS);
 }

@@ -1,4 +1,5 @@
-// Notices about write-offs. A loss leaves no state to observe, so each notice lasts for a fixed time.
+// Notices about write-offs. A write-off is an event rather than an ongoing state, so each notice lasts for a fixed
+// time.
 
 import { partsOfRule } from '../budgets/budget-name.ts';
 import { toGiveBackWords, type WriteOff } from '../budgets/write-off.ts';

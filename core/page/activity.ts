@@ -43,7 +43,8 @@ export function toActionRows(
     ...past.budgets.filter(({ act: action }) => !action.id.startsWith('approval-')).flatMap(ofBudget),
     ...past.stops.map((action) => ofStop(action, context)),
   ]
-    // On a single machine an agent can write the files that these actions come from.
+    // Validate timestamps, because on a single machine an agent can write to the files that these actions are read
+    // from.
     .filter(({ atMs }) => isTime(atMs))
     .filter((entry) => sees(context, entry.namespace) && isAbout(entry))
     .reverse()

@@ -54,8 +54,8 @@ export function toAgentView(tally: Tally, parts: AgentParts, past: ActionHistory
 }
 
 /**
- * The agent's cause, narrowed to its own request and key if others share it. A stop is not narrowed: Resume lifts it
- * for all.
+ * The cause that blocks this agent, narrowed to its own approval request and key if the cause is shared. A stop is not
+ * narrowed, because the Resume button lifts it for all agents.
  */
 function findOwnCause({ namespace, name }: NamedAgent, { blocked, agents, state, limits, context }: Scene) {
   const place = toNameKey(namespace, name);
@@ -78,7 +78,7 @@ function findSharedLimits({ namespace, name }: NamedAgent, { limits, state, agen
   const { pod, policiesWithSelectors, savedNote } = state;
   // Saved budgets do not record which calls they count.
   if (savedNote !== undefined) return [];
-  // The history of one machine also has the agents of other processes, which have their own policies.
+  // On a single machine, the history also includes agents of other processes, which have their own policies.
   if (pod !== undefined && !agents.has(toNameKey(namespace, name))) return [];
   const own: Readonly<Record<string, string | undefined>> = { tenant: namespace, pod };
   return limits.all

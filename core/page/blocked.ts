@@ -1,4 +1,4 @@
-// Converts a cause of blocking to a line of "Blocked now".
+// Converts a blocking cause into a row of the web UI's "Blocked now" list.
 
 import type { Approval } from '../approvals/approval.ts';
 import { toVisible } from '../approvals/shown-call.ts';
@@ -49,8 +49,8 @@ export function compareCauses(a: BlockCause, b: BlockCause): number {
 }
 
 /**
- * The requests, answered or not, that a line's id represents. Excludes requests that were opened after the line was
- * made, or were outside its view.
+ * The approval requests, decided or not, that a row's id refers to. Excludes requests that were opened after the row
+ * was rendered, or were outside its view.
  */
 export function requestsOf(id: string, all: readonly Approval[], { toId }: ViewerContext): Approval[] {
   const [scope, from, to] = id.split('.');
@@ -150,7 +150,7 @@ function toDenied(
     id: context.toId([reason, denial.policy, denial.limit].join('\n')),
     sentence: toDeniedSentence({ ...denial, untilMs }, allowance, context),
     limit: limit?.row ?? null,
-    // A top-up goes to one key. With several keys, each agent has the button in its own view.
+    // A top-up applies to a single key. If there are several, the button appears in each agent's own view instead.
     mayAct: hasOneKey && limit?.row.mayAdd === true,
   };
 }

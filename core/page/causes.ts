@@ -1,4 +1,4 @@
-// Finds what blocks which agents now: stops, open approval requests, and denials that still apply.
+// Determines which agents are currently blocked, and why: stops, open approval requests, and denials that still apply.
 
 import type { Approval } from '../approvals/approval.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
@@ -16,8 +16,8 @@ import { namespaceOfPolicy, reaches, sees, toNameKey, type ViewerContext } from 
 export type NamedAgent = { readonly name: string; readonly namespace: string };
 
 /**
- * `untilMs` is the soonest end, or Infinity. A stop that blocks no agent is still a cause, so that it can be lifted.
- * `limits` has the key of each agent, and `limit` the one that the line is about.
+ * A cause that blocks agents. `untilMs` is its earliest end, or Infinity. A stop that blocks no agent is still listed,
+ * so that it can be lifted. `limits` has each agent's key, and `limit` is the key shown in the row.
  */
 export type BlockCause = { readonly agents: readonly NamedAgent[]; readonly untilMs: number } & (
   | { readonly state: 'stopped'; readonly stop: Stop | StopAction }
@@ -36,18 +36,21 @@ export type BlockCause = { readonly agents: readonly NamedAgent[]; readonly unti
     }
 );
 
-/** The part of the web UI state in which causes are found. */
+/** The subset of the web UI state from which blocking causes are derived. */
 export type CauseInputs = Pick<PageState, 'agents' | 'stops' | 'approvals' | 'omittedKeys'> & {
   readonly limits: ShownLimits;
 };
 
-/** Reasons that deny the next call too. Any other reason is about one call: its tool, its size or its form. */
+/**
+ * Denial reasons that also apply to the agent's next call. Other reasons are specific to one call's tool, size or
+ * format.
+ */
 const BLOCKING: ReadonlySet<Reason | undefined> = new Set<Reason>([
   ...['REQUEST_RATE_EXCEEDED', 'TOOL_RATE_EXCEEDED', 'TOKEN_RATE_EXCEEDED', 'SPEND_RATE_EXCEEDED'],
   ...['COMPUTE_RATE_EXCEEDED', 'CONCURRENCY_EXCEEDED', 'SESSIONS_EXCEEDED', 'SUM_RATE_EXCEEDED'],
   ...['BUDGET_EXHAUSTED', 'PACE_EXCEEDED', 'LIMIT_IS_ZERO', 'PROVIDER_REFUSES', 'LOOPING'],
   ...['OWNER_MISSING', 'POLICIES_MISSING', 'STATE_NOT_SAVED', 'APPROVAL_UNAVAILABLE'],
-] as Reason[]); // Spread lists are inferred as strings.
+] as Reason[]); // The cast is needed because the spread lists are inferred as plain strings.
 
 /**
  * Returns stops, then approval requests, then denials. An agent's first cause determines its state. Pass only the
@@ -80,7 +83,7 @@ export function groupOfRequest({ budget, id }: Approval): string {
   return budget?.rule ?? id;
 }
 
-/** An id that is equal for equal targets. */
+/** A stable id for a stop target: equal targets get the same id. */
 export function idOfTarget(target: StopTarget, { toId }: Pick<ViewerContext, 'toId'>): string {
   return toId(JSON.stringify(TARGET_PARTS.map((part) => target[part])));
 }
@@ -121,8 +124,8 @@ function groupOfStop({ by, target, untilMs, reason }: Stop): string {
 }
 
 /**
- * Whether a stop blocks this agent. A stop of a user, session, key or runaway does if it denied the agent's last call.
- * A stop of a tool never does.
+ * Whether a stop blocks this agent. A stop on a user, session, key or runaway counts only if it denied the agent's last
+ * call. A stop on a tool never counts.
  */
 function meets(stop: Stop, { namespace, agent, decisions: [last], lastAllowedMs }: AgentActivity): boolean {
   const { target } = stop;
@@ -146,7 +149,7 @@ function findRequests(
   const open = approvals.filter(
     ({ state, untilMs, namespace }) => state === 'open' && untilMs > wallMs && reaches(shown, namespace),
   );
-  // One request covers all agents that share its budget. Their denials name it.
+  // One approval request covers all agents that share its budget, and their denials include its id.
   const waiting = groupBy(
     agents.filter(({ decisions }) => decisions[0]?.reason === 'APPROVAL_PENDING'),
     ({ decisions }) => /request (\w+)/.exec(decisions[0]?.detail ?? '')?.[1] ?? '',
@@ -204,7 +207,10 @@ export function limitOfDecision(
   return limits.find(policy, limit, { tenant, agent, user, session, tool: subject, model: subject, ...keys });
 }
 
-/** When a denial ends. The announced wait has jitter, so with `limit` a budget ends exactly with its period. */
+/**
+ * When a denial stops applying. The reported wait includes jitter, so for a known budget `limit` the exact end of its
+ * period is used instead.
+ */
 function endOf({ reason, atMs, waitMs }: LimitedDecision, limit?: ShownLimit): number {
   const isOfBudget = reason === 'BUDGET_EXHAUSTED';
   if (waitMs === 0 && (isOfBudget || reason === 'LIMIT_IS_ZERO')) return Number.POSITIVE_INFINITY;
@@ -212,8 +218,8 @@ function endOf({ reason, atMs, waitMs }: LimitedDecision, limit?: ShownLimit): n
 }
 
 /**
- * The longest time until a rate allows the denied call; Infinity for other limits. Announced waits are longer: each
- * further denial gets a later queue position.
+ * An upper bound on the time until a rate allows the denied call; Infinity for other limits. Reported waits can be
+ * longer, because each further denial gets a later queue position.
  */
 function refillMs({ violation }: LimitedDecision, limit: ShownLimit | undefined): number {
   const { period, windowSeconds } = limit?.row ?? {};
@@ -240,8 +246,8 @@ function isRemoved(
 }
 
 /**
- * Whether a person or the policy has raised the limit since. A limit of 0 on tools or on some calls does not block the
- * agent.
+ * Whether the limit has been raised since the denial, manually or by a policy edit. A limit of 0 that covers only tools
+ * or some calls does not block the agent.
  */
 function hasRoom({ reason, violation }: LimitedDecision, limit: ShownLimit | undefined): boolean {
   if (limit === undefined || violation === undefined) return reason === 'LIMIT_IS_ZERO';
@@ -267,6 +273,6 @@ function distinct(agents: readonly NamedAgent[]): NamedAgent[] {
 }
 
 function groupBy<T>(all: readonly T[], keyOf: (each: T) => string): Map<string, [T, ...T[]]> {
-  // No group is empty.
+  // The cast is safe because `groupBy` never creates an empty group.
   return Map.groupBy(all, keyOf) as Map<string, [T, ...T[]]>;
 }

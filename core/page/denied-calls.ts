@@ -1,4 +1,5 @@
-// The denied calls of the Activity view. Repeats are one row, so that a flood of them hides no other denial.
+// The denied calls of the Activity view. Repeated denials are collapsed into one row, so that a flood cannot hide other
+// denials.
 
 import type { AgentActivity, LimitedDecision } from './agent-activity.ts';
 import type { ActivityReply, DecisionRow } from './page-api.ts';

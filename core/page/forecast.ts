@@ -13,7 +13,7 @@ const MAX_CHANGE = 1;
 
 export type PastDay = { readonly spent: number; readonly isWeekend: boolean };
 
-/** `share` is the fraction of the day that is still to come. */
+/** A day to forecast. `share` is the fraction of it that has not elapsed. */
 export type ComingDay = { readonly share: number; readonly isWeekend: boolean };
 
 /**

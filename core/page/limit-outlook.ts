@@ -30,8 +30,8 @@ function toUsedUpAt({ row: { used, quota }, view, endMs = 0 }: ShownLimit, wallM
 }
 
 /**
- * Whether an agent can continue at its pace, by `toNameKey`; '' represents any namespace or any agent. A stop or a
- * budget halts an agent, but a rate only slows it, and its pace shows that.
+ * Whether each agent, by `toNameKey`, can keep spending at its current rate; '' represents any namespace or any agent.
+ * A stop or a budget halts an agent. A rate limit only slows it, which its spending rate already reflects.
  */
 function findSpenders(agents: readonly AgentActivity[], causes: readonly BlockCause[]): Map<string, boolean> {
   const halted = new Set(

@@ -11,8 +11,8 @@ import { reaches, toTime } from './viewer-context.ts';
 const MAX_LINES = 12;
 
 /**
- * A budget is shown as the month's budget if it has counted this fraction of the spend. A policy may cover only some
- * agents, or be younger than the month.
+ * A budget is shown as the monthly budget only if it has counted at least this fraction of the spend. A policy may
+ * cover only some agents, or have been created mid-month.
  */
 const COVERED = 0.9;
 
@@ -21,7 +21,7 @@ export type Spending = Pick<Overview, 'agents' | 'namespaces' | 'hours'> & {
   readonly days: Days;
   /** The spend on each of `days.past`. */
   readonly past: readonly number[];
-  /** The part whose price is a guess, for each of `days.past` and then today. */
+  /** The portion of the spend that is based on guessed prices, for each of `days.past` and then today. */
   readonly guessed: readonly number[];
   /** See `forecastRest`. */
   readonly rest: Forecast | null;
@@ -94,7 +94,7 @@ function findBudget({ limits, context }: Scene, spent: number): number | null {
 }
 
 function toNext({ limits, agents, state }: Scene): Overview['next'] {
-  // The pod name of a run means nothing to its user.
+  // Use the agent's name, because the pod name of a local run is meaningless to its user.
   const [only] = agents.size === 1 && state.pod !== undefined ? agents.values() : [];
   let next: Overview['next'] = null;
   for (const { row, namespace } of limits.all) {

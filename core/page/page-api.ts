@@ -24,14 +24,14 @@ export type SessionReply = {
   readonly proof: 'code' | 'sign-in' | 'none' | 'never';
 };
 
-/** The body of every status from 400 on: what happened, and what to do. 409: another user acted first. */
+/** The body of every 4xx and 5xx response: the cause and the fix. 409 means that another user acted first. */
 export type ProblemReply = { readonly status: number; readonly detail: string };
 
 export type AgentState = 'running' | 'held' | 'denied' | 'asks' | 'stopped' | 'idle';
 
 /** The usage of one limit for one key. */
 export type LimitRow = {
-  /** For `POST extras`. */
+  /** The id to pass to `POST extras`. */
   readonly id: string;
   readonly policy: string;
   readonly name: string;
@@ -46,9 +46,14 @@ export type LimitRow = {
   readonly period: PeriodName | null;
   readonly windowSeconds: number;
   readonly isShadow: boolean;
-  /** Whether it blocks an agent now. A budget does as soon as the next call does not fit what is left. */
+  /**
+   * Whether the limit currently blocks an agent. A budget blocks as soon as the next call exceeds the remaining amount.
+   */
   readonly isBlocking: boolean;
-  /** When the budget is expected to be used up; null if it is used up or blocks, will last, or too little is known. */
+  /**
+   * When the budget is expected to run out. Null if it is already exhausted or blocking, is expected to last the
+   * period, or has too little data.
+   */
   readonly usedUpAt: string | null;
   /** Whether the viewer may add a top-up. */
   readonly mayAdd: boolean;
@@ -56,13 +61,13 @@ export type LimitRow = {
 
 /** Agents that are blocked by one cause. */
 export type Blocked = {
-  /** For `POST answers/ID` in state `asks`, and for `DELETE stops/ID` in state `stopped`. */
+  /** The id to pass to `POST answers/ID` in state `asks`, or to `DELETE stops/ID` in state `stopped`. */
   readonly id: string;
   /** The first three blocked agents. */
   readonly agents: readonly { readonly name: string; readonly namespace: string }[];
   /** The number of blocked agents; 0 for a stop that currently matches no agent, or only a tool. */
   readonly count: number;
-  /** For a stop: its target in words. */
+  /** For a stop: a human-readable description of its target. */
   readonly target?: string;
   readonly state: 'asks' | 'denied' | 'stopped';
   readonly by:
@@ -79,8 +84,8 @@ export type Blocked = {
   /** The amount that an approval adds, for all these agents together; null for a tool call. */
   readonly asks: { readonly unit: Unit; readonly amount: number } | null;
   /**
-   * For a tool call that waits for approval: its arguments, as `flyball approvals` prints them; '' if the request has
-   * none. Whoever may read the agent's namespace gets them. Null for all other lines.
+   * For a tool call awaiting approval: its arguments as `flyball approvals` prints them, or '' if it has none. They are
+   * visible to anyone who may read the agent's namespace. Null for all other rows.
    */
   readonly toolArguments: string | null;
   /** Whether the viewer may decide the request, resume the agents or add a top-up. */
@@ -99,7 +104,7 @@ export type Forecast = {
 /** `GET overview`. */
 export type Overview = {
   readonly at: string;
-  /** Set if the web UI shows only saved usage: where that is from, and what is missing. */
+  /** Set if the web UI shows only saved usage. It explains the source of the data and what is missing. */
   readonly savedNote?: string | undefined;
   readonly sidecars: { readonly connected: number; readonly silent: number };
   readonly may: { readonly answer: boolean; readonly stop: boolean };
@@ -123,7 +128,7 @@ export type Overview = {
     /** The spend per day so far, ending with today. */
     readonly days: readonly number[];
     readonly forecast: Forecast | null;
-    /** The part of each of `days` whose price is a guess. Absent if there is none. */
+    /** The portion of each entry of `days` that is based on guessed prices. Absent if there is none. */
     readonly guessedDays?: readonly number[] | undefined;
   };
   /** The spend per hour so far today. */
@@ -162,7 +167,7 @@ export type SpendRow = {
   readonly denied: number;
   /** The row's most used limit. */
   readonly limit: LimitRow | null;
-  /** The part of each amount whose price is a guess. Absent if there is none. */
+  /** The portion of each amount that is based on guessed prices. Absent if there is none. */
   readonly guessed?: { readonly today: number; readonly week: number; readonly month: number } | undefined;
 };
 
@@ -175,7 +180,8 @@ export type RowsReply = {
 };
 
 /**
- * One line of Activity. `what` continues after `who`: "stopped test-fixer". `way` is page, command, policy or webhook.
+ * One row of the Activity view. `what` completes the sentence that starts with `who`, as in "stopped test-fixer". `way`
+ * is the action's source: page, command, policy or webhook.
  */
 export type ActionRow = {
   readonly at: string;
@@ -196,7 +202,7 @@ export type DecisionRow = {
   readonly why: string;
 };
 
-/** The last of `count` calls of one agent and model or tool that were denied for one cause. */
+/** The latest of `count` denied calls with the same agent, model or tool, and cause. */
 export type DenialRow = DecisionRow & {
   readonly agent: { readonly name: string; readonly namespace: string };
   readonly count: number;
@@ -211,7 +217,10 @@ export type ActivityReply = {
   readonly denialsNotListed: number;
 };
 
-/** `GET limits?after=`: the fullest first. `behind`: sidecars that are not at that revision. */
+/**
+ * The response to `GET limits?after=`, most used first. `behind` counts the sidecars that are not at the active
+ * revision.
+ */
 export type LimitsReply = {
   readonly revision: number;
   readonly sidecars: { readonly connected: number; readonly behind: number };
@@ -225,7 +234,7 @@ export type PartRow = {
   readonly today: number;
   readonly calls: number;
   readonly denied: number;
-  /** The part of `today` whose price is a guess. Absent if there is none. */
+  /** The portion of `today` that is based on guessed prices. Absent if there is none. */
   readonly guessed?: number | undefined;
   /** The share of cached input, as `toCachedShare` formats it. */
   readonly cached: string;
@@ -236,7 +245,7 @@ export type AgentReply = SpendRow & {
   readonly sentence: string;
   readonly blocked: Blocked | null;
   readonly mayStop: boolean;
-  /** Its own limits, then those that it shares with other agents. */
+  /** The agent's own limits, followed by those that it shares with other agents. */
   readonly limits: readonly LimitRow[];
   /** Today's share of cached input, and the part of `today` that repeated cache misses caused. */
   readonly cache: { readonly share: string; readonly lost: number };

@@ -11,11 +11,11 @@ import type { AgentActivity } from './agent-activity.ts';
 /** `silent`: sidecars that do not report. `behind`: connected, but not at the revision of the active policies. */
 export type SidecarCounts = { readonly connected: number; readonly silent: number; readonly behind: number };
 
-/** One limit for one key. Replicas of earlier versions send neither of the further fields. */
+/** One limit for one key. Replicas of earlier versions omit the two optional fields. */
 export type PageLimit = KeyView & {
-  /** The key parts of the limit. Unlike `key`, an unused limit has them too. */
+  /** The limit's key parts. Unlike `key`, they are also set for an unused limit. */
   readonly per?: readonly string[];
-  /** For a budget: its recent spending, in the smallest steps of its unit. See `UseTrend`. */
+  /** For a budget: its recent spending per minute, in the unit's smallest denomination. See `UseTrend`. */
   readonly stepsPerMinute?: number;
 };
 

@@ -1,4 +1,4 @@
-// The web UI state as one viewer sees it. All views of one second are built from the same scene.
+// The web UI state as seen by one viewer. All views built within the same second share one scene.
 
 import { matchesAny } from '../policy/value/glob.ts';
 import type { AgentActivity } from './agent-activity.ts';
@@ -14,7 +14,7 @@ const RUNNING_MS = 5 * 60_000;
 
 export class Scene {
   readonly context: ViewerContext;
-  /** The state of all namespaces. Views take from it only data that belongs to no namespace. */
+  /** The unfiltered state of all namespaces. Views must read only non-namespaced data from it. */
   readonly state: PageState;
   readonly limits: ShownLimits;
   readonly causes: readonly BlockCause[];
@@ -29,7 +29,7 @@ export class Scene {
     this.context = context;
     this.state = state;
     this.limits = new ShownLimits(state.limits, context);
-    // A saved denial may no longer apply: the calls that were allowed after it are not saved.
+    // Saved denials may be stale, because the calls allowed after them are not saved.
     const current =
       state.savedNote === undefined ? agents : agents.map((each) => ({ ...each, decisions: [] }));
     this.causes = findCauses({ ...state, agents: current, limits: this.limits }, context);

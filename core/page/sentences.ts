@@ -21,7 +21,7 @@ export type Allowance = Pick<Violation, 'unit' | 'quota' | 'windowSeconds'> & {
   readonly used?: number | undefined;
 };
 
-/** `isMany`: the sentence is about several agents. */
+/** The context for building a sentence. `isMany` is true if it is about several agents. */
 export type SentenceContext = ZonedMoment & { readonly isMany?: boolean };
 
 const ON_PAGE = ' (page)';
@@ -34,7 +34,7 @@ const WINDOWS = [
   ['second', 1],
 ] as const;
 
-/** The SDKs of OpenAI and Anthropic wait for a person a little longer than this. */
+/** The OpenAI and Anthropic SDKs time out slightly later than this while waiting for an approval. */
 const PATIENCE_MS = 10 * 60_000;
 
 const FAILURES: Readonly<Partial<Record<Reason, string>>> = {
@@ -187,8 +187,8 @@ function toUsedUp(limit: Allowance, context: SentenceContext): string {
 }
 
 /**
- * Describes the remaining budget, or returns undefined if it is used up. `differs`: each agent of the sentence has its
- * own amount.
+ * Describes the remaining budget, or returns undefined if it is exhausted. `differs` is true if the agents described
+ * have different remaining amounts.
  */
 function describeRest(
   { unit, period, quota, used = quota }: Allowance,

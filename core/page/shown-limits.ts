@@ -79,8 +79,8 @@ export function shareOf({ used, quota }: LimitRow): number {
 }
 
 /**
- * Whether all agents of a namespace or cluster share this key. An unused limit without a key may match no agent, so it
- * does not count.
+ * Whether all agents of a namespace or cluster share this key. Unused limits without a key are excluded, because they
+ * may match no agent.
  */
 export function isCommon({ key, used }: LimitRow): boolean {
   const parts = Object.keys(key);
@@ -113,7 +113,7 @@ function toRow(view: PageLimit, { acts, toId }: ViewerContext): LimitRow {
     isShadow,
     isBlocking: false,
     usedUpAt: null,
-    // A rate with a burst is shown by its rate, with the used fraction of its bucket.
+    // For a rate with a burst, show the rate as the quota, and scale the usage by the used fraction of its bucket.
     ...(period === null && quota > 0
       ? { quota: steps(view.quota), used: Math.round((used / quota) * steps(view.quota)) }
       : { quota, used }),

@@ -42,7 +42,7 @@ export type RowsQuery = {
   readonly offset: number;
 };
 
-/** The first of the PAST_DAYS that is in the last 7 days. */
+/** The index of the first of the PAST_DAYS that falls within the last 7 days. */
 const WEEK_START = PAST_DAYS - 6;
 
 const NO_DAYS: readonly number[] = new Array(PAST_DAYS).fill(0);

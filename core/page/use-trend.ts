@@ -1,5 +1,5 @@
-// Measures how fast budgets are being spent, from samples of their usage. The process that keeps a budget samples it,
-// whether or not anybody looks at the web UI.
+// Measures how fast budgets are being spent, from samples of their usage. The process that manages a budget samples it
+// continuously, even if the web UI is not open.
 
 import type { LimitRule } from '../policy/plan.ts';
 import { type KeySelection, type LimitsSource, selectMostUsed, toKeyView } from '../view/limit-view.ts';
@@ -33,7 +33,7 @@ export class UseTrend {
     this.#sampledMs = nowMs;
   }
 
-  /** The most used limits, each budget with its pace. */
+  /** Returns the most used limits, with the spending rate of each budget. */
   read(source: LimitsSource, nowMs: number): PageLimits {
     const { entries, omittedKeys } = selectMostUsed(source);
     const limits = entries.map((each): PageLimit => {
@@ -54,8 +54,8 @@ export class UseTrend {
   }
 
   /**
-   * A key that is new under a known rule had spent nothing, unless it comes with the usage of another process, of the
-   * shard's previous owner or of other clusters. The history of any other new key is unknown.
+   * A new key under a known rule is assumed to have had zero usage, unless it inherited usage from another process, the
+   * shard's previous owner or other clusters. The history of any other new key is unknown.
    */
   #beforeFirstCall(rule: LimitRule, { budget }: KeyStanding): Sample[] {
     const sinceMs = this.#completeSinceMs.get(rule.id);
@@ -93,8 +93,8 @@ function since(samples: readonly Sample[], fromMs: number): Sample[] {
 }
 
 /**
- * The spending rate in steps per minute, over the last 15 minutes or the last minute, whichever is higher. A single
- * burst in that minute counts only if it would use up what is `left` within 15 minutes.
+ * The spending rate per minute, over the last 15 minutes or the last minute, whichever is higher. A single burst in the
+ * last minute counts only if it would exhaust the `left` amount within 15 minutes.
  */
 function paceOf(samples: readonly Sample[], now: Sample, left: number): number {
   const paceSince = ([first = now]: readonly Sample[]): number =>

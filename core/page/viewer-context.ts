@@ -1,4 +1,5 @@
-// A viewer's rights, chosen namespace and time. Each view is built from one such context, and shows nothing outside it.
+// A viewer's permissions, selected namespace and time. Each view is built from one such context, and shows nothing
+// outside it.
 
 /** Some namespaces, or `all`, which includes cluster-wide policies and stops. */
 export type NamespaceScope = 'all' | ReadonlySet<string>;

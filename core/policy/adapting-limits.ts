@@ -1,4 +1,4 @@
-// Which limits `adaptive` shrinks.
+// Determines which limits `adaptive` can reduce.
 
 import type { Limit, Policy } from './policy.ts';
 import { hasWildcard, matchesGlob } from './value/glob.ts';

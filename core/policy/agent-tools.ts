@@ -18,7 +18,7 @@ export function matchesTool(globs: readonly string[], names: readonly string[]):
   });
 }
 
-/** Whether the call is a tool inside the agent, to which a policy with this setting applies only by name. */
+/** Whether the call is to an agent-internal tool that, under this setting, is governed only by rules that name it. */
 export function mustBeNamed({ isFromModel, isWrapper }: Call, agentTools: AgentTools): boolean {
   return isFromModel === true && (agentTools === 'Named' || isWrapper === true);
 }

@@ -1,5 +1,5 @@
-// Converts a validated policy document to the `Policy` that the rest of the core uses. Nothing here can fail on a valid
-// document. If something does, a check is missing, and it throws.
+// Converts a validated policy document to the `Policy` that the rest of the core uses. This cannot fail for a valid
+// document, so an exception indicates a missing validation.
 
 import { KEY_PARTS } from '../call/call.ts';
 import { isCustomPart } from '../call/custom-parts.ts';
@@ -140,12 +140,15 @@ function buildMatch({ agents, kinds, tools, models, upstreams, keys, when }: Fil
   };
 }
 
-/** `amount`, in steps, replaces the written one. */
+/**
+ * Builds a limit's bound. If given, `amount` replaces the configured amount, and is in the unit's smallest
+ * denomination.
+ */
 function buildBound({ max, budget, rates, unit }: FilledLimit, amount?: number): Bound {
   if (max !== undefined) return { kind: 'max', max: amount ?? max };
   if (budget !== undefined) {
     const { period } = budget;
-    // Only stored policies can have an unknown time zone.
+    // Fall back to UTC. Only already stored policies can have an unknown time zone.
     const timeZone = isTimeZone(budget.timeZone) ? budget.timeZone : 'UTC';
     const idle = budget.resetAfterIdle !== undefined && { idleMs: milliseconds(budget.resetAfterIdle) };
     const limit = amount ?? steps(unit, budget.limit);

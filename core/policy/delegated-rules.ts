@@ -1,10 +1,11 @@
-// The limits of other agents of a namespace. A sidecar enforces them on the calls that its agent makes for those agents.
+// The limits of other agents in the namespace. A sidecar enforces them on calls that its agent makes on those agents'
+// behalf.
 
 import { policyLabel } from '../denial/denial.ts';
 import { isShareable, type LimitRule, type Selectable, selects, toRules } from './plan.ts';
 import type { Policy } from './policy.ts';
 
-/** Plans the rules of a policy, by its label. */
+/** Maps each policy's label to a function that lazily plans its rules. */
 export type PayerPolicies = ReadonlyMap<string, () => readonly LimitRule[]>;
 
 /** The policies that may select another agent of this agent's namespace, but do not select this one. */

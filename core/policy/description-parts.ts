@@ -75,7 +75,7 @@ export const labels = z.record(labelKey, labelValue, { error: 'a map of strings'
   z.meta({ title: 'labels', maxProperties: MAX_ITEMS }),
 );
 
-/** Kubernetes annotations: 256 KiB each, as the API server allows for all of them. */
+/** Kubernetes annotations. Each may be up to 256 KiB, which is the API server's limit for all annotations combined. */
 export const annotations = z.record(
   z.string(),
   z
@@ -99,7 +99,7 @@ const customForm = 'label:NAME, claim:NAME or tag:NAME (a tag in lower case), su
 /** A label, a claim or a tag. */
 export const customPart = text(customForm, 69, CUSTOM_PART);
 
-/** A fixed or a custom part of a key. Editors complete `examples`. */
+/** A fixed or custom key part. Editors offer `examples` as completions. */
 export const keyPart = text(
   `one of ${KEY_PARTS.join(', ')}, ${customForm}`,
   69,
@@ -124,7 +124,7 @@ export const glob = text(
   /^[^\s()[\]{}|^$\\]+$/,
 ).check(z.meta({ title: 'glob' }));
 
-/** A glob that the name of an agent can match. */
+/** A glob for agent names. */
 export const agentGlob = text(
   'a glob of at most 128 letters, digits, dots, dashes, underscores, * and ?, such as review-*',
   128,

@@ -1,6 +1,6 @@
 // Caches the parsed documents of the last revision, since most revisions change only a few.
 
-/** A few milliseconds of parsing. */
+/** The number of characters to parse per step, which takes a few milliseconds. */
 const CHARACTERS_AT_ONCE = 4_096;
 
 /** The cost of a cache lookup, expressed in parsed characters. */

@@ -5,13 +5,13 @@ import { isMap } from '../common/plain-value.ts';
 /** Keys and list positions from the root of the document. */
 export type Path = readonly (string | number)[];
 
-/** `message` gives the error and the fix, in one clause that continues from the path. */
+/** One error in a policy document. `message` states the error and the fix, worded to follow the path. */
 export type Finding = {
   readonly path: Path;
   readonly message: string;
   /**
-   * Set only if an earlier version accepted the value. Describes how a stored policy behaves until it is changed, such
-   * as `until then UTC is used`. If absent, a stored policy is invalid too.
+   * Set only if an earlier version accepted the value. Describes how a stored policy behaves until it is fixed, such as
+   * `until then UTC is used`. If absent, the finding invalidates stored policies too.
    */
   readonly meanwhile?: string;
   /** Set if the value is valid but probably unintended. It is only a warning, in both new and stored policies. */
@@ -26,8 +26,8 @@ export function invalid(path: Path, message: string): Finding {
 }
 
 /**
- * Creates a finding for a value that an earlier version accepted. It is an error for `check` and for an edit in a
- * cluster. It is a warning, which ends in `meanwhile`, for a stored policy and for a file that a process loads.
+ * Creates a finding for a value that an earlier version accepted. It is an error for `check` and for edits in a
+ * cluster. For a stored policy or a file loaded by a process, it is a warning with `meanwhile` appended.
  */
 export function outdated(path: Path, message: string, meanwhile: string): Finding {
   return { path, message, meanwhile };

@@ -24,17 +24,17 @@ function readDocument(text: string): Read {
   return { identity, policy, text, warnings };
 }
 
-/** Remembers the last version of each policy that could be read. */
+/** Remembers the last valid version of each policy. */
 export class LastGoodPolicies {
   /** Keyed by identity; undefined before the first load. */
   #good: ReadonlyMap<string | undefined, Good> | undefined;
   readonly #documents = new DocumentCache(readDocument);
 
   /**
-   * The policies to enforce. For one that cannot be read, `unread` says why, and its last good version is used instead,
-   * if there is one. The first good document of a policy wins. The load is broken if no document yields a policy. Each
-   * warning is about a value that only earlier versions accepted, and begins with the label of its policy. Only changed
-   * documents are parsed, in short steps.
+   * Returns the policies to enforce. If a policy cannot be parsed, `unread` gives the reason and its last valid version
+   * is used, if there is one. If a policy has several documents, the first valid one wins. The load fails if no
+   * document yields a policy. Warnings report values that only earlier versions accepted, and start with the policy's
+   * label. Only changed documents are parsed, in short steps.
    */
   *read(revision: number, documents: readonly string[]): Generator<undefined, PolicyLoad> {
     const good = new Map<string | undefined, Good>();

@@ -1,11 +1,11 @@
-// Checks whether a policy may depend on an agent's name. Errs towards yes, because a renamed agent could evade the
-// policy.
+// Checks whether a policy may depend on an agent's name. It prefers false positives, because a renamed agent could
+// otherwise evade the policy.
 
 import type { Policy } from './policy.ts';
 import type { StopTarget } from './stop-rule.ts';
 import { matchesGlob } from './value/glob.ts';
 
-/** Whether a glob, a stop, an expression or the selector of the policy has this name. */
+/** Whether any glob, stop, expression or selector in the policy refers to this agent name. */
 export function namesAgent(policy: Policy, agent: string): boolean {
   const { limits, stops, selector, restrictedCalls, requireApproval = [] } = policy;
   const conditions = [...limits.map(({ match }) => match), ...restrictedCalls, ...requireApproval];
@@ -17,7 +17,7 @@ export function namesAgent(policy: Policy, agent: string): boolean {
   );
 }
 
-/** Whether a stop is for this agent because of its name. */
+/** Whether a stop targets this agent by name. */
 export function stopsAgent(target: StopTarget, agent: string): boolean {
   return target.agent !== undefined && isGlobFor(target.agent, agent);
 }
@@ -26,7 +26,7 @@ function isGlobFor(glob: string, agent: string): boolean {
   return /[^*]/.test(glob) && matchesGlob(glob, agent);
 }
 
-/** A part of the name counts, for `startsWith` and the like. */
+/** Substring matches count too, to cover functions such as `startsWith`. */
 function comparesWith(expression: string, agent: string): boolean {
   const texts = [...expression.matchAll(/(?<=["'])[\w.-]+(?=["'])/g)];
   return /\bagent\b/.test(expression) && texts.some(([text]) => agent.includes(text));

@@ -23,11 +23,11 @@ type Findings = { readonly findings: readonly Finding[]; readonly filled: Filled
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** More values than the largest policy with its server-written metadata has. */
+/** Maximum number of values in a document. It exceeds the largest policy, including server-written metadata. */
 export const MAX_VALUES = 20_000;
-/** Deeper than any policy and its server-written metadata. */
+/** Maximum nesting depth. It exceeds that of any policy, including server-written metadata. */
 export const MAX_DEPTH = 32;
-/** Longer than any key of a label or annotation. */
+/** Maximum key length. It exceeds that of any label or annotation key. */
 const MAX_KEY_LENGTH = 512;
 
 /**
@@ -139,7 +139,7 @@ function collectFindings(data: Fields, known: readonly Finding[]): Findings {
   return { findings: [...slips, ...asWritten], filled: undefined };
 }
 
-/** A copy in which the field at `path` has another name. */
+/** Returns a copy with the field at `path` renamed. */
 function rename(data: unknown, [key, ...rest]: Path, name: string): unknown {
   if (Array.isArray(data)) return data.map((item, at) => (at === key ? rename(item, rest, name) : item));
   const entries = Object.entries(mapOf(data)).map(([each, value]) => {
@@ -170,8 +170,8 @@ function onePerPlace(findings: readonly Finding[]): Finding[] {
   return [...byPlace.values()];
 }
 
-// The first step in parsing an untrusted document: a bounded copy as plain data. Later steps then meet no cycles,
-// getters or foreign prototypes, and only a known number of values.
+// The first step in parsing an untrusted document: a bounded copy as plain data. Later steps can then assume no cycles,
+// getters or foreign prototypes, and a bounded number of values.
 
 /**
  * Copies own enumerable string-keyed properties; undefined fields are dropped, as in JSON. Never throws, for any input.
@@ -195,7 +195,7 @@ function rejected(message: string): PlainCopy {
 
 function copyValue(value: unknown, path: Path, progress: Progress): unknown {
   if (--progress.valuesLeft < 0) return null;
-  if (value === 0) return 0; // -0 too: amounts have no sign.
+  if (value === 0) return 0; // Normalizes -0, because amounts are unsigned.
   if (typeof value !== 'object' || value === null) return value;
   if (path.length >= MAX_DEPTH) {
     progress.findings.push(

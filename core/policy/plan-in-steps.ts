@@ -1,5 +1,5 @@
-// Plans many policies in short steps, between which calls are decided under the old ones. A worker thread would hold a
-// second heap, and its results would still have to be copied in steps.
+// Plans many policies in short steps, so that calls can be decided under the old policies in between. A worker thread
+// would need a second heap, and its results would still have to be copied in steps.
 
 import { type PolicySet, planPolicySet, type Reach, type Selectable, selects } from './plan.ts';
 import type { Policy } from './policy.ts';
@@ -7,10 +7,10 @@ import { prioritiesOf, priorityRulesOf } from './priority.ts';
 import { oppositeOf } from './restriction.ts';
 import { prepareWhen } from './when/when.ts';
 
-/** At most 32 limits each, and usually few. */
+/** The number of policies to plan per step. Each has at most 32 limits, and usually only a few. */
 const POLICIES_AT_ONCE = 100;
 
-/** The result of `planPolicySet`, with its expressions parsed ahead. A small set takes one step. */
+/** Computes `planPolicySet` incrementally, and pre-parses its expressions. A small set takes one step. */
 export function* planInSteps(
   policies: readonly Policy[],
   agent: Selectable,

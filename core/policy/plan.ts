@@ -54,14 +54,14 @@ export type LimitRule = TenantScope & {
   readonly tellModelAtPercent?: number;
   readonly headStartPercent?: number;
   readonly cheaperModels?: readonly CheaperModel[];
-  /** The limit as users know it: units per window, or the maximum of concurrent calls. */
+  /** The configured limit: units per window, or the maximum number of concurrent calls. */
   readonly quota: number;
   /** If true, a call's maximum cost is not clamped to the bucket size. */
   readonly strict: boolean;
   readonly reserve: 'Strict' | 'Learned';
   /** Longest hold in milliseconds; 0 denies immediately. */
   readonly maxWaitMs: number;
-  /** Longest hold of a call that only waits for other calls to end, if its client sent a deadline. */
+  /** The longest hold for a call that is only waiting for other calls to end, if its client sent a deadline. */
   readonly maxEndWaitMs: number;
   /** Set if approval is requested when this budget is used up. */
   readonly needsApproval?: true;
@@ -127,13 +127,12 @@ export type PolicySet = {
   readonly generation?: number;
   readonly rules: readonly LimitRule[];
   readonly tools: readonly ToolRule[];
-  /** Default: none. */
+  /** The session bounds. Defaults to none. */
   readonly sessions?: readonly SessionRule[];
   /** The agent's priorities. Default: Normal. */
   readonly priorities?: Priorities;
   /**
-   * For an owner: whether it failed to read some policy of the revision, so that sidecars may have limits that it
-   * lacks.
+   * For an owner: true if it failed to parse some policy of the revision, so sidecars may have limits that it lacks.
    */
   readonly isPartial?: boolean;
   /** For an owner: the priority rules of all agents. */
@@ -184,8 +183,8 @@ export function planStops(
 }
 
 /**
- * Whether an owner must keep the limit, because several processes can have calls under the same key. A pod or a session
- * is in one process only. But a budget is always kept by its owner, so that it persists after they end.
+ * Whether the limit needs an owner, because several processes can make calls under the same key. A pod or session key
+ * is confined to one process, but budgets always have an owner, so that they outlive the pod or session.
  */
 export function isShareable({ per, bound }: Limit): boolean {
   return bound.kind === 'budget' || !(per.includes('pod') || per.includes('session'));
@@ -290,7 +289,7 @@ function optionsOf(limit: Limit): Partial<LimitRule> {
 }
 
 function positionOf({ unit, countsCacheReads }: Limit): number {
-  // A sum is refunded exactly when the tool call is: if the tool did not run.
+  // ArgumentSum follows ToolCalls: both are refunded only if the tool did not run.
   if (unit === 'ArgumentSum') return UNIT_INDEX.ToolCalls;
   const isCounted = countsCacheReads && (unit === 'InputTokens' || unit === 'TotalTokens');
   return isCounted ? WITH_CACHE_READS[unit] : UNIT_INDEX[unit];

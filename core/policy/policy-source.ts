@@ -58,7 +58,12 @@ export interface PolicySource {
   load(): Promise<PolicyLoad>;
   /** Calls `changed` with a new load whenever the source has changed since the last load. */
   watch(changed: (load: PolicyLoad) => void): void;
-  /** Who last changed or deleted each policy, by KIND/NAMESPACE/NAME or KIND/NAME. No entry if unknown. May reject. */
+  /**
+   * Returns who last changed or deleted each policy, keyed by KIND/NAMESPACE/NAME or KIND/NAME. Unknown authors have no
+   * entry.
+   *
+   * @throws (as a rejection) if the authors cannot be read.
+   */
   authors?(): Promise<ReadonlyMap<string, string>>;
   close(): void;
 }

@@ -15,14 +15,15 @@ export type Mode = 'Enforce' | 'Shadow';
 export type Rate = {
   readonly limit: number;
   readonly windowMs: number;
-  /** Bucket size; defaults to `limit`. Equals `limit` for a strict rate that is logged call by call. */
+  /** The bucket size, which defaults to `limit`. It equals `limit` for a strict rate that uses a sliding window log. */
   readonly burst: number;
   /** If true, no window ever allows more than `limit`. See strict.ts. */
   readonly strict: boolean;
 };
 
 /**
- * What bounds a limit: one to four token buckets that a call must all fit, an amount per period, or concurrent calls.
+ * The bound of a limit: one to four token buckets, all of which a call must fit; an amount per period; or a maximum of
+ * concurrent calls.
  */
 export type Bound =
   | { readonly kind: 'rates'; readonly rates: readonly Rate[] }
@@ -54,7 +55,7 @@ export type FailureMode = 'Closed' | 'Share' | 'Open';
 
 export type OnLimit =
   | { readonly kind: 'Deny' }
-  /** Requests approval when the budget is used up. Until then it behaves like Hold. */
+  /** Requests approval when the budget is exhausted. Until then it behaves like Hold. */
   | { readonly kind: 'Ask' }
   /** `maxWaitMs` is undefined if the policy sets no `maxWait`. */
   | { readonly kind: 'Hold'; readonly maxWaitMs: number | undefined };
@@ -69,7 +70,7 @@ export type CheaperModel = {
 /** A different amount for the keys that match all of these globs. */
 export type Override = {
   readonly key: Readonly<Partial<Record<KeyPart, string>>>;
-  /** The limit's bound with that amount. */
+  /** The limit's bound with the overriding amount. */
   readonly bound: Bound;
   /** The wall-clock expiry time; Infinity if it has no end. */
   readonly untilMs: number;
@@ -84,15 +85,15 @@ export type Limit = {
   /** For unit ArgumentSum: the path of the summed argument, with dots between nested names. */
   readonly argument?: string;
   readonly bound: Bound;
-  /** The first that matches applies. Only with a budget, `max` or a single rate. */
+  /** Per-key overrides; the first match applies. Valid only with a budget, `max` or a single rate. */
   readonly overrides?: readonly Override[];
   /** For a paced budget: how far spending may run ahead of an even pace, in percent. */
   readonly headStartPercent?: number;
-  /** For a budget: the percentage from which the model is told that it is nearly spent. */
+  /** For a budget: the spent percentage at which the model is notified that the budget is nearly exhausted. */
   readonly tellModelAtPercent?: number;
-  /** For a budget with scope AllClusters. */
+  /** Set for a budget with scope AllClusters. */
   readonly spansClusters?: true;
-  /** Only for a budget in dollars. */
+  /** Cheaper models to switch to as the budget is spent. Valid only for a budget in dollars. */
   readonly cheaperModels?: readonly CheaperModel[];
   /** Whether token units include tokens that the provider read from its cache. */
   readonly countsCacheReads: boolean;
@@ -100,7 +101,7 @@ export type Limit = {
   readonly onLimit: OnLimit;
   /** Percentages at which a warning is given, ascending. */
   readonly warnAt: readonly number[];
-  /** The policy's mode unless the limit has its own. */
+  /** The limit's own mode, defaulting to the policy's. */
   readonly mode: Mode;
 };
 
@@ -133,7 +134,7 @@ export type AdaptiveTarget = {
 export type Adaptive = {
   readonly targets: readonly AdaptiveTarget[];
   readonly minPercent: number;
-  /** The policy's mode unless it has its own. */
+  /** The mode for adaptive limiting, defaulting to the policy's. */
   readonly mode: Mode;
 };
 
@@ -152,7 +153,10 @@ export type Policy = {
   readonly name: string;
   /** Which agents it governs, by the labels of their pods. */
   readonly selector: Selector;
-  /** Which namespaces it governs. Matches all for a RateLimitPolicy, whose own namespace `selects` compares. */
+  /**
+   * The namespaces that the policy governs. It matches all namespaces for a RateLimitPolicy, whose own namespace is
+   * checked by `selects`.
+   */
   readonly namespaceSelector: Selector;
   readonly mode: Mode;
   readonly failureMode: FailureMode;
@@ -179,7 +183,7 @@ export type Policy = {
 
 /** A validation error in a policy. */
 export type PolicyProblem = {
-  /** The path as a person writes it: `spec.limits[0].rates[1].window`; '' for the whole document. */
+  /** The field path, such as `spec.limits[0].rates[1].window`; '' for the whole document. */
   readonly path: string;
   /** The offending value as short JSON (at most 80 characters); '' if the value is missing. */
   readonly value: string;
@@ -187,7 +191,9 @@ export type PolicyProblem = {
   readonly message: string;
 };
 
-/** A value that only earlier versions accepted, in a stored policy. `meanwhile` says what it does until it is changed. */
+/**
+ * A value in a stored policy that only earlier versions accepted. `meanwhile` describes its behavior until it is fixed.
+ */
 export type OutdatedProblem = PolicyProblem & { readonly meanwhile: string };
 
 export type ParsedPolicy =

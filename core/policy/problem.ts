@@ -73,7 +73,7 @@ function comparePlaces(a: readonly number[], b: readonly number[]): number {
   return (a[depth] ?? 0) - (b[depth] ?? Number.NEGATIVE_INFINITY);
 }
 
-/** A path as a person writes it: `spec.limits[0].rates[1].window`, `metadata.labels["example.com/team"]`. */
+/** Formats a path, such as `spec.limits[0].rates[1].window` or `metadata.labels["example.com/team"]`. */
 export function formatPath(path: Path): string {
   let text = '';
   for (const key of path) {
@@ -85,8 +85,8 @@ export function formatPath(path: Path): string {
 }
 
 /**
- * JSON of plain data, at most 80 characters: a longer one ends in an ellipsis. Never renders much more than it shows,
- * however long, wide or deep the value is.
+ * Formats plain data as JSON, truncated with an ellipsis to 80 characters. The work is bounded regardless of the
+ * value's size or depth.
  */
 export function shortJson(value: unknown): string {
   const json = renderJson(value, MAX_VALUE_LENGTH);

@@ -41,7 +41,10 @@ function isUnlisted({ allowed, agentTools }: ToolRule, call: Call): boolean {
   return !matchesTool(allowed, ownNamesOf(call));
 }
 
-/** The names that `allowedTools` tests. Later path segments are omitted: they must not allow the tool before them. */
+/**
+ * The names that `allowedTools` is checked against. Later path segments are omitted, so that a caller cannot get a tool
+ * allowed by appending an allowed name.
+ */
 function ownNamesOf({ kind, tool, toolNames, pathTool }: Call): readonly string[] {
   if (pathTool !== undefined) return [...toolNames.slice(0, 2), pathTool];
   return kind === 'Tool' ? toolNames : [tool];
@@ -84,8 +87,8 @@ export function isRecognizedByName(names: readonly string[]): boolean {
 function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall, at: number): Restriction {
   const readsArgs = readsAttribute(when, 'args');
   const name = `restrictedCalls[${at}]`;
-  // An expression that cannot be evaluated counts as true, and so does its negation. The negation may be too long or
-  // too deep to be valid.
+  // An expression that cannot be evaluated counts as true, and so does its negation, which is how such failures are
+  // detected. The negation may exceed the length or depth limits.
   const opposite = oppositeOf(when);
   const isInDoubt = readWhen(opposite).kind === 'valid' ? toCondition(opposite) : undefined;
   return {
@@ -95,7 +98,7 @@ function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall, at: numbe
     covers: (call) => coversTool(tools, rule.agentTools, call),
     condition: toCondition(when),
     toCause: (call) => {
-      // With a list, the expression and its negation may each be true for a member.
+      // With a list claim, the expression and its negation can both be true, for different members.
       const hasList = Object.values(call.keys ?? {}).some((value) => typeof value === 'object');
       if (isInDoubt === undefined || hasList) return name;
       return `${name} ${isInDoubt(call) ? 'cannot be evaluated' : 'is true'}`;
@@ -111,6 +114,7 @@ export function oppositeOf(when: string): string {
 /** Compiles a condition. Missing arguments count as unreadable, so a condition that reads them is true. */
 export function toCondition(when: string): CallCondition {
   const holds = compileWhen(when);
-  // Otherwise has() would allow arguments that are sent where the sidecar does not read them, such as in a query.
+  // Otherwise a has() check could be bypassed by sending arguments where the sidecar does not read them, such as in the
+  // query string.
   return (call) => holds(call.args === undefined ? { ...call, args: UNREADABLE_ARGS } : call);
 }

@@ -10,13 +10,16 @@ import { type SchemaNode, schemaOf } from './json-schema.ts';
 import { MAX_PROBLEMS } from './problem.ts';
 import { DURATION_FORM, DURATION_PATTERN } from './value/duration.ts';
 
-/** `filled` has every fixed default filled in; it is undefined if there are findings. */
+/**
+ * The result of schema validation. `filled` is the document with its fixed defaults applied, or undefined if there are
+ * findings.
+ */
 export type Shape = { readonly findings: readonly Finding[]; readonly filled: FilledPolicy | undefined };
 
 /** Field names by place. A place is a path with `[]` for every list index: `spec.limits[].rates[]`. */
 type FieldIndex = ReadonlyMap<string, readonly string[]>;
 
-/** Filled on the first invalid document: reading the description takes milliseconds, and it never changes. */
+/** Built lazily on the first invalid document, and cached because indexing the description takes milliseconds. */
 const indexes = new Map<PolicyKind, FieldIndex>();
 
 /** Compares plain data with the description of `kind`: at most one finding for each place. */
@@ -37,7 +40,7 @@ function explainAll(kind: PolicyKind, data: unknown, issues: readonly core.$ZodI
 
 function explainUnknownFields(kind: PolicyKind, path: Path, names: readonly string[]): Finding[] {
   const place = placeOf(path);
-  // Later fields of the map are never among the listed problems, so they need no suggestion.
+  // Fields beyond MAX_PROBLEMS are never shown, so skip computing suggestions for them.
   const explain = (name: string, position: number) =>
     position < MAX_PROBLEMS ? explainUnknownField(kind, place, name) : { message: 'is not a field here' };
   return names.map((name, position) => ({ path: [...path, name], ...explain(name, position) }));

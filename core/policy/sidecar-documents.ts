@@ -1,9 +1,9 @@
-// The documents that a replica sends to sidecars of any version.
+// Converts policies to the documents that a replica sends to sidecars of any version.
 //
-// A sidecar ignores a policy that it cannot read, and every version takes the first good document of a policy. So a
-// field that only owners need is removed. A policy that older sidecars still cannot read is followed by a fallback that
-// they can read: it selects the same agents, and denies their calls. A field that only adds a note is omitted from a
-// second copy, so that older sidecars still enforce the budget.
+// A sidecar ignores a policy that it cannot parse, and every version uses the first valid document of a policy. Fields
+// that only owners need are therefore removed. A policy that older sidecars still cannot parse is followed by a
+// fallback document that selects the same agents and denies their calls. If the unsupported field only adds a note, the
+// fallback is a copy without that field, so that older sidecars still enforce the budget.
 
 import { parseJsonText } from '../common/json-text.ts';
 import { listOf, mapOf } from '../common/plain-value.ts';
@@ -11,7 +11,10 @@ import { customPartsOf } from './rules/key-rules.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Per session, so that it needs no owner, and also applies to calls that are made for a selected agent. */
+/**
+ * The limit that denies all calls. It is per session, so that it needs no owner and also applies to calls made on a
+ * selected agent's behalf.
+ */
 const DENY_ALL = {
   name: 'upgrade-the-sidecar',
   per: ['session'],
@@ -19,7 +22,7 @@ const DENY_ALL = {
   rates: [{ limit: 0, window: '1s' }],
 };
 
-/** Avoids parsing most documents. */
+/** A cheap prefilter for fields that older sidecars do not support, which avoids parsing most documents. */
 const MAY_BE_NEW = /"scope"|"tellModelAtPercent"|"overrides"|(label|claim|tag):|keys/;
 
 /** The documents to send for one published document. A policy without these fields is sent unchanged. */

@@ -21,6 +21,6 @@ export type Stop = TenantScope & {
   readonly untilMs: number;
   /** Shown to the agent and to users; '' if none was given. */
   readonly reason: string;
-  /** The name that a person gave (unverified), or the policy that contains the stop. */
+  /** The author: an unverified name supplied by a user, or the policy that contains the stop. */
   readonly by: string | PolicyName;
 };

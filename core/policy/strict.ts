@@ -1,24 +1,23 @@
-// How a strict rate allows no more than its limit in any window, whenever that begins. Small counts are logged call by
-// call. Larger limits use a bucket of size c that refills limit - c per window. So no window allows more than c +
-// (limit - c).
+// Implements strict rates, which allow at most their limit in any sliding window. Small limits log each call. Larger
+// limits use a token bucket of size c that refills limit - c per window, so no window allows more than c + (limit - c).
 
 import type { Unit } from '../call/unit.ts';
 
 /** Units in which every call costs exactly one. */
 const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls']);
 
-/** The largest limit whose calls are logged one by one. */
+/** The largest limit that is enforced with a sliding window log. */
 export const MOST_LOGGED = 100;
 
 /** The bucket holds at least 1 / PARTS of the limit. */
 const PARTS = 5;
 
-/** Whether a strict limit of this size, in steps, is logged call by call. */
+/** Whether a strict limit of this size is enforced with a sliding window log rather than a token bucket. */
 export function isLogged(unit: Unit, limit: number): boolean {
   return COUNTED.has(unit) && limit <= MOST_LOGGED;
 }
 
-/** The smallest bucket of a strict rate that is not logged, in steps, rounded up. */
+/** The minimum bucket size for a strict rate that uses a token bucket, rounded up. */
 export function leastStrictBucket(limit: number): number {
   return Math.ceil(limit / PARTS);
 }

@@ -1,8 +1,9 @@
-// A sidecar serves one namespace, and gets only the rules for it. A simulation serves many with one set of rules.
+// Scopes rules to namespaces. A sidecar serves one namespace and receives only its rules, but a simulation serves many
+// namespaces with one rule set.
 
 /** Limits a rule to the calls of some namespaces. */
 export type TenantScope = {
-  /** Default: all. */
+  /** Whether the rule applies to a namespace. If absent, it applies to all. */
   readonly appliesToTenant?: (tenant: string) => boolean;
 };
 

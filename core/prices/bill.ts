@@ -44,7 +44,9 @@ function searchMicros(price: Price, { webSearches = 0, mapsSearches = 0, fileSea
   );
 }
 
-/** The cost of the tokens alone, for sums beyond the exact integers of a double: 9e9 tokens at a dollar per million. */
+/**
+ * The token cost alone, computed exactly for sums beyond a double's integer range (9e9 tokens at a dollar per million).
+ */
 function exactMicros(rates: Rates, usage: Usage, hourWrites: number, media: number): number {
   const scale = BigInt(TOKENS_PER_MTOK);
   const sum =

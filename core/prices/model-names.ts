@@ -1,4 +1,4 @@
-// The names under which a table may list a model, besides the one that a caller wrote.
+// Derives the alternative names under which a price table may list a model.
 
 /** Suffixes that providers append to a name for the same model at the same price: a date, a release, or `latest`. */
 const DATED = /[-@](?:latest|\d{4}-\d{2}-\d{2}|\d{2}-\d{4}|\d{2}-\d{2}|\d{8}|\d{4}|\d{3})$/;
@@ -9,15 +9,15 @@ const DATED = /[-@](?:latest|\d{4}-\d{2}-\d{2}|\d{2}-\d{4}|\d{2}-\d{2}|\d{8}|\d{
 const BEDROCK_ID =
   /^(?:arn:[^/]*\/)?(?:(global|us|us-gov|eu|apac|jp|au|ca|in)\.)?([a-z][a-z0-9]*\.[a-z][\w.-]*?)(?:-\d{8})?(?:-v\d+(?::\d+)?|-\d+:\d+)?(?::\d+k)?$/;
 
-/** `gpt-4o-2024-11-20` -> `gpt-4o`. */
+/** Strips the date suffix: `gpt-4o-2024-11-20` -> `gpt-4o`. */
 export function undated(model: string): string {
   return model.replace(DATED, '');
 }
 
 /**
- * An id of Amazon Bedrock without date, revision and geography, the best name first:
- * `eu.anthropic.claude-haiku-4-5-20251001-v1:0` -> `anthropic.claude-haiku-4-5`. Only the global profile has an entry of
- * its own. Empty for a name of another form.
+ * Lookup names for an Amazon Bedrock id, best first, with date, revision and geography stripped:
+ * `eu.anthropic.claude-haiku-4-5-20251001-v1:0` -> `anthropic.claude-haiku-4-5`. Only the global profile has its own
+ * entry. Empty if the name is not a Bedrock id.
  */
 export function bedrockNames(model: string): readonly string[] {
   const [, profile, name] = BEDROCK_ID.exec(model) ?? [];

@@ -80,7 +80,7 @@ export function parsePriceTable(raw: unknown, isListed: (model: string) => boole
     : { kind: 'valid', table };
 }
 
-/** Collects problems while it reads. A part with a problem reads as undefined. */
+/** Parses a price table and collects its problems. Invalid parts are returned as undefined. */
 class PriceReader {
   readonly problems: PriceProblem[] = [];
 
@@ -272,7 +272,7 @@ class PriceReader {
     return raw[field] === undefined ? otherwise : this.#price(path, raw, field);
   }
 
-  /** Micro-dollars: per million tokens, for one search, or for units. */
+  /** Parses a price in USD into micro-dollars, whether it is per million tokens, per search or per unit. */
   #price(path: string, raw: RawObject, field: string): number | undefined {
     const value = raw[field];
     const micros = typeof value === 'string' ? parseUsd(value) : undefined;

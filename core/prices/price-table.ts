@@ -6,7 +6,7 @@ import type { Price } from './price.ts';
 /** A price, or the name of a listed model whose price applies at any given date. */
 export type TableEntry = Price | string;
 
-/** Made by `parsePriceTable`. */
+/** A validated price table, as returned by `parsePriceTable`. */
 export type PriceTable = {
   /** The as-of date of the prices (YYYY-MM-DD). */
   readonly date: string;

@@ -54,7 +54,7 @@ export type Price = TierPrice & {
 /** Prices must be below this, so that the cost of a call is exact. */
 export const MOST_MICROS = 1e12;
 
-/** In `unitMicros`, representsevery variant that is not listed. */
+/** The key in `unitMicros` that represents every unlisted variant. */
 export const ANY_VARIANT = '*';
 
 /** The price of a model whose tokens cost nothing. */

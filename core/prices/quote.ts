@@ -1,13 +1,16 @@
-// The cost of a call for images, audio or video. Its request shows that cost, so nothing has to be learned.
+// The cost of an image, audio or video call. It can be computed from the request, so no learned estimate is needed.
 
 import type { Sold, Usage } from '../call/usage.ts';
 import type { Price } from './price.ts';
 
-/** An amount that a call is expected to use, and the most that is reserved for it. */
+/** A call's expected usage, and the maximum that is reserved for it. */
 export type Quoted<Amount> = {
   readonly expected: Amount;
   readonly most: Amount;
-  /** One sentence on why the call may use even more, with the fix. Absent if `most` is a bound. */
+  /**
+   * One sentence explaining why the call may exceed `most`, and how to fix that. Absent if `most` is a true upper
+   * bound.
+   */
   readonly whyUnbounded?: string | undefined;
 };
 
@@ -22,7 +25,10 @@ export type Quote = {
   readonly sold?: Quoted<Sold> | undefined;
   /** Whether the response may report usage separately for several results. Otherwise its first report is the total. */
   readonly hasSeveralReports?: boolean;
-  /** One sentence on why the cost is unknown if the model is sold in neither way, with the fix. */
+  /**
+   * One sentence explaining why the cost is unknown, and how to fix that. Used if the model is priced by neither
+   * `tokens` nor `sold`.
+   */
   readonly why?: string | undefined;
 };
 

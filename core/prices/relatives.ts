@@ -5,25 +5,27 @@ import { bedrockNames, undated } from './model-names.ts';
 /** Words that name a release stage, not a model. */
 const STAGES = new Set(['exp', 'latest', 'preview']);
 
-/** Words that name a model for one medium. Its prices say nothing about a model without that word. */
+/**
+ * Words that mark a model as specialized for one medium. Its prices are no guide to those of a model without that word.
+ */
 const SPECIAL = /^(?:audio|banana|embedding|image|live|omni|realtime|transcribe|translate|tts|whisper)$/;
 
 /** A parsed model name. */
 export type Relative = {
   readonly name: string;
-  /** `gpt-4o-mini-2024-07-18` -> gpt, mini. */
+  /** The name's words without version and date: `gpt-4o-mini-2024-07-18` -> gpt, mini. */
   readonly words: readonly string[];
-  /** `claude-opus-4-5` -> 4.5. Undefined if the name has none. */
+  /** The version: `claude-opus-4-5` -> 4.5. Undefined if the name has none. */
   readonly version: number | undefined;
   /** The billions of parameters: `gpt-oss:20b` -> 20. */
   readonly size: string | undefined;
 };
 
 /**
- * Which versions of a family count.
- * - newest: the newest that is not newer than the model, or else the oldest.
- * - predecessor: the same, but only an older one with the same words.
- * - all: any.
+ * Which versions of a model family to consider.
+ * - newest: the newest version that is not newer than the model, or else the oldest.
+ * - predecessor: like `newest`, but only an older version with the same words.
+ * - all: every version.
  */
 export type Versions = 'newest' | 'predecessor' | 'all';
 
@@ -80,7 +82,7 @@ export function toRelative(name: string): Relative {
     .split(/[-_:@*]/)
     .filter((word) => /^[a-z]/.test(word) && !STAGES.has(word))
     .map((word) => word.replaceAll(/[\d.]+/g, ''));
-  // Neither a size nor a year is a version.
+  // Do not mistake a size or a year for a version.
   const [, major, minor = '0'] = /(?<![\d.])(\d{1,2})(?:[.-](\d{1,2}))?(?![\dbk]|\.\d+b)/.exec(plain) ?? [];
   return {
     name,

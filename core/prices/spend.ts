@@ -75,7 +75,9 @@ function dearestOf(price: Price): typeof plain {
   return price.hourCacheWriteMicrosPerMTok > price.inputMicrosPerMTok ? written : plain;
 }
 
-/** These functions create the same fields in the same order, without spreads: they run four times for each call. */
+/**
+ * These functions create the same fields in the same order and avoid spreads, for speed: they run four times per call.
+ */
 function expected(
   { input, cacheReads }: InputTokens,
   outputTokens: number,

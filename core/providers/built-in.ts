@@ -12,7 +12,7 @@ export type BuiltInSite = {
   readonly unlistedHosts?: RegExp;
   /** Each provider at these hosts, with the path of its base URL. */
   readonly apis: readonly (readonly [provider: string, path: string])[];
-  /** The paths at which no model is called. They are forwarded without being counted. */
+  /** Paths that do not call a model. Requests to them are forwarded without being counted. */
   readonly otherPaths?: RegExp;
   /** Set if the hosts also serve gRPC, which the sidecar cannot read. */
   readonly hasGrpc?: true;
@@ -91,7 +91,7 @@ const awsSites = (): readonly BuiltInSite[] => [
 
 /** Builds the list, which has several hundred host names. */
 export const builtInSites = (): readonly BuiltInSite[] => [
-  // The Agents SDK uploads its traces there.
+  // The OpenAI Agents SDK uploads its traces to this site.
   {
     hosts: ['api.openai.com', '*.api.openai.com'],
     apis: [['openai', '/v1']],

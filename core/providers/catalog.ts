@@ -19,7 +19,7 @@ export type CatalogProvider = {
   readonly protocol?: 'vercel' | 'other';
   /** Whether its hosts also serve unrelated APIs, so only the paths below `urls` are governed. */
   readonly isShared?: boolean;
-  /** Whether its hosts are an agent's own service, which also manages accounts and serves tools. */
+  /** Whether its hosts are the backend of an agent product, which also manages accounts and serves tools. */
   readonly isMixed?: boolean;
   /** Set if the user's account determines the host. It is captured only when all these variables are set. */
   readonly hostVariables?: readonly string[];

@@ -1,7 +1,7 @@
-// What each provider does with a model call whose connection closes, and the source of that fact.
+// Records what each provider does with a model call whose connection closes, and the source for that claim.
 //
-// Add a provider only with a source. A wrong `stops` undercharges. A wrong `continues` is worse: the sidecar then keeps
-// a call running that the disconnect would have ended.
+// Add a provider only with a source. An incorrect `stops` undercharges. An incorrect `continues` is worse: the sidecar
+// then keeps a call running that the disconnect would have ended.
 
 /** Whether a provider stops generating, and billing, when the connection closes. */
 export type AfterDisconnect = 'stops' | 'continues' | 'unknown';
@@ -37,7 +37,7 @@ export const DISCONNECT_RECORDS: readonly DisconnectRecord[] = [
     sources: [OPENROUTER],
   },
   {
-    // Users compared their calls with AWS's cost reports.
+    // The source is users' comparisons of their calls with AWS cost reports.
     providers: ['bedrock'],
     streamed: 'continues',
     nonStreamed: 'continues',
@@ -63,7 +63,7 @@ export const DISCONNECT_RECORDS: readonly DisconnectRecord[] = [
     sources: [OPENROUTER],
   },
   {
-    // A stream stops only at some of the providers that it routes to.
+    // Disconnecting stops a stream only at some of the providers that OpenRouter routes to.
     providers: ['openrouter'],
     streamed: 'unknown',
     nonStreamed: 'continues',

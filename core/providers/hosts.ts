@@ -15,8 +15,8 @@ export type ModelHost =
 type Variables = Readonly<Record<string, string | undefined>>;
 
 /**
- * The hosts whose calls Flyball can read. Only the names are kept, because a run calls few of the hundreds, and a
- * sidecar at rest has little memory to spare.
+ * The hosts whose calls Flyball can parse. Only the names are stored, to keep an idle sidecar's memory low: a run calls
+ * few of the hundreds of hosts.
  */
 export class GovernedHosts {
   /** A name may begin with `*.`, which represents one label. Some occur twice. */
@@ -83,8 +83,8 @@ export function isBelowPrefix(path: string, prefix: string): boolean {
 }
 
 /**
- * The API with the longest prefix of `path`. Without one, the provider with the shortest name: catalogs name a
- * subscription or a partner by appending to the name of the host's main provider.
+ * Returns the API with the longest prefix of `path`. If none matches, it returns the provider with the shortest name,
+ * because catalogs name subscriptions and partners by adding a suffix to the host's main provider.
  */
 export function closestApi<Api extends CatalogApi>(apis: readonly Api[], path: string): Api | undefined {
   const above = apis.filter((api) => isBelowPrefix(path, api.path));

@@ -66,12 +66,12 @@ export type HeldAttempt<Final> =
 type StillShort = { readonly kind: 'short'; readonly shortages: readonly Demand[]; readonly chain: Chain };
 
 /**
- * A call was at the head of a queue for `waitedMs` in total, then moved to another queue. It may block the first queue
- * only for as long again, so that one caller's slow limit does not stall a fast limit for all callers.
+ * Records that a call spent `waitedMs` at the head of a queue before moving to another. It may keep blocking the first
+ * queue for at most the same time again, so that one caller's slow limit does not stall a fast limit for all callers.
  */
 type Turn = { readonly waitedMs: number; readonly keptUntilMs: number };
 
-/** A call that is no longer held, and its decision. */
+/** A call released from the hold queue, and its decision. */
 export type WokenCall<Final> = { readonly held: HeldCall; readonly decision: Final };
 
 /** The held calls and the promised retry times of all buckets. */
@@ -103,7 +103,10 @@ export class AdmissionQueue {
     this.#newCalls.forget(slot);
   }
 
-  /** Call when the bucket's limit has changed. Its promises are dropped, so their retries count as new calls. */
+  /**
+   * Call when the bucket's limit has changed. Its promised retry times are dropped, so those retries count as new
+   * calls.
+   */
   reshaped(slot: Slot): void {
     this.#retries.forget(slot);
   }
@@ -134,7 +137,7 @@ export class AdmissionQueue {
     );
   }
 
-  /** A dry run of `wait`: holds nothing and promises nothing. */
+  /** A dry run of `wait`: it neither holds the call nor reserves a retry time. */
   preview(request: DecideRequest, chain: Chain, demands: readonly Demand[], nowMs: number): WaitPreview {
     const { waiting, waitMs, isHeld } = this.#plan(request, chain, demands, nowMs);
     if (isHeld) return { kind: 'hold', waitMs };
@@ -151,7 +154,7 @@ export class AdmissionQueue {
     return Math.max(1, this.#newCalls.waitMs(demand));
   }
 
-  /** Call when a call is allowed, to fulfil the promises to its caller. */
+  /** Call when a call is allowed, to release its caller's positions in the retry queues. */
   allowed(chain: Chain, request: Pick<DecideRequest, 'callerHash'>, nowMs: number): void {
     if (this.#retries.size === 0) return;
     for (const slot of chain.slots)
@@ -164,7 +167,7 @@ export class AdmissionQueue {
     if (this.#holds.size > 0) for (const slot of chain.slots) this.#holds.tryAt(slot, nowMs);
   }
 
-  /** Any level may have changed, so every queue is tried at the next `wake`. */
+  /** Schedules every queue to be retried at the next `wake`. Call it when any bucket level may have changed. */
   tryAll(nowMs: number): void {
     for (const slot of this.#holds.slots()) this.#holds.tryAt(slot, nowMs);
   }
@@ -187,7 +190,7 @@ export class AdmissionQueue {
       for (const slot of this.#holds.dueSlots(nowMs)) {
         for (const held of this.#serve(slot, attempt, woken, nowMs)) dismiss(held);
       }
-      // When an expired call leaves, the calls behind it may fit.
+      // Removing an expired call may unblock the calls behind it.
       const expired = this.#holds.expired(nowMs);
       if (expired.length === 0) return woken;
       for (const held of expired) dismiss(held);
@@ -265,11 +268,11 @@ export class AdmissionQueue {
   }
 
   /**
-   * Handles a head that still does not fit. True if it remains the head of this queue.
+   * Handles a call at the head of a queue that still does not fit. Returns true if it remains the head of this queue.
    *
    * A call that must wait longer for another bucket moves to that bucket's queue. It joins at the end, or at the front
-   * if it has already had its turn there. At the front it also blocks this queue, or it might never fit both buckets at
-   * once.
+   * if it has already had its turn there. In the latter case it also keeps blocking this queue, or it might never fit
+   * both buckets simultaneously.
    */
   #keepWaiting(slot: Slot, held: HeldCall, { shortages, chain }: StillShort, nowMs: number): boolean {
     const holds = this.#holds;
@@ -289,11 +292,12 @@ export class AdmissionQueue {
   }
 
   /**
-   * For a queue whose head has jumped to another queue. Unblocks it and returns false if that call cannot fit in time.
+   * Decides whether a queue stays blocked by a head that has jumped to another queue. Unblocks it and returns false if
+   * that call cannot fit in time.
    */
   #keepBlocking(slot: Slot, held: HeldCall, { waitMs }: Demand, nowMs: number): boolean {
     const untilMs = this.#turns.get(held)?.get(slot)?.keptUntilMs ?? nowMs;
-    // A call may end at any time.
+    // An unknown wait counts as the minimum, because a running call may end at any time.
     const soonestMs = nowMs + (waitMs === Number.POSITIVE_INFINITY ? 1 : Math.max(1, waitMs));
     if (soonestMs <= untilMs) this.#holds.tryAt(slot, untilMs);
     else this.#holds.release(slot);
@@ -359,7 +363,7 @@ export class AdmissionQueue {
     const share = this.#holds.shareBefore(slot, subjectOf(call), weightOf(request, rule));
     const waitMs = this.#newCalls.waitMs(demand, share);
     const isForEnds = missing + share * this.#holds.heldAmount(slot) <= returnable;
-    // For tokens and dollars, the time and size of refunds are unknown. The possibility of a refund is enough for a
+    // For tokens and dollars, the time and size of refunds are unknown, so the mere possibility of a refund justifies a
     // hold.
     const isUnknown = isForEnds && !this.#buckets.isGauge(slot);
     // A retry that arrives on time goes first, so it does not wait for held calls.

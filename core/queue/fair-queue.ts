@@ -1,17 +1,17 @@
-// The calls that wait for one bucket, in fair order: hierarchical start-time fair queueing (Goyal, Vin, Cheng 1996).
-// Parties share the queue by weight. The users of a party, and the sessions of a user, share equally.
-// Each party has the weight, not its class: else one Background agent would get more than each of 100 Normal ones.
+// The calls waiting for one bucket, in fair order: hierarchical start-time fair queueing (Goyal, Vin, Cheng 1996).
+// Parties (verified users or agents) share the queue by weight. The users of a party, and the sessions of a user, share
+// equally. Weights apply per party rather than per priority class; otherwise one Background agent would get more than
+// each of 100 Normal ones.
 
 import type { FairnessSubject } from '../call/subject.ts';
 import { type Tag, TagTree } from './tag-tree.ts';
 
 /**
- * Maximum number of groups without a waiting call that are remembered. Beyond it the longest idle ones count as new
- * again.
+ * Maximum number of idle groups to remember. Beyond it, the longest idle groups are forgotten and count as new again.
  */
 export const MAX_RESTING = 4_096;
 
-/** In a group this small, new members cannot keep the others waiting for long. */
+/** The group size up to which new members cannot delay the others for long. */
 const FEW_MEMBERS = 32;
 
 /** A call that joins the queue. */
@@ -39,7 +39,7 @@ class Group<Item> {
   readonly name: string;
   readonly weight: number;
   members: Map<string, Group<Item>> | undefined = undefined;
-  /** Members that wait, by the start tags of their first and of their last calls. */
+  /** The waiting members, indexed by the start tags of their first and last calls. */
   readonly firsts = new TagTree<Group<Item>>();
   readonly lasts = new TagTree<Group<Item>>();
   /** The waiting calls. Only sessions have any. */
@@ -47,7 +47,8 @@ class Group<Item> {
   /** The start tag of the member that was served last. An idle member restarts here, so it cannot save up credit. */
   virtualTime = 0;
   /**
-   * Where new members start. At `virtualTime`, a stream of new members would freeze that time and starve the others.
+   * The start tag for new members. If they started at `virtualTime`, a stream of new members would freeze that time and
+   * starve the others.
    */
   newTime = 0;
   /** True until the group is first served. */
@@ -196,7 +197,7 @@ export class FairQueue<Item> {
   }
 }
 
-/** The agents of one user may have several priorities. */
+/** The key includes the weight, because one user's agents may have different priorities. */
 function partyName({ party }: FairnessSubject, weight: number): string {
   return `${weight}\n${party}`;
 }

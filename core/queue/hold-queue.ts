@@ -8,7 +8,7 @@ import type { LimitRule } from '../policy/plan.ts';
 import { FairQueue, type QueuePosition } from './fair-queue.ts';
 import { type Tag, TagTree } from './tag-tree.ts';
 
-/** A call cannot join at the end of a queue of this length, nor anywhere in a queue twice as long. */
+/** Maximum queue length for joining at the end. At twice this length, a call cannot join at any position. */
 export const MAX_HELD = 10_000;
 
 /** One held call. Compare by identity. */
@@ -40,7 +40,7 @@ export type HeldCall = Pick<
 type BucketQueue = {
   readonly slot: Slot;
   readonly calls: FairQueue<HeldCall>;
-  /** Older queues are tried first. */
+  /** The queue's creation order. Older queues are tried first. */
   readonly order: number;
   /** The largest call that has waited since the queue was last empty. */
   largestAmount: number;
@@ -106,7 +106,8 @@ export class HoldQueue {
   }
 
   /**
-   * True if a call may join behind this fraction of the queue. A flood leaves room for calls that would go before it.
+   * True if there is room for a call behind this fraction of the queue. Even during a flood, room remains for calls
+   * that would be served earlier.
    */
   hasRoom(slot: Slot, share: number): boolean {
     return (1 + share) * this.length(slot) < 2 * MAX_HELD;
@@ -130,8 +131,8 @@ export class HoldQueue {
   }
 
   /**
-   * True if the call may jump to the front. Only one may at a time, and never two in a row, so half of the turns stay
-   * fair.
+   * True if the call may jump to the front of the queue. Only one call may do so at a time, and never two in a row, so
+   * at least half of the turns follow the fair order.
    */
   mayJump(slot: Slot, held: HeldCall): boolean {
     const queue = this.#queues.get(slot);
@@ -278,7 +279,7 @@ export class HoldQueue {
     this.#changed(queue, before);
   }
 
-  /** `before`: the queue's previous head. */
+  /** Handles a change to the queue. `before` is its previous head. */
   #changed(queue: BucketQueue, before: HeldCall | undefined): void {
     const head = headOf(queue);
     if (head === undefined) {

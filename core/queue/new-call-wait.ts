@@ -105,8 +105,8 @@ export class NewCallWait {
   }
 
   /**
-   * The longest time that the held calls keep the bucket busy. Each is served at a whole millisecond, and a bucket that
-   * is full before then does not refill meanwhile.
+   * An upper bound on the time to serve the held calls. Each is served on a millisecond boundary, and a bucket that
+   * fills before then loses the refill in between.
    */
   #heldMs(slot: Slot): number {
     const refillMs = refillMsFor(this.#buckets, slot, this.#holds.heldAmount(slot));
@@ -116,7 +116,7 @@ export class NewCallWait {
     return isFullEarly && !isRefilledInWholeMs ? refillMs + this.#holds.length(slot) : refillMs;
   }
 
-  /** For a bucket with a side table: its free capacity behind the fraction `share` of the held calls. */
+  /** For a window log or session set: its free capacity after serving the fraction `share` of the held calls. */
   #roomOf(slot: Slot, share: number): WindowRoom | undefined {
     const room = roomOf(this.#buckets, slot);
     return room && roomBehind(room, Math.ceil(share * this.#holds.heldAmount(slot)));

@@ -1,29 +1,32 @@
-// Assigns retry times to denied callers. Each gets the next position in the queue of its bucket, so callers that obey
-// Retry-After do not collide. An assigned time is a promise. retry-time.ts computes the times.
+// Assigns retry times to denied callers. Each gets the next position in its bucket's queue, so callers that honor
+// Retry-After do not collide. An assigned time is called a promise. retry-time.ts computes the times.
 //
-// Many callers never retry, such as the users of a web service. Their positions would lengthen every later wait without
-// bound. So each queue counts how many of its promises expire. While many do, a caller gets a position only when it has
-// come back once. Until then its promise is tentative: it has a time, but delays nobody.
+// Many callers never retry, such as the users of a web service, and their positions would lengthen every later wait
+// without bound. Each queue therefore tracks how many of its promises expire unused. While that rate is high, a caller
+// gets a position only after it has retried once. Until then its promise is tentative: it has a time, but does not
+// delay other callers.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import { isKept, nextDueMs, type PromiseList, type RetryPromise, type RetryRequest } from './retry-time.ts';
 
 /**
- * Maximum number of promises per bucket. Further callers get the time at the end of the queue, which then no longer
- * moves.
+ * Maximum number of promised retry times per bucket. Further callers all get the time at the end of the queue, without
+ * extending it.
  */
 export const MAX_PROMISES = 1_024;
 
 /** Maximum number of promises of all buckets together, apart from FEW_PROMISES for each: about 10 MB. */
 export const MAX_ALL_PROMISES = 65_536;
 
-/** Every bucket may keep this many promises, so that a flood at other buckets cannot take its queue away. */
+/** The number of promises guaranteed to every bucket, so that a flood at other buckets cannot crowd out its queue. */
 export const FEW_PROMISES = 8;
 
-/** A retry that is later than this counts as a new call. */
+/** A retry that arrives more than this long after its promised time counts as a new call. */
 export const PROMISE_EXPIRY_MS = 5_000;
 
-/** New promises are tentative while more than one of the recent callers, and more than this share, never retried. */
+/**
+ * New promises are tentative while the recent callers that never retried number more than one and exceed this fraction.
+ */
 const MAX_ABSENT_SHARE = 0.25;
 
 /** The decay applied per caller, so that roughly the last 64 count. */
@@ -229,7 +232,8 @@ class BucketQueue implements PromiseList {
 }
 
 /**
- * The time to announce to a caller that keeps its position: the same as before until that has passed, then the rest.
+ * The retry time to report to a caller that keeps its position: the previously reported time until that has passed, and
+ * then the actual due time, capped at `latestMs`.
  */
 function announcedMs(
   promised: RetryPromise,
@@ -239,7 +243,7 @@ function announcedMs(
   return nowMs < promised.announcedMs ? promised.announcedMs : Math.min(promised.dueMs, latestMs);
 }
 
-/** True if the caller has shown that it retries. */
+/** True if the caller has retried before, and so is expected to retry again. */
 function isProven({ isReturning, hasCome }: RetryPromise): boolean {
   return isReturning || hasCome;
 }

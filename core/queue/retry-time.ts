@@ -9,13 +9,15 @@
 
 import { roomAtMs, type WindowRoom } from '../bucket/window-room.ts';
 
-/** Positions are a tenth wider than necessary, so that a late caller does not make the next one fail. */
+/**
+ * Retry times are spaced 10 % further apart than necessary, so that a late caller does not cause the next one to fail.
+ */
 const SPACING = 1.1;
 
 /**
- * Jitter is only added: at most this fraction of one position, and at most 5 s. With the spacing, N callers that are
- * denied together all get a time within 1.2 N positions. Very short positions may add a millisecond each. The bound to
- * keep is 1.25 N.
+ * Jitter is always positive: at most this fraction of one position, and at most 5 s. With the spacing, N callers denied
+ * together all get a time within 1.2 N positions, plus up to a millisecond each for very short positions. The required
+ * bound is 1.25 N.
  */
 const JITTER_SHARE = 0.1;
 const MAX_JITTER_MS = 5_000;
@@ -28,10 +30,12 @@ const ROUNDING_MS = 1e-3;
 
 /** A bucket that refills evenly. Times are fractional milliseconds. */
 type EvenBucket = {
-  /** When the bucket would have been empty, had it refilled to its level since; in the future for debt. */
+  /**
+   * The time at which the level was 0, extrapolated from the refill rate. It is in the future if the bucket is in debt.
+   */
   readonly emptyAtMs: number;
   readonly msPerUnit: number;
-  /** The time to refill from empty to full; Infinity if a late caller wastes nothing. */
+  /** The time to refill from empty to full; Infinity if no refill is lost when a caller retries late. */
   readonly capacityMs: number;
 };
 
@@ -43,13 +47,16 @@ export type RetryRequest = (EvenBucket | WindowBucket) & {
   /** Identifies the caller: a 32-bit number. */
   readonly callerHash: number;
   readonly amount: number;
-  /** The call cannot pass before this time, even without other callers. An estimate, as for a gauge, does not count. */
+  /**
+   * A hard lower bound on when the call can pass, even without other callers. Estimated waits, such as a gauge's, are
+   * not included.
+   */
   readonly leastMs: number;
   /** When the bucket could serve the call if there were no other promises. */
   readonly earliestMs: number;
   /**
-   * The latest retry time to announce, even if the caller's position is later. Absent if it would just be denied again
-   * then.
+   * The latest retry time to report, even if the caller's position is later. Absent if a retry at that time would only
+   * be denied again.
    */
   readonly latestMs?: number | undefined;
 };
@@ -57,7 +64,7 @@ export type RetryRequest = (EvenBucket | WindowBucket) & {
 /** The units that a caller will take, and when. */
 type PlannedCharge = { readonly amount: number; readonly dueMs: number };
 
-/** A promise to one caller. */
+/** A retry time promised to one caller. */
 export type RetryPromise = {
   readonly callerHash: number;
   readonly amount: number;
@@ -66,7 +73,10 @@ export type RetryPromise = {
   readonly isReturning: boolean;
   /** The retry time that was announced: `dueMs`, or earlier while the position is far back. */
   announcedMs: number;
-  /** True if the caller has retried for this promise, and still waits: it is held, or its position is further back. */
+  /**
+   * True if the caller has already retried but is still waiting, because it is held or its position is later in the
+   * queue.
+   */
   hasCome: boolean;
 };
 
@@ -80,7 +90,7 @@ export type PromiseList = {
   end: (EvenBucket & { readonly endMs: number; readonly validUntilMs: number }) | undefined;
 };
 
-/** True if an early retry keeps its time. It does unless the call cannot pass by then. */
+/** True if a caller that retries early keeps its promised time, which it does unless the call cannot pass by then. */
 export function isKept({ dueMs }: RetryPromise, { leastMs }: RetryRequest, nowMs: number): boolean {
   return nowMs < dueMs && leastMs <= dueMs;
 }
@@ -120,8 +130,8 @@ function emptyBehindMs(queue: PromiseList, bucket: EvenBucket, nowMs: number): n
 }
 
 /**
- * The first whole millisecond at which the bucket holds the amount before another caller is due. Undefined if that
- * would delay a caller that was already delayed once. Any other caller may be delayed once.
+ * The first integer millisecond at which the bucket has the amount before another caller is due. Taking that gap may
+ * delay other callers, but each only once: returns undefined if it would delay one a second time.
  */
 function firstGapMs(
   promises: readonly RetryPromise[],
@@ -139,7 +149,7 @@ function firstGapMs(
   };
   for (const promised of promises) {
     const dueMs = Math.max(earliestMs, Math.ceil(holdsMs(amount)));
-    // A caller with the same millisecond may arrive first.
+    // Require a strictly earlier time, because a caller due in the same millisecond may arrive first.
     if (gapMs === undefined && dueMs < promised.dueMs) {
       gapMs = dueMs;
       serve({ amount, dueMs });
@@ -164,7 +174,7 @@ function isReturning(promised: RetryPromise): boolean {
   return promised.isReturning;
 }
 
-/** When the bucket would be empty after this promise, if it would be at `emptyMs` before. */
+/** The bucket's empty time after serving this promise, given that it was `emptyMs` beforehand. */
 function emptyAfter(
   { amount, dueMs }: PlannedCharge,
   at: {

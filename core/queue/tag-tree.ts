@@ -4,7 +4,7 @@
 export type Position = {
   readonly at: number;
   readonly order: number;
-  /** The item's part in `beyond`: `weight` for each unit of distance, and `extra` once. Both default to 0. */
+  /** The item's contribution to `beyond`: `weight` per unit of distance, plus `extra`. Both default to 0. */
   readonly weight?: number;
   readonly extra?: number;
 };

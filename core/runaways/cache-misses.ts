@@ -1,8 +1,8 @@
-// The rule "cache misses": a conversation keeps paying the full price for a prefix that it has just sent. It evaluates
-// calls after they finish, so it can only report.
+// The "cache misses" rule: detects a conversation that repeatedly pays full price for a prefix that it has just sent.
+// It evaluates calls after they finish, so it can only report.
 //
-// A call repeats the whole prompt of the call before it, and should read that much from the provider's cache. The rule
-// compares the two usage reports, and so finds a miss whatever its cause.
+// A call repeats the whole prompt of the previous call, and should read that much from the provider's cache. The rule
+// compares the two usage reports, so it detects a miss regardless of its cause.
 
 import { wholeInputTokens } from '../call/counted-tokens.ts';
 import type { Usage } from '../call/usage.ts';
@@ -30,20 +30,26 @@ export type ReportedCall = {
   readonly price: Price;
 };
 
-/** A miss in a conversation that keeps missing. */
+/** The cost of a cache miss in a conversation that misses repeatedly. */
 export type CacheLoss = {
-  /** The loss of this call, and of the recent misses that were not returned before. */
+  /** The extra cost of this call, plus that of recent misses not yet reported. */
   readonly micros: number;
-  /** The misses and the loss of the conversation so far. */
+  /** The conversation's number of misses and total extra cost so far. */
   readonly calls: number;
   readonly totalMicros: number;
   /** True for the first loss, and whenever the total has grown tenfold. */
   readonly isNews: boolean;
 };
 
-/** The largest minimum for a cached prefix at Anthropic, OpenAI and Gemini. Less may be uncacheable, or rounding. */
+/**
+ * The largest minimum cacheable prefix among Anthropic, OpenAI and Gemini. A smaller miss may be uncacheable or due to
+ * rounding.
+ */
 const MIN_MISSED_TOKENS = 4_096;
-/** At a tenth of the price for cached input, this much already doubles the cost of a prefix. */
+/**
+ * The smallest missed fraction that counts. With cached input at a tenth of the price, it already doubles the cost of a
+ * prefix.
+ */
 const MIN_MISSED_SHARE = 0.1;
 
 /** The shortest cache lifetime at those providers, and the extended lifetime at Anthropic and Bedrock. */
@@ -75,7 +81,10 @@ export function mayMissCache(bodyBytes: number, features: InputFeatures | undefi
 export class CacheMisses {
   readonly #prompts = new RecentTable<SentPrompt>(MAX_SUBJECTS);
 
-  /** Counts a call. Undefined unless it missed the cache, and its conversation keeps doing so. */
+  /**
+   * Records a call. Returns the loss if it missed the cache and its conversation misses repeatedly; otherwise
+   * undefined.
+   */
   count({ scope, link, sentMs, usage, price }: ReportedCall): CacheLoss | undefined {
     const tokens = wholeInputTokens(usage);
     if (tokens < MIN_MISSED_TOKENS || !isOnePrompt(usage) || !hasCachePrice(price)) return undefined;
@@ -84,7 +93,7 @@ export class CacheMisses {
     const prompt = { tokens, expiresMs: sentMs + lifetimeOf(usage), misses };
     this.#remember(mix(scope, link.own), prompt, sentMs);
     if (usage.id !== undefined) this.#prompts.set(mix(scope, hashString(usage.id)), prompt);
-    // A prompt that has shrunk was compacted.
+    // A shorter prompt means that the conversation was compacted, so a miss is expected.
     if (before === undefined || sentMs >= before.expiresMs || tokens < before.tokens) return undefined;
     const missed = before.tokens - usage.cacheReadTokens;
     const isMiss = missed >= Math.max(MIN_MISSED_TOKENS, MIN_MISSED_SHARE * before.tokens);
@@ -137,7 +146,10 @@ function lifetimeOf({ cacheWriteTokens, hourCacheWriteTokens }: Usage): number {
   return cacheWriteTokens > 0 && hourCacheWriteTokens === cacheWriteTokens ? HOUR_LIFETIME_MS : LIFETIME_MS;
 }
 
-/** How much less the call would have cost with `missed` more tokens from the cache. Writes follow reads in a prompt. */
+/**
+ * How much less the call would have cost had `missed` more tokens been read from the cache. They are deducted from
+ * cache writes first, because writes follow reads in a prompt.
+ */
 function lostMicros(price: Price, usage: Usage, missed: number): number {
   const paid = { ...usage, media: undefined };
   const written = Math.min(missed, usage.cacheWriteTokens);

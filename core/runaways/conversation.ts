@@ -1,16 +1,17 @@
-// The rule "nothing new". Healthy agents repeat calls too, so a loop is detected by repeated results.
+// The "nothing new" rule. Healthy agents repeat calls too, so loops are detected by repeated results instead.
 
 /** A tool result or a message that a model call adds to its conversation, as unsigned 32-bit hashes. */
 export type NewItem = {
   /** A hash of the start of the call, ignoring numbers. */
   readonly call: number;
-  /** Equal for the same call with the same result. */
+  /** A hash that is equal for the same call with the same result. */
   readonly same: number;
   /**
-   * Equal for similar results that may be either a loop or real progress, such as the same failure for different items.
+   * A hash that is equal for similar results, which may indicate either a loop or real progress, such as the same
+   * failure for different items.
    */
   readonly alike: number;
-  /** Equal for the same failure from any call; 0 for a result that is specific to its own call. */
+  /** A hash that is equal for the same failure from any call; 0 for a result that is specific to its own call. */
   readonly failure: number;
   /** A hash of the failed call. Equal for calls that differ only in the requested item. */
   readonly wording: number;
@@ -22,7 +23,7 @@ export type NewItem = {
 export type ConversationTurn = {
   /** The number of items in its history. */
   readonly length: number;
-  /** The items after the model's last response; empty in a first call. */
+  /** The items added since the model's last response; empty in the first call. */
   readonly news: readonly NewItem[];
 };
 
@@ -36,14 +37,14 @@ const UNUSED = 2 ** 32 - 1;
 /** Familiarity levels of a result. A call has the lowest level among its results. */
 const NEW = 0;
 const ALIKE = 1;
-/** The same failure at another line, which may be a step forward. */
+/** The same failure at a different line, which may indicate progress. */
 const MOVED = 2;
 const KNOWN = 3;
 
 export class Conversation {
   /** The number of consecutive calls without a new result. */
   calls = 0;
-  /** Like `calls`, but a failure that has moved counts half. */
+  /** Like `calls`, but a failure that recurs at a different line counts as half. */
   score = 0;
   /** Like `calls`, but also counts calls whose results were merely similar to earlier ones. */
   alikeCalls = 0;
@@ -64,8 +65,9 @@ export class Conversation {
   #length = 0;
 
   /**
-   * Counts a call if its history has grown. The same length means a retry after an error. A shorter history is a new
-   * run of the same task, and clears the remembered results. Returns the longest count of calls that may be a loop.
+   * Records a call, and counts it only if its history has grown. An unchanged length indicates a retry after an error.
+   * A shorter history indicates a new run of the same task, and clears the remembered results. Returns the longest
+   * streak of calls that may be a loop.
    */
   take({ length, news }: ConversationTurn, nowMs: number): number {
     if (length < this.#length) this.#seen.fill(UNUSED);
@@ -93,7 +95,7 @@ export class Conversation {
     this.isNotified = false;
   }
 
-  /** The count of relapses starts again with a new failure, and when the call that failed succeeds. */
+  /** Tracks repeated failures. The relapse count resets on a new failure, or when the failing call succeeds. */
   #countFailures(news: readonly NewItem[]): number {
     const failed = news.findLast(({ failure }) => failure !== 0);
     this.#failures = failed && news.every(({ failure }) => failure !== 0) ? this.#failures + 1 : 0;
@@ -107,7 +109,7 @@ export class Conversation {
     return Math.max(this.#relapses, this.#failures < MEMORY ? 0 : this.#failures);
   }
 
-  /** Remembers a result, and returns how well it was already known. */
+  /** Records a result, and returns its familiarity level. */
   #remember({ same, alike, failure, wording, lines }: NewItem): number {
     const seen = this.#seen;
     let known = NEW;

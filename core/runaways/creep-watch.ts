@@ -11,23 +11,26 @@ export const DAY_MS = 86_400_000;
 const CELL_BITS = 6;
 
 /**
- * How many of the fullest cells are omitted from today's count, and of the usual count. So two subjects that become
- * heavy add nothing to today, and two that always were heavy do not mask the others.
+ * How many of the fullest cells are excluded from today's count and from the baseline. Two subjects that become heavy
+ * users then do not inflate today's count, and two that always were heavy do not mask the others.
  */
 export const HEAVY_TODAY = 4;
 const HEAVY_USUALLY = 2;
 
-/** Any four days in a row include a whole working day. */
+/** The learning period. Any four consecutive days include a full working day. */
 const LEARNING_DAYS = 4;
 const WEEK_DAYS = 7;
 
-/** A day is unusual at UNUSUAL times the usual calls plus MARGIN_CALLS, because small numbers vary a lot. */
+/**
+ * A day is anomalous once its calls reach UNUSUAL times the baseline plus MARGIN_CALLS. The margin allows for the
+ * variance of small counts.
+ */
 const UNUSUAL = 1.5;
 const MARGIN_CALLS = 100;
 
 /**
- * The usual count moves towards the week's busiest day by at most these factors a day. Otherwise it would absorb a
- * creep.
+ * The baseline moves towards the week's busiest day by at most these factors per day. Otherwise it would absorb gradual
+ * abuse.
  */
 const RISE = 1.02;
 const FALL = 0.95;
@@ -44,7 +47,7 @@ class DailyUse {
   #week: readonly number[] = [];
   #usual = 0;
   #endMs: number;
-  /** Today cannot be unusual before this many more calls. Infinity while learning. */
+  /** The minimum number of further calls before today could be anomalous. Infinity during the learning period. */
   #callsToCheck = Number.POSITIVE_INFINITY;
   #isNotified = false;
 
@@ -58,7 +61,8 @@ class DailyUse {
     this.#callsToCheck -= 1;
     if (this.#callsToCheck > 0 || this.#isNotified) return undefined;
     const calls = this.#callsWithout(HEAVY_TODAY);
-    // Do not check again after each call of a heavy subject while the others stay just below the bound.
+    // Skip a minimum number of calls, so that a heavy subject does not trigger a check on every call while the others
+    // stay just below the bound.
     this.#callsToCheck = Math.max(this.#cells.length, this.#bound - calls);
     this.#isNotified = calls >= this.#bound;
     return this.#isNotified ? { calls, usualCalls: Math.round(this.#usual) } : undefined;
@@ -95,8 +99,8 @@ export class CreepWatch {
   readonly #targets = new RecentTable<DailyUse>(MAX_TARGETS);
 
   /**
-   * Counts an allowed call for its subject: its user, verified or not, or else its agent. Returns a creep at most once
-   * a day for each target. That day's total then becomes the usual count.
+   * Counts an allowed call against its subject: its user, verified or not, or else its agent. Returns a detection at
+   * most once a day per target. That day's total then becomes the baseline.
    */
   count(call: Call, nowMs: number): Creep | undefined {
     const key = mix(hashString(call.upstream), hashString(targetOf(call)));

@@ -1,4 +1,4 @@
-// The rule "explosion": an agent, or its subagents, start more and more agents.
+// The "explosion" rule: detects an agent, or its subagents, starting an ever-growing number of agents.
 
 export const EXPLOSION_WINDOW_MS = 600_000;
 
@@ -12,7 +12,7 @@ export type Explosion = { readonly agents: number; readonly isNested: boolean };
 
 /** The subagents that one session has started recently. */
 export class Family {
-  /** The last explosion whose agents were not stopped, and until when they are held. */
+  /** The last explosion whose agents were held rather than stopped, and when the hold ends. */
   held: (Explosion & { readonly untilMs: number; isNotified: boolean }) | undefined;
   #allMs: number[] = [];
   #nestedMs: number[] = [];

@@ -1,4 +1,4 @@
-// The rule "ignored wait". A caller that retries a denied call too early is held briefly, then longer, and finally
+// The "ignored wait" rule. A caller that retries a denied call too early is held briefly, then longer, and is finally
 // denied for a while.
 
 import { RecentTable } from './recent-table.ts';
@@ -16,7 +16,8 @@ const EXPIRY_MS = 5_000;
 const MAX_WAITS = 16;
 
 /**
- * Concurrent callers of the same call look like one caller that retries. The rule is suspended for them for this time.
+ * Concurrent callers making identical calls look like one retrying caller, so the rule is suspended for them for this
+ * long.
  */
 const CROWD_MS = 60_000;
 
@@ -31,7 +32,7 @@ type Steps = {
   deniedUntilMs: number;
 };
 
-/** Calls are identified by a hash of their caller and their whole content. */
+/** Escalates the penalty for early retries. Calls are identified by a hash of their caller and full content. */
 export class Ladder {
   readonly #steps = new RecentTable<Steps>(MAX_SUBJECTS);
   #busyUntilMs = 0;
@@ -87,7 +88,10 @@ export class Ladder {
   }
 }
 
-/** How early a call is. Undefined if no wait is open, or if a wait is over; that wait is then removed. */
+/**
+ * Returns how many milliseconds early a retry is. Returns undefined if there is no pending wait, or if the earliest one
+ * has elapsed, in which case that wait is removed.
+ */
 function takeWait(steps: Steps, nowMs: number): number | undefined {
   steps.duesMs = steps.duesMs.filter((dueMs) => nowMs <= dueMs + EXPIRY_MS);
   const earlyMs = (steps.duesMs[0] ?? nowMs) - nowMs;

@@ -11,9 +11,9 @@ export const RUNAWAY_ID = /^[0-9a-f]{8}$/;
 export type Quarantine = {
   /** See RUNAWAY_ID. */
   readonly runaway: string;
-  /** Name of the policy that has the action. */
+  /** The name of the policy whose `anomaly` action caused the quarantine. */
   readonly policy: string;
-  /** One sentence. */
+  /** The reason for the quarantine, in one sentence. */
   readonly reason: string;
 };
 

@@ -1,5 +1,5 @@
-// The three rules that distinguish a runaway from a busy agent, over all model calls of a process. They see and keep
-// only numbers.
+// The three rules that distinguish a runaway from a busy agent, applied to all model calls of a process. They process
+// and store only numbers, never prompt text.
 
 import { mix } from '../common/hash-string.ts';
 import { Conversation, type ConversationTurn } from './conversation.ts';
@@ -9,7 +9,7 @@ import { UpstreamErrorRun } from './upstream-error-run.ts';
 
 export const RUNAWAY_RULES = ['nothing_new', 'hammering', 'explosion', 'ignored_wait'] as const;
 
-/** What can happen to a call, mildest first. stop: the call starts a quarantine. */
+/** The actions that can be taken on a call, mildest first. `stop` starts a quarantine. */
 export const RUNAWAY_ACTS = ['note', 'hold', 'deny', 'stop'] as const;
 
 /** A model call, as signed 32-bit hashes. */
@@ -24,7 +24,7 @@ export type HashedCall = {
   readonly lineage: Lineage | undefined;
 };
 
-/** Hashes that are distinct across sessions. `parent` need not be a subagent. */
+/** A subagent's ancestry, as hashes that are distinct across sessions. `parent` may be the main agent. */
 export type Lineage = { readonly family: number; readonly agent: number; readonly parent: number };
 
 /** A rule has matched a call. `isFirst`: users have not yet been notified of this runaway, or of its stop. */
@@ -58,7 +58,7 @@ export type RunawayVerdict = {
 /** The verdicts of `RunawayRules`; the others come from `Ladder`. */
 type RuleVerdict = Exclude<RunawayVerdict, { rule: 'ignored_wait' }>;
 
-/** Thresholds for calls without new results. Runs that solved their task had at most 4. */
+/** Thresholds for consecutive calls without new results. Agent runs that solved their task had at most 4 such calls. */
 const NOTE_AT = 4;
 const HOLD_AT = 8;
 const STOP_AT = 16;
@@ -94,7 +94,10 @@ export class RunawayRules {
     return ofTurn === undefined || ofTurn.act === 'note' ? (ofFamily ?? ofTurn) : ofTurn;
   }
 
-  /** Records the provider's status. Only 429 and 5xx count for hammering: other errors are the caller's to fix. */
+  /**
+   * Records the provider's response status. Only 429 and 5xx count towards the "hammering" rule, because other errors
+   * are client errors.
+   */
   answered(call: HashedCall, status: number, retryAfterMs: number | undefined, nowMs: number): void {
     const key = mix(call.conversation, call.target);
     if (status === 429 || status >= 500) {

@@ -1,4 +1,5 @@
-// Messages about a runaway for agents and users. Only a note names a tool from the prompt, and only the agent gets it.
+// Messages about a runaway, for agents and users. Only the note to the model includes a tool name from the prompt, and
+// it is sent only to the agent.
 
 import { toTimestamp } from '../common/timestamp.ts';
 import type { CacheLoss } from './cache-misses.ts';

@@ -1,4 +1,4 @@
-// The rule "hammering": an upstream responds with 429 or 5xx, and its client keeps retrying immediately.
+// The "hammering" rule: detects a client that keeps retrying immediately while an upstream responds with 429 or 5xx.
 
 /**
  * This many errors in a row within the window start a pause. Exponential backoff from half a second never reaches it.
@@ -12,7 +12,7 @@ const MAX_PAUSE_MS = 600_000;
 
 /** The 429 and 5xx responses of an upstream since its last other response. */
 export class UpstreamErrorRun {
-  /** Until then no call is sent to the upstream; 0 before the first pause. */
+  /** No call is sent to the upstream before this time; 0 before the first pause. */
   pausedUntilMs = 0;
   /** True once users have been notified. */
   isNotified = false;

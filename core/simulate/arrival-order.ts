@@ -1,5 +1,5 @@
-// Reorders a decision log by arrival time. The log has a call at its decision and its usage at its end, but a
-// simulation needs both at its arrival.
+// Reorders a decision log by arrival time. The log records a call when it is decided and its usage when it ends, but a
+// simulation needs both when the call arrives.
 
 import type { Call } from '../call/call.ts';
 import { Agenda } from './agenda.ts';
@@ -11,7 +11,7 @@ export type Arrival = { readonly atMs: number; readonly call: Call; readonly use
 /** The maximum time that a call waits for its decision, which is the wait for an approval. */
 const MAX_HELD_MS = 10 * 60_000;
 
-/** No call runs longer, so a later end comes from a damaged line. */
+/** Maximum call duration. A later end time indicates a corrupt log line. */
 const MAX_CALL_MS = 24 * 60 * 60_000;
 
 /** How long to wait for the end of a call, and how many calls to buffer meanwhile, at about 1 KiB each. */

@@ -36,7 +36,7 @@ export type AgentSums = SimulatedAgent & {
   readonly limits: (OutcomeCause & Figures)[];
 };
 
-/** Further agents share one row. */
+/** Maximum number of agents with their own row. Further agents share one row. */
 export const MAX_AGENTS = 1_000;
 const OTHERS: SimulatedAgent = { namespace: '', agent: '(other agents)' };
 

@@ -1,4 +1,5 @@
-// Policies as a simulation enforces them: without mode Shadow, and without rules that need data that a log lacks.
+// Adapts policies for a simulation: Shadow mode becomes Enforce, and rules that need data missing from the log are
+// dropped.
 
 import { type Call, type CustomValues, UNKNOWN } from '../call/call.ts';
 import { type PolicySet, planPolicySet, planStops, type Reach, selects } from '../policy/plan.ts';
@@ -8,7 +9,7 @@ import { EVERYTHING, NAMESPACE_NAME_LABEL } from '../policy/value/selector.ts';
 import { readsAttribute } from '../policy/when/when.ts';
 import { type AnomalyPlan, planAnomaly } from '../runaways/anomaly-plan.ts';
 
-/** The labels that a simulation knows of an agent. */
+/** A simulation has no labels for agents or namespaces. */
 export const NO_LABELS = { labels: {}, namespaceLabels: {} };
 
 /** Attributes that expressions can read but that no log has. */
@@ -29,8 +30,8 @@ export function lackOf({ unit, match }: Limit): string | undefined {
 const UNASKED: OnLimit = { kind: 'Hold', maxWaitMs: undefined };
 
 /**
- * The policy in mode Enforce, for agents with any labels, with only the rules that a simulation can evaluate. It asks
- * nobody for approval.
+ * Returns the policy in Enforce mode, matching agents with any labels, with only the rules that a simulation can
+ * evaluate. It never requests approval.
  */
 export function toJudged(policy: Policy): Policy {
   return {
@@ -89,7 +90,7 @@ export class SimulationPlan {
       tools: plans.flatMap(({ tools }) => tools),
       sessions: plans.flatMap(({ sessions }) => sessions),
       stops: plans.flatMap(({ stops }) => stops),
-      // Runaways are found in prompts, which a log does not have.
+      // Runaway detection needs prompts, which a log does not contain.
       anomaly: traffic === 'invented' ? planAnomaly(judged, NO_LABELS, 1, reach) : undefined,
     };
     const parts = policies.flatMap(({ customParts = [] }) => customParts);

@@ -7,9 +7,9 @@ import { lackOf, type Traffic, unloggedIn } from './simulation-plan.ts';
 
 export type UnjudgedRule = {
   readonly policy: string;
-  /** A field of `spec`, or `limits[NAME]`. */
+  /** The excluded rule: a field of `spec`, or `limits[NAME]`. */
   readonly rule: string;
-  /** One sentence. */
+  /** Why the rule is not simulated, in one sentence. */
   readonly why: string;
 };
 

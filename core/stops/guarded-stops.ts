@@ -8,7 +8,7 @@ export class GuardedStops {
   #stops: readonly StopAction[];
   #lines: readonly string[];
 
-  /** `actions` is the file's content before the agent starts. All of these actions count. */
+  /** `actions` is the file's content before the agent starts, so all of these actions are trusted. */
   constructor(actions: readonly StopAction[]) {
     this.#stops = actions.reduce(applyAction, []);
     this.#lines = actions.map(toLine);
@@ -27,13 +27,13 @@ export class GuardedStops {
     this.#lines = lines;
     for (const action of actions.slice(firstNew)) {
       const held = this.#stops.find(({ target }) => isSameTarget(target, action.target));
-      // Do not use `applyAction`: a line with a time in the future would end the other stops.
+      // Do not use `applyAction`: a line with a future timestamp would expire the other stops.
       if (action.kind === 'stop' && action.untilMs >= (held?.untilMs ?? 0))
         this.#stops = [...this.#stops.filter((stop) => stop !== held), action];
     }
   }
 
-  /** Lifts a stop, after a person has confirmed that. */
+  /** Lifts a stop. Call it only after a user has confirmed the action. */
   lift(target: StopTarget): void {
     this.#stops = this.#stops.filter((stop) => !isSameTarget(stop.target, target));
   }

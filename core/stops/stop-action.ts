@@ -12,8 +12,8 @@ export type StopAction = Stop & {
   /** Wall-clock time. */
   readonly atMs: number;
   /**
-   * Set if the author had rights only in some namespaces. Without it the action counts as made with cluster-wide
-   * rights, and so does every action of an earlier version.
+   * Set if the author had only namespace-scoped permissions. If absent, as in all actions from earlier versions, the
+   * action is treated as made with cluster-wide permissions.
    */
   readonly rights?: 'namespace';
   /** Only in the history: when the control plane recovered this action, which etcd had lost. */
@@ -21,7 +21,8 @@ export type StopAction = Stop & {
 };
 
 /**
- * The stops that are active after an action, oldest first. It replaces or lifts the stop with its target, and no other.
+ * Returns the active stops after applying an action, oldest first. The action replaces or lifts only the stop with the
+ * same target.
  */
 export function applyAction(stops: readonly StopAction[], action: StopAction): StopAction[] {
   const others = activeAt(stops, action.atMs).filter(({ target }) => !isSameTarget(target, action.target));
@@ -46,7 +47,7 @@ export function isQuarantine({ target, by }: Pick<StopAction, 'target' | 'by'>):
   return target.runaway !== undefined && by.startsWith('the policy ');
 }
 
-/** Whether only cluster-wide rights lift this stop. */
+/** Whether lifting this stop requires cluster-wide permissions. */
 export function needsClusterRights(stop: Pick<StopAction, 'target' | 'by' | 'rights'>): boolean {
   return stop.rights === undefined && !isQuarantine(stop);
 }
@@ -97,7 +98,10 @@ export function parseAction(data: unknown): StopAction | undefined {
   return { kind, atMs, by, target, untilMs, reason, ...toRights(data.rights) };
 }
 
-/** Like `parseActions`, for a history. Only there can an action be marked as recovered, so no author can claim that. */
+/**
+ * Like `parseActions`, but for a history. Only history entries may be marked as recovered, so that an author cannot
+ * forge that marker.
+ */
 export function parseHistory(list: unknown): StopAction[] {
   if (!Array.isArray(list)) return [];
   return list.flatMap((data: unknown) => {

@@ -5,7 +5,7 @@ import { isMap } from '../common/plain-value.ts';
 import { parseActions, type StopAction, toActionData } from './stop-action.ts';
 
 export type StopList = {
-  /** Ascending; 0 before the first action. */
+  /** The list's revision, which only increases; 0 before the first action. */
   readonly revision: number;
   readonly stops: readonly StopAction[];
   /** Proof that a replica sent this list. Absent in etcd, and if the list has unsaved stops. */

@@ -1,4 +1,4 @@
-// Merges a list of stops that etcd has lost into the stops that it has now.
+// Merges a list of stops that etcd has lost into its current stops.
 
 import {
   activeAt,
@@ -10,12 +10,13 @@ import {
 } from './stop-action.ts';
 import type { StopList } from './stop-list.ts';
 
-/** A list shows that a stop was lifted, but not by whom. */
+/** The author recorded for a recovered resume, because a stop list does not record who lifted a stop. */
 const UNKNOWN_AUTHOR = 'an unknown user';
 
 /**
- * The actions that turn `current` into the stops that would be active had `lost` never been lost. `later` are the
- * actions since `lost.revision`, oldest first, and they take precedence. A stop that `lost` lacks was lifted.
+ * Returns the actions that turn `current` into the stops that would be active had `lost` never been lost. `later` are
+ * the actions since `lost.revision`, oldest first, and they take precedence. A stop that is missing from `lost` is
+ * treated as lifted.
  */
 export function planRecovery(
   lost: StopList,
@@ -23,7 +24,7 @@ export function planRecovery(
   current: readonly StopAction[],
   wallMs: number,
 ): StopAction[] {
-  // The rights of a later action were checked against a list that lacked the lost stops.
+  // Recheck permissions, because the later actions were authorized against a list without the lost stops.
   const replayed = later.reduce(
     (stops, action) => (findProtected(stops, action) ? stops : applyAction(stops, action)),
     lost.stops,

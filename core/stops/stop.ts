@@ -27,7 +27,7 @@ export function findStop(
   return found;
 }
 
-/** A stop of an agent also stops the work that others do for it. */
+/** Stopping an agent also stops the calls that other agents make on its behalf. */
 function reaches(target: StopTarget, call: Call): boolean {
   if (covers(target, call)) return true;
   return (

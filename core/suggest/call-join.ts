@@ -63,7 +63,7 @@ export class CallJoin {
     this.#release(Number.POSITIVE_INFINITY);
   }
 
-  /** Emits the oldest calls while they have ended, began before `beforeMs`, or are too many. */
+  /** Emits the oldest calls for as long as they have ended, started before `beforeMs`, or exceed the buffer limit. */
   #release(beforeMs: number): void {
     for (;;) {
       const oldest = this.#queue[this.#head];

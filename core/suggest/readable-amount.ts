@@ -1,4 +1,4 @@
-// Rounds and formats amounts as a person would choose them: two significant digits.
+// Rounds amounts to two significant digits, and formats them readably.
 
 import type { Unit } from '../call/unit.ts';
 import { toUsd } from '../call/usd.ts';

@@ -31,7 +31,7 @@ export type SuggestedLimit = {
 /** Options for suggesting limits. */
 export type SuggestOptions = {
   readonly units: readonly Unit[];
-  /** The factor on the observed usage; at least 1. */
+  /** The multiplier applied to the observed usage; at least 1. */
   readonly headroom: number;
   /** The time that the log covers, in milliseconds. It must span two windows to support a prediction. */
   readonly spanMs: number;
@@ -43,7 +43,7 @@ const BURST_WINDOW_MS: WindowMs = 10_000;
 /** A minute has six burst windows. At this quantile, none of the six is exceeded in 99 % of minutes. */
 const BURST_SHARE = 1 - 0.01 / 6;
 
-/** Half a second of a rate: `check` warns about a smaller burst. */
+/** The minimum burst, as a duration at the rate. `check` warns about a smaller burst. */
 const LEAST_BURST_MS = 500;
 
 /** Tools are limited by calls, because tool calls cost no tokens or dollars. */

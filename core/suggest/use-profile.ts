@@ -35,7 +35,7 @@ export type ProfileCounts = {
   readonly calls: number;
   /** Calls whose usage is not in the log. */
   readonly unsettled: number;
-  /** Calls that used tokens and cost nothing: a dollar limit denies models without a price. */
+  /** Calls that used tokens but have no cost. A USD limit would deny them, because their model has no price. */
   readonly unpriced: number;
   /** Calls whose price was a guess. */
   readonly guessed: number;
@@ -45,7 +45,10 @@ export type ProfileCounts = {
   readonly keysLeftOut: number;
 };
 
-/** Amounts from 1 to 1e15 in steps of 4.4 %. A profile forgets nothing: its memory is far longer than any log. */
+/**
+ * The sketch for amounts: from 1 to 1e15, in steps of 4.4 %. It effectively never decays, because its memory is far
+ * longer than any log.
+ */
 const SHAPE: SketchShape = { lowest: 1, octaves: 50, bucketsPerOctave: 16, memory: 1e12 };
 
 /** Maximum number of agents that are kept separate; later ones share a profile. */
@@ -179,7 +182,7 @@ export class UseProfile {
   }
 }
 
-/** A call whose usage is not known is still a request. */
+/** A call with unknown usage still counts as one request. */
 function toCost(use: ObservedUse | undefined): CostVector {
   const cost = createCostVector();
   cost[UNIT_INDEX.Requests] = 1;

@@ -3,10 +3,10 @@
 import { freeForMember } from '../common/member-share.ts';
 import { isAbandoned, retentionOf, type Task, type TaskKey, type WorkerId } from './task.ts';
 
-/** `revision` changes with each write, and is never 0. */
+/** A task with its store revision, which changes on each write and is never 0. */
 export type StoredTask = { readonly task: Task; readonly revision: number };
 
-/** The worker that looks for due callbacks, and the URLs that it may call. */
+/** A query for due callbacks: the querying worker, and the URLs that it may call. */
 export type DueQuery = { readonly worker: WorkerId; readonly callbacks: readonly string[] };
 
 /**
@@ -36,7 +36,7 @@ export interface TaskStore {
   remove(key: TaskKey, revision: number): Promise<boolean>;
 }
 
-/** Tasks, and the bytes of their results. */
+/** The size of a store: its number of tasks, and the total bytes of their results. */
 export type StoreSize = { readonly tasks: number; readonly bytes: number };
 
 export const NAMESPACE_BOUNDS: StoreSize = { tasks: 5_000, bytes: 64 * 2 ** 20 };
@@ -63,12 +63,12 @@ export function fitsShare(used: StoreSize, held: StoreSize, added: StoreSize): b
   );
 }
 
-/** The newest tasks, as many as one response lists, newest first. */
+/** The newest tasks, newest first, limited to the number that one response can list. */
 export function newest(tasks: readonly StoredTask[]): readonly StoredTask[] {
   return tasks.toSorted((a, b) => b.task.createdMs - a.task.createdMs).slice(0, MAX_LISTED);
 }
 
-/** Whether the task's callback is still to be notified, and no live worker is doing that. */
+/** Whether the task's callback is still pending, and no live worker is sending it. */
 export function isDue(task: Task, { worker, callbacks }: DueQuery, nowMs: number): boolean {
   if (task.callback === undefined || !callbacks.includes(task.callback)) return false;
   return isAbandoned(task, worker, nowMs) && retentionOf(task, nowMs) === 'kept';

@@ -5,7 +5,7 @@
 //
 // Each change returns the next task, or undefined if it does not apply. No change leads out of a final state.
 
-/** queued: it waits for its limits. */
+/** The non-final states. A `queued` task is waiting for capacity under its limits. */
 const OPEN_STATES = ['queued', 'running'] as const;
 export type OpenState = (typeof OPEN_STATES)[number];
 
@@ -23,7 +23,8 @@ export const TASK_ID = /^fbt_[0-9a-f]{32}$/;
 export const CALLER_ID = /^[0-9a-f]{32}$/;
 
 /**
- * One run of a sidecar. Only one instance runs in a `place` at a time, so it knows that earlier ones there are dead.
+ * Identifies one run of a sidecar. Only one instance runs in a `place` at a time, so an instance can assume that
+ * earlier ones in the same place are dead.
  */
 export type WorkerId = { readonly place: string; readonly instance: string };
 
@@ -61,12 +62,12 @@ export type Task = TaskKey &
     readonly fingerprint?: string | undefined;
     /** True if the request was retried, so that another caller knows the id. */
     readonly isReplayed: boolean;
-    /** The URL that is still to be notified of its end. */
+    /** The URL to notify when the task ends, if that is still pending. */
     readonly callback?: string | undefined;
     readonly createdMs: number;
     /** When the state changed last. */
     readonly updatedMs: number;
-    /** How long it is kept after its end. */
+    /** How long the task is retained after it ends. */
     readonly ttlMs: number;
     /** The worker that runs the task or sends its callback, and the end of that worker's lease. */
     readonly worker: WorkerId;
@@ -79,11 +80,11 @@ export type TaskPlan = TaskKey &
 
 export const MAX_TTL_MS = 24 * 3_600_000;
 
-/** LEASE_MS - RENEW_MS is how long a store may be unavailable, or how far clocks may differ. */
+/** The duration of a worker's lease. LEASE_MS - RENEW_MS is the tolerance for store outages and clock skew. */
 export const LEASE_MS = 60_000;
 const RENEW_MS = 10_000;
 
-/** Bounds of the time between two attempts to notify. */
+/** The minimum and maximum backoff between callback attempts. */
 export const MIN_NOTIFY_GAP_MS = 15_000;
 const MAX_NOTIFY_GAP_MS = 600_000;
 
@@ -106,14 +107,17 @@ export function isAbandoned({ worker, leaseEndMs }: Task, asker: WorkerId, nowMs
   return nowMs >= leaseEndMs || (worker.place === asker.place && worker.instance !== asker.instance);
 }
 
-/** expired: delete the result. gone: delete the whole task. A task that was never ended waits a day for its caller. */
+/**
+ * What the store should retain. `expired`: delete the result. `gone`: delete the whole task. A task that never ended is
+ * retained for a day after its lease expires.
+ */
 export function retentionOf(task: Task, nowMs: number): 'kept' | 'expired' | 'gone' {
   const expiryMs = isOpen(task) ? task.leaseEndMs + MAX_TTL_MS : task.updatedMs + task.ttlMs;
   if (nowMs < expiryMs) return 'kept';
   return nowMs < expiryMs + TOMBSTONE_MS ? 'expired' : 'gone';
 }
 
-/** Renews the worker's lease. Applies if the state has changed, or the renewal is due. */
+/** Renews the worker's lease if the state has changed or the renewal is due; otherwise returns undefined. */
 export function renew(task: Task, state: OpenState, nowMs: number): Task | undefined {
   if (!isOpen(task)) return undefined;
   const leaseEndMs = nowMs + LEASE_MS;

@@ -35,7 +35,9 @@ export type LimitView = {
   readonly resetSeconds: number | null;
 };
 
-/** One limit for one key, with the key's verified user. The same values from an unverified caller are another key. */
+/**
+ * One limit for one key, with the key's verified user. The same values from an unverified caller form a different key.
+ */
 export type KeyView = LimitView & {
   readonly verifiedUser?: string;
   /** The recent usage per second. Only owners of shared limits measure it. */
@@ -112,7 +114,9 @@ export function toKeyView({ rule, entry }: LimitEntry): KeyView {
   };
 }
 
-/** The most used limit and key of each policy, however many keys other policies have. Keys are not named. */
+/**
+ * The most used limit and key of each policy, regardless of how many keys other policies have. Key values are omitted.
+ */
 export function toFullestLimits(source: LimitsSource): MostUsed {
   const fullest = new Map<string, LimitView>();
   for (const rule of source.rules) {

@@ -16,13 +16,13 @@ export type Standing = {
   /** Whole units left; below 0 is debt. */
   readonly remaining: number;
   /**
-   * The whole percentage of the limit that is taken. Units that open calls may refund count only up to just below the
-   * first band of `warnAt`, so they never cause a warning.
+   * The used percentage of the limit, as an integer. Units that open calls may refund can raise it only to just below
+   * the first `warnAt` threshold, so they never cause a warning.
    */
   readonly usedPercent: number;
   /** The time until the bucket is full again; 0 for concurrency, Infinity for a budget that never resets. */
   readonly resetMs: number;
-  /** Top-ups of a budget that this process keeps. They are included in `remaining`. */
+  /** The top-ups of a budget managed by this process. They are included in `remaining`. */
   readonly extra?: number;
 };
 
@@ -31,7 +31,7 @@ export type KeyStanding = Omit<KeyEntry, 'slot'> & {
   readonly standing: Standing;
   /** The recent usage in units per second. Only owners measure it. */
   readonly usedPerS: number;
-  /** Set for a budget that this process keeps. */
+  /** Set for a budget managed by this process. */
   readonly budget?: BudgetDetails | undefined;
 };
 
@@ -42,7 +42,7 @@ type BudgetDetails = {
   readonly isUsedUp: boolean;
   /** The units that open calls may refund. They count as used. */
   readonly reserved: number;
-  /** True if the key came to this process with saved usage. */
+  /** True if the key was restored from saved usage. */
   readonly isResumed: boolean;
 };
 
@@ -50,14 +50,14 @@ type BudgetDetails = {
 type BucketFacts = {
   /** The units that open calls may refund. */
   readonly returnableOf: (slot: Slot) => number;
-  /** True if it began with saved usage. */
+  /** True if the bucket was restored from saved usage. */
   readonly isResumed: (slot: Slot) => boolean;
 };
 
 /** The size of a budget, and its remaining units assuming maximum refunds from open calls. */
 export type Balance = { readonly capacity: number; readonly left: number };
 
-/** A limit that has just reached a band of its `warnAt`, in percent. */
+/** A limit that has just reached one of its `warnAt` thresholds. `band` is that threshold, in percent. */
 export type Warning = { readonly band: number; readonly standing: Standing };
 
 /** The values of a key, named by the parts of its rule's `per`. */
@@ -93,7 +93,7 @@ export class Standings {
     else this.#elsewhere.set(slot, units);
   }
 
-  /** Records that unused units have left this process. */
+  /** Records that this process has returned unused units to other processes. */
   addElsewhere(slot: Slot, units: number): void {
     const before = this.#elsewhere.get(slot);
     if (typeof before === 'number') this.#elsewhere.set(slot, before + units);
@@ -106,7 +106,7 @@ export class Standings {
   }
 
   /**
-   * Sets how many units of a drawn budget are omittedside this cluster. Undefined means that the hub has not reported
+   * Sets how many units of a drawn budget remain outside this cluster. Undefined means that the hub has not reported
    * it.
    */
   setOutside(slot: Slot, units: number | undefined): void {
@@ -199,7 +199,7 @@ export class Standings {
     return { reserved, debt: -(left + reserved + lowered) };
   }
 
-  /** The budget details of a bucket with this status; undefined unless it is a budget that this process keeps. */
+  /** The budget details of a bucket with this status; undefined unless it is a budget managed by this process. */
   budgetOf(slot: Slot, { remaining, usedPercent }: Standing): BudgetDetails | undefined {
     if (!this.#buckets.isBudget(slot)) return undefined;
     const endMs = this.#buckets.periodEndMs(slot);
@@ -227,14 +227,14 @@ export class Standings {
     return rule === undefined ? undefined : { at, standing: this.of(rule, chain.slots[at] as number, nowMs) };
   }
 
-  /** The limits of the chain that have just reached a band of their `warnAt`. Each band is reported once. */
+  /** The limits of the chain that have just reached a `warnAt` threshold. Each threshold is reported once. */
   warnings(chain: Chain, nowMs: number): Warning[] {
     const warnings: Warning[] = [];
     for (let at = 0; at < chain.slots.length; at++) {
       const rule = chain.rules[at];
       if (rule === undefined || rule.warnAt.length === 0) continue;
       const slot = chain.slots[at] as number;
-      // This runs for every allowed call and rarely finds a band, so the full status is built only then.
+      // This runs for every allowed call and rarely finds a threshold, so the full status is built only when it does.
       this.#buckets.refill(slot, nowMs);
       const band = this.#bands.reach(slot, rule.warnAt, this.#usedPercent(rule, slot));
       if (band !== undefined) warnings.push({ band, standing: this.of(rule, slot, nowMs) });
@@ -251,13 +251,14 @@ export class Standings {
   }
 
   /**
-   * The remaining budget, including possible refunds from open calls on this machine. Undefined if only the owner
-   * knows. `granted`: the units that the owner reserved for the call before it reported the level just now.
+   * The remaining budget, including possible refunds from open calls on this machine. Undefined if only the owner knows
+   * it. `granted` is the amount that the owner reserved for this call, which the level that it just reported already
+   * excludes.
    */
   balance({ rules, slots }: Chain, at: number, granted?: number): Balance | undefined {
     const [rule, slot] = [rules[at] as LimitRule, slots[at] as Slot];
     const isLeased = this.#buckets.shares.has(slot);
-    // A level from the owner is not copied into a bucket with open calls.
+    // The owner's level is not mirrored into a bucket with open calls, so the balance is unknown in that case.
     const isKnown = isLeased
       ? this.#elsewhere.get(slot) !== 'unknown'
       : granted !== undefined && !this.#buckets.isOpen(slot);
@@ -303,7 +304,8 @@ export class Standings {
     const first = rule.warnAt[0] ?? Number.POSITIVE_INFINITY;
     // Summing up the open calls is expensive, so do it only near a warning.
     if (percent < first || this.#buckets.isGauge(slot)) return percent;
-    // A small share does not mean that the whole limit is nearly used up.
+    // If only the local share is known, do not warn: a small share does not mean that the whole limit is nearly
+    // exhausted.
     if (this.#elsewhere.get(slot) === 'unknown') return first - 1;
     return Math.max(percentOf(taken - this.#returnableOf(slot)), first - 1);
   }
@@ -346,8 +348,8 @@ class UseRateMeter {
   }
 }
 
-// Early warnings: each band of a limit (`warnAt`) is reported once when it is reached, and again only after the bucket
-// has recovered below it.
+// Early warnings: each `warnAt` threshold ("band") of a limit is reported once when it is reached, and again only after
+// usage has dropped below it.
 
 /** The bands reached so far, by bucket. */
 export class WarningBands {

@@ -26,7 +26,7 @@ type Entry = {
   answered: number;
   /** The largest allowance that the sidecar may have. */
   allowance: number;
-  /** Any of these may be the last reply that the sidecar applied. */
+  /** The replies that could each be the last one that the sidecar applied. */
   sent: SentAnswer[];
 };
 
@@ -35,13 +35,16 @@ export class AllowanceTable {
   readonly #maxUnacknowledged: number;
   readonly #entries = new Map<string, Entry>();
   readonly #disconnectedSinceMs = new Map<string, number>();
-  /** The allowances of disconnected sidecars, summed by the step in which they disconnected. */
+  /** The allowances of disconnected sidecars, summed by the time interval in which they disconnected. */
   readonly #inUseSums = new Map<number, AllowanceInUse>();
   /** Caches `inUse` until the next change. */
   #inUse: AllowancesInUse | undefined = NO_ALLOWANCES_IN_USE;
   #sum = 0;
   #inherited = 0;
-  /** The allowances of removed sidecars. They may be reported again: after a restart, or in a repeated message. */
+  /**
+   * The sum of the allowances of removed sidecars. They may be reported again after a restart or in a duplicated
+   * message.
+   */
   #removed = 0;
   /** No reply expires before this time. */
   #nextSweepMs = Number.POSITIVE_INFINITY;
@@ -79,8 +82,8 @@ export class AllowanceTable {
   }
 
   /**
-   * Applies a report. A sidecar that begins a session counts as using its allowance from `sinceMs` until it
-   * acknowledges a reply. `sinceMs` is undefined if it has nothing to fall back to.
+   * Applies a report. A sidecar that starts a new session is assumed to be using its allowance from `sinceMs` until it
+   * acknowledges a reply. `sinceMs` is undefined if the sidecar has no allowance to fall back on.
    */
   report(
     id: string,
@@ -98,11 +101,14 @@ export class AllowanceTable {
     entry.sent = entry.sent.filter(({ number }) => number >= acked);
     const largest = entry.sent.reduce((most, sent) => Math.max(most, sent.allowance), 0);
     const isDisconnected = this.#updateDisconnected(id, entry, nowMs);
-    // A disconnected sidecar may still use its larger allowance, so no other may get it.
+    // A disconnected sidecar may still be using its larger allowance, so the difference cannot be reassigned yet.
     if (!isDisconnected || largest > entry.allowance) this.#setAllowance(id, entry, largest);
   }
 
-  /** Grows an allowance towards `wanted`, as far as others and `missing` leave room. Returns the one to send. */
+  /**
+   * Raises a sidecar's allowance towards `wanted`, within the rate not assigned to other sidecars or set aside for
+   * `missing` ones. Returns the allowance to send.
+   */
   grow(id: string, wanted: number, missing: number): number {
     const entry = this.#entryOf(id);
     if (wanted > entry.allowance && !this.#disconnectedSinceMs.has(id))

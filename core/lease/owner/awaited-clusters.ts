@@ -1,6 +1,6 @@
-// A hub that is new or restored may have lost track of leases. So it waits until every cluster has listed its chunks.
-// Invariant: a cluster is awaited for a rule until one session has reported all its chunks of that rule, with none
-// rejected.
+// A new or restored hub may have lost track of leases, so it waits until every cluster has listed its chunks.
+// Invariant: the hub waits for a cluster on a rule until the cluster has reported all its chunks of that rule in one
+// session, with none rejected.
 
 import { type Awaited, type ChunkRole, MOST_CHUNKS } from '../protocol/chunk-messages.ts';
 
@@ -39,8 +39,8 @@ export class AwaitedClusters {
   }
 
   /**
-   * Records a rejected report, which may hide usage of `ruleId`. The cluster must list its chunks again from `relistMs`
-   * on.
+   * Records a rejected report, which may conceal usage of `ruleId`. The cluster must list its chunks again, starting at
+   * `relistMs`.
    */
   refused(cluster: string, ruleId: string | undefined, relistMs: number): void {
     const listing = this.#listingOf(cluster);
@@ -49,8 +49,8 @@ export class AwaitedClusters {
   }
 
   /**
-   * Call this once the totals of a draw are saved. `completed` is its session, if it ended a listing. Returns the
-   * session to reply with.
+   * Call this once the totals of a draw (a cluster's request to the hub) are saved. `completed` is the draw's session
+   * if it completed a listing. Returns the session to reply with.
    */
   saved(cluster: string, completed: string | undefined, nowMs: number): string {
     const listing = this.#listingOf(cluster);

@@ -1,10 +1,10 @@
-// The owner's accounts of one shared bucket: what each sidecar holds, has spent and has returned. For each account:
+// The owner's accounts for one shared bucket: what each sidecar has leased, spent and returned. For each account:
 //
 //   leased = (leasedTotal - report.leasedTotal) + report.level
-//            leases in transit                    what the sidecar last reported to hold
+//            leases in transit                    the sidecar's last reported balance
 //
 // A connected sidecar can spend at most `leased`, and the bucket's `leased` is the sum over all accounts. A unit is
-// charged to `FreeUnits` before it is leased. It returns there only if the sidecar certainly has not spent it.
+// charged to `FreeUnits` before it is leased, and is returned there only if the sidecar has certainly not spent it.
 //
 // Example: a full bucket of 600, without refill.
 //
@@ -200,7 +200,7 @@ export class BucketShares implements BucketStatus {
     return this.granter.beforeRequest(id, units, nowMs);
   }
 
-  /** Counts a timed lease that a sidecar of an earlier version still has from an earlier owner. */
+  /** Records a timed lease that an older sidecar version obtained from a previous owner. */
   addOldLease(id: string, part: BucketPart, nowMs: number): void {
     this.#oldLeases.add(id, part, nowMs);
     this.#updateFree(0, nowMs);
@@ -216,8 +216,8 @@ export class BucketShares implements BucketStatus {
   sweep(nowMs: number): void {
     this.allowances.sweep(nowMs);
     if (this.#oldLeases.sweep(nowMs)) this.#updateFree(0, nowMs);
-    // There are thousands of buckets, and nearly all of them are unchanged. Every decision advances its own bucket
-    // first, except that of a queued call.
+    // Skip unchanged buckets, which are nearly all of the thousands. This is safe because every decision advances its
+    // bucket first, except decisions on queued calls.
     const isNewPeriod = this.#limit.isBudget && this.free.periodEndMs !== this.#period.endMs;
     const isAwaited = this.#allowancesAside > 0 && this.free.isAwaited;
     if (isNewPeriod || isAwaited || this.#allowancesInUse !== this.#allowancesAside) this.#advance(nowMs);
@@ -227,7 +227,8 @@ export class BucketShares implements BucketStatus {
   close(nowMs: number): boolean {
     if (this.#accounts.size > 0 || !this.#oldLeases.isEmpty) return false;
     this.#advance(nowMs);
-    // New accounts would forget what is set aside, unless the bucket is full anyway.
+    // Keep the accounts while units are set aside, because reopening them would lose that amount. A full bucket is
+    // exempt.
     if (this.#allowancesAside > 0 && this.free.room > 0) return false;
     this.free.update(NOTHING_ELSEWHERE, 0, nowMs);
     return true;
@@ -239,10 +240,10 @@ export class BucketShares implements BucketStatus {
     if (account === undefined) return;
     this.#advance(nowMs);
     const inUse = this.allowances.inUseOf(id);
-    // The sidecar may have spent everything its allowance refilled, and will never report that.
+    // The dead sidecar may have spent all of its allowance's refill, and can no longer report it.
     if (inUse !== undefined)
       this.free.charge(Math.round(inUse.allowance * refilledIn(this.#limit, nowMs - inUse.sinceMs)));
-    // A process that resumes the share will spend it, so also returning the units would spend them twice.
+    // Do not return a share that a restarted process may resume, or its units could be spent twice.
     const mayResume = isResumed(account.report, death);
     const returned = mayResume ? 0 : this.#certainlyUnspent(account, inUse, nowMs);
     if (this.#limit.isBudget) {
@@ -304,7 +305,10 @@ export class BucketShares implements BucketStatus {
     this.free.update(elsewhere, returned, nowMs);
   }
 
-  /** The sum of the overlaps of disconnected sidecars: see overlap.ts. Assuming none is safe, and cheaper for many. */
+  /**
+   * The total overlap of disconnected sidecars (see overlap.ts). Returns 0 if there are many, which is safe and avoids
+   * the scan.
+   */
   #overlapOfAll(nowMs: number): number {
     const { disconnectedIds } = this.allowances;
     if (disconnectedIds.size > this.limitShares.owner.tuning.shares.fewSidecars) return 0;
@@ -319,9 +323,10 @@ export class BucketShares implements BucketStatus {
     const { id, leased, frozen, report } = account;
     const inUse = [this.allowances.inUseOf(id) ?? [], this.limitShares.allowances.inUseOf(id) ?? []].flat();
     const refilled = new AllowancesInUse(inUse).refilled(this.#limit, nowMs);
-    // A session only expires once it has had a reply. Before that, a late lease would add to the sidecar's full bucket.
+    // A session expires only after it has received a reply. Before that, a delayed lease would add to the sidecar's
+    // full bucket, so count only the reported level.
     const held = report.acked > 0 ? leased : Math.max(0, report.level);
-    // A sidecar drops the frozen units of a rate when it starts to refill.
+    // For a rate, a sidecar discards its frozen units when it starts refilling from its allowance.
     const dropped = this.#limit.isBudget ? 0 : Math.min(held, frozen);
     const roomAtSidecar = Math.max(0, this.allowanceOf(id) * this.#limit.burst - (held - dropped));
     const overlap = dropped + Math.max(0, refilled - roomAtSidecar);
@@ -338,7 +343,8 @@ export class BucketShares implements BucketStatus {
       id,
       recentUse: new FadingSum(),
       hourlyUse: isSizedByUse ? new HourlyUse(usage, owner.tuning.budgets, nowMs) : undefined,
-      // This way `#applyReport` charges the refilled units that no earlier owner has acknowledged.
+      // Start from the acknowledged refill, so that `#applyReport` charges the units that no previous owner
+      // acknowledged.
       report: { ...report, refilled: report.refilledKnown },
       leasedTotal: report.leasedTotal,
       leased: 0,
@@ -364,7 +370,7 @@ export class BucketShares implements BucketStatus {
         ? books.confirm(this.free.slot, id, report, nowMs)
         : this.inheritance.join(id, units),
     );
-    // Including these units the bucket is full, so it cannot also have a partially refilled unit.
+    // With these units the bucket is full, so discard its fractional unit.
     if (units > 0 && this.inheritance.roomLeft === 0) this.free.roundDown();
   }
 
@@ -395,7 +401,7 @@ export class BucketShares implements BucketStatus {
     return spent;
   }
 
-  /** Takes back the leases in transit to a session or a share that has ended. The sidecar will never apply them. */
+  /** Cancels the in-flight leases to a session or share that has ended, since the sidecar will never apply them. */
   #voidLostLeases(account: ShareAccount, report: ShareReport): number {
     if (report.session === account.report.session && !report.isOver) return 0;
     const units = account.leasedTotal - report.leasedTotal;
@@ -407,16 +413,19 @@ export class BucketShares implements BucketStatus {
   #refundable(units: number, { refundAgeMs }: ShareReport, nowMs: number): number {
     const sinceMs = nowMs - refundAgeMs;
     if (units <= 0) return 0;
-    // A refund of an earlier period would enlarge this one.
+    // A refund from an earlier period must not increase the current period's budget.
     if (this.#limit.isBudget) return sinceMs >= this.#period.sinceMs ? units : 0;
     return Math.floor(this.#headroom.refund(units, sinceMs));
   }
 
-  /** Charges what the sidecar has refilled from its allowance. It counts that when it applies its first reply. */
+  /**
+   * Charges the units that the sidecar refilled from its allowance. The sidecar counts them when it applies its first
+   * reply after reconnecting.
+   */
   #chargeRefilled({ id, report: before }: ShareAccount, report: ShareReport, nowMs: number): void {
     const [limit, allowance] = [this.#limit, this.allowanceOf(id)];
     const sinceEmptyMs = nowMs - this.limitShares.emptyAtMs;
-    // A bucket that started empty has already paid for everything that was refilled before.
+    // A bucket that started empty already accounts for all refill before that time.
     const most =
       sinceEmptyMs < limit.fillMs
         ? Math.ceil(allowance * refilledIn(limit, sinceEmptyMs))
@@ -426,16 +435,19 @@ export class BucketShares implements BucketStatus {
       this.free.charge(this.inheritance.settle(id, refilled, Math.ceil(allowance * limit.burst)));
   }
 
-  /** The units of a dead sidecar's share that go back to a budget. A rate gets none: it refills by itself. */
+  /**
+   * The units of a dead sidecar's share that can be returned to a budget. Always 0 for a rate, which recovers by
+   * refilling.
+   */
   #certainlyUnspent(
     { report, leased }: ShareAccount,
     inUse: AllowanceInUse | undefined,
     nowMs: number,
   ): number {
     if (!this.#limit.isBudget) return 0;
-    // Without an owner a sidecar spends its whole share unreported. Returning it would overspend the budget.
+    // A disconnected sidecar can spend its whole share without reporting, so returning it could overspend the budget.
     if (inUse !== undefined && (report.acked === 0 || nowMs >= inUse.sinceMs + BUDGET_MARGIN_MS)) return 0;
-    // Even a connected sidecar spends this much before the owner knows of it.
+    // Even a connected sidecar can spend this much before reporting it.
     return Math.max(0, leased - Math.ceil(Math.max(report.largest, leased * UNREPORTED_FRACTION)));
   }
 
@@ -449,7 +461,10 @@ export class BucketShares implements BucketStatus {
     if (this.#limit.isBudget) this.limitShares.owner.decider.durable?.rewrite(this.free.slot);
   }
 
-  /** A negative `units` means that calls used more than they reserved. The owner pays that debt with a lease. */
+  /**
+   * Sets the account's leased units. A negative value means that calls used more than they reserved, and the owner
+   * covers that debt with a new lease.
+   */
   #setLeased(account: ShareAccount, units: number): void {
     const debt = Math.max(0, -units);
     this.free.charge(debt);

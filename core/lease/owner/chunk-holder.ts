@@ -1,8 +1,9 @@
-// A cluster's side of multi-cluster budgets: one shard's owner draws chunks from the hub, and returns what it does not
-// need. Calls and sidecars' shares use only the chunk (chunk-rows.ts). Invariants:
-// - Only saved totals are reported. So a unit that the hub has taken back is never spent here, even after a crash.
-// - One draw is open at a time, and only its reply counts. A late one could lease what a restored hub has forgotten.
-// - `isComplete` follows a report of every saved chunk in that session. A restored hub waits for it.
+// A cluster's side of multi-cluster budgets. One shard's owner requests chunks from the hub (a "draw"), and returns
+// what it does not need. Calls and sidecars' shares spend only from the chunk (chunk-rows.ts). Invariants:
+// - Only saved totals are reported, so a unit that the hub has reclaimed is never spent here, even after a crash.
+// - Only one draw is in flight at a time, and only its reply is applied. A late reply could lease units that a restored
+//   hub has no record of.
+// - `isComplete` is sent only after every saved chunk has been reported in that session. A restored hub waits for it.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import { chargeAtOf } from '../../chain/chain.ts';
@@ -20,7 +21,7 @@ type HolderContext = OwnerContext &
     waiting(): Iterable<CallAtOwner>;
   };
 
-/** A chunk has a bucket, or only its record if its rule has never been active at this owner. */
+/** A chunk to report: a live one, or just its saved record if its rule has never been active at this owner. */
 type Listed = HeldChunk | UseRecord;
 
 type OpenDraw = { readonly isComplete: boolean; readonly reports: ReadonlyMap<Listed, ChunkReport> };
@@ -47,7 +48,7 @@ export class ChunkHolder {
   #drawnMs = Number.NEGATIVE_INFINITY;
   #nextCheckMs = Number.POSITIVE_INFINITY;
 
-  /** Without an `id`, which is unique to this ownership, the cluster has no hub and gets no units. */
+  /** `id` is unique to this ownership. If it is undefined, the cluster has no hub and gets no units. */
   constructor(shard: number, id: string | undefined, owner: HolderContext) {
     let holders = 0;
     const { decider, takeover, tuning, recall } = owner;
@@ -60,7 +61,7 @@ export class ChunkHolder {
       recall,
       nextHolder: () => `${id}-${++holders}`,
     };
-    this.#durable = decider.durable as DurableUse; // An owner saves its use.
+    this.#durable = decider.durable as DurableUse; // The cast is safe because an owner always persists usage.
     this.#records = takeover.past.saved?.filter(({ chunk }) => chunk !== undefined) ?? [];
   }
 
@@ -73,7 +74,10 @@ export class ChunkHolder {
     this.wake(true, nowMs);
   }
 
-  /** Opens chunks, and finds those that are due. `hasChanged`: whether the rules or a period have changed. */
+  /**
+   * Opens chunks, and finds those that need to be reported. `hasChanged` indicates that the rules or a period have
+   * changed.
+   */
   wake(hasChanged: boolean, nowMs: number): void {
     if (!this.#hasHub || this.#rules === undefined || (nowMs < this.#nextCheckMs && !hasChanged)) return;
     const { buckets } = this.#context.tables;
@@ -85,7 +89,10 @@ export class ChunkHolder {
       if (record.periodEndMs <= buckets.wallMs(nowMs)) this.#due.add(record);
   }
 
-  /** The next time after `afterMs` at which `wake` or `takeDraw` has work. A draw that waits for a write has none. */
+  /**
+   * The next time after `afterMs` at which `wake` or `takeDraw` has work to do. Draws that are blocked on a write are
+   * ignored.
+   */
   nextWakeMs(afterMs: number): number {
     const nextDrawMs = this.#nextDrawMs;
     return nextDrawMs > afterMs ? Math.min(nextDrawMs, this.#nextCheckMs) : this.#nextCheckMs;
@@ -97,11 +104,12 @@ export class ChunkHolder {
       return Number.POSITIVE_INFINITY;
     const isUrgent = this.#isAwaited || this.#due.size > 0 || this.#unlisted !== undefined;
     const pauseMs = isUrgent && !this.#isCutOff ? this.#owner.tuning.chunks.pauseMs : this.#idleMs;
-    // A missing sidecar may hold a share of the last period, which the hub must learn of as debt.
+    // Wait for missing sidecars: one may still have a share from the previous period, which must be reported to the hub
+    // as debt.
     return Math.max(this.#drawnMs + pauseMs, this.#owner.takeover.reportedByMs);
   }
 
-  /** Consumes the draw to send now. Call `take` or `failed` with its result. */
+  /** Dequeues the request to send to the hub now. Afterwards call `take` with the reply, or `failed`. */
   takeDraw(nowMs: number): Draw | undefined {
     if (nowMs < this.#nextDrawMs) return undefined;
     const reports = this.#toReports(nowMs);
@@ -142,8 +150,8 @@ export class ChunkHolder {
   }
 
   /**
-   * Call this before a request is decided. A decision on an insufficient chunk would lower the call's output cap, or
-   * deny it until the period ends. So the call waits for more, unless the whole budget has no more.
+   * Call this before deciding a request. Deciding with an insufficient chunk would lower the call's output cap or deny
+   * it until the period ends, so the call waits for more units unless the entire budget is exhausted.
    */
   beforeRequest(requested: CallAtOwner, nowMs: number): 'decide' | 'wait' | 'unavailable' {
     if ((this.#rules?.size ?? 0) === 0) return 'decide';
@@ -189,14 +197,20 @@ export class ChunkHolder {
     if (leftMs > 0) this.#nextCheckMs = Math.min(this.#nextCheckMs, nowMs + leftMs);
   }
 
-  /** Usage without a chunk comes from before the budget spanned clusters, or from shares of an earlier period. */
+  /**
+   * Opens chunks for buckets in debt. Such usage predates the budget becoming multi-cluster, or comes from shares of an
+   * earlier period.
+   */
   #openForDebts(rule: LimitRule, nowMs: number): void {
     const { buckets, keys } = this.#context.tables;
     for (const { slot, isOverflow } of keys.entriesOf(rule))
       if (!isOverflow && !this.#chunks.has(slot) && buckets.levelOf(slot) < 0) this.#chunkAt(slot, nowMs);
   }
 
-  /** The hub recalls a chunk whose record this cluster has lost. It waits for those units until a new holder reports. */
+  /**
+   * Reopens a chunk that the hub is recalling but whose record this cluster has lost. The hub waits for those units
+   * until a new holder reports.
+   */
   #reopen(name: BucketName, nowMs: number): HeldChunk | undefined {
     const slot = this.#rules?.has(name.ruleId) ? this.#owner.decider.budgets.find(name, nowMs) : 'unknown';
     return typeof slot === 'string' ? undefined : this.#chunkAt(slot, nowMs);
@@ -214,7 +228,10 @@ export class ChunkHolder {
     return chunk;
   }
 
-  /** The chunks that calls wait for come first. They leave room for the listing, which the hub may wait for in turn. */
+  /**
+   * Builds the reports for one draw. Chunks with waiting calls go first, but leave room for the full listing, which the
+   * hub may need before it can lease.
+   */
   #toReports(nowMs: number): ReadonlyMap<Listed, ChunkReport> {
     const waiting = this.#waitingCosts(nowMs);
     const reports = new Map<Listed, ChunkReport>();
@@ -270,12 +287,12 @@ export function toDrawn(policySet: PolicySet): PolicySet {
   return { ...policySet, rules };
 }
 
-/** The payer is not part of the key: it is whoever used the key first, and may differ at the hub. */
+/** Excludes the payer from the key, because the payer is the key's first user and may differ at the hub. */
 function toText({ ruleId, key }: BucketName): string {
   return JSON.stringify([ruleId, key]);
 }
 
-/** The report of a chunk without a bucket. It can return nothing, so all of it counts as spent. */
+/** Builds the report for a chunk that has no bucket. No units can be returned, so the whole chunk counts as spent. */
 function toReport({ ruleId, kind, key, payer, chunk }: UseRecord, wallMs: number): ChunkReport | undefined {
   if (chunk === undefined) return undefined;
   const { holder, leasedTotal, returned, most } = chunk;

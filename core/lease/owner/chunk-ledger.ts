@@ -1,13 +1,14 @@
-// The hub's side of a multi-cluster budget: it leases chunks of an ordinary bucket, which nothing else spends.
-// See docs/project/lease-design.md and test/models/slots.pml. For each key and period:
+// The hub's side of a multi-cluster budget: it leases chunks of an ordinary bucket, which nothing else spends. See
+// docs/project/lease-design.md and test/models/slots.pml. For each key and period:
 //
 //   level + the sum of (leasedTotal - returned) over all accounts = amount
 //   an account's leasedTotal ≥ its cluster's, and its returned ≤ its cluster's
 //
-// Both ends save a total before they tell it, and merge by maximum. While a cluster is awaited the second line is in
-// doubt, so nothing is leased. A lease takes only what is left beyond the `most` of accounts of other periods, since
-// their sidecars may still spend that much. A cluster spends at most its own `leasedTotal - returned`, so all together
-// stay within the amount. No timeout frees a unit: time and `spent` only decide who gets the free ones.
+// Both sides save a total before sending it, and merge totals by taking the maximum. While the hub is waiting for a
+// cluster to report, the second line may not hold, so nothing is leased. Leases exclude the `most` of accounts from
+// other periods, since their sidecars may still spend that much. A cluster spends at most its own `leasedTotal -
+// returned`, so the total stays within the amount. Timeouts never free units: time and `spent` only determine which
+// cluster gets the free ones.
 //
 // Example: a budget of 1,000.
 //
@@ -63,7 +64,10 @@ export class ChunkLedger {
   readonly #clusters: ReadonlySet<string>;
   readonly #awaited: AwaitedClusters;
   readonly #unanswered = new Map<string, { readonly draw: Draw; readonly answers: readonly Promised[] }>();
-  /** Only the `first` cluster that runs short keeps its units. Otherwise each could keep half a call's cost forever. */
+  /**
+   * Active recalls by bucket. Only the `first` cluster to run short keeps its units; otherwise each could be stuck with
+   * half a call's cost indefinitely.
+   */
   readonly #recalls = new Map<Slot, { readonly endMs: number; readonly first?: string }>();
   readonly #seenMs = new Map<string, number>();
   #startedMs: number | undefined;
@@ -73,7 +77,7 @@ export class ChunkLedger {
     this.#tuning = tuning.hub;
     this.#books = books;
     this.#budgets = decider.budgets;
-    this.#durable = decider.durable as DurableUse; // An owner always saves use.
+    this.#durable = decider.durable as DurableUse; // The cast is safe because an owner always persists usage.
     this.#tables = decider.ownerBuckets.tables;
     this.#clusters = new Set(role.clusters);
     this.#awaited = new AwaitedClusters(role);
@@ -98,7 +102,7 @@ export class ChunkLedger {
       }
   }
 
-  /** Applies a cluster's draw. An earlier one that is still unanswered gets no reply. */
+  /** Applies a cluster's draw. It supersedes any earlier draw that has not been replied to. */
   take(cluster: string, draw: Draw, nowMs: number): void {
     this.#seenMs.set(cluster, nowMs);
     for (const [slot, { endMs }] of this.#recalls) if (nowMs >= endMs) this.#recalls.delete(slot);
@@ -193,14 +197,19 @@ export class ChunkLedger {
     return name.kind === 'key' ? this.#budgets.find(name, nowMs) : 'overflow';
   }
 
-  /** A cluster whose clock is ahead has closed the current period, so even zeros do not show that it spent nothing. */
+  /**
+   * Whether the cluster's clock is already in the next period. It has then closed the current one, so a report of zeros
+   * does not prove that it spent nothing.
+   */
   #isAhead(slot: Slot, { periodEndMs }: ChunkReport): boolean {
     const { buckets } = this.#tables;
     const { calendar } = shapeOf(buckets, slot);
     return calendar !== undefined && periodEndMs === periodAt(calendar, buckets.periodEndMs(slot)).endMs;
   }
 
-  /** Fills the chunk up to its share, and recalls the other chunks if waiting calls need more than is free. */
+  /**
+   * Tops up the chunk to its target size, and recalls other clusters' chunks if waiting calls need more than is free.
+   */
   #lease(slot: Slot, merged: ChunkAccount, report: ChunkReport, nowMs: number): Promised {
     const { cluster } = merged;
     const free = this.#freeIn(slot);
@@ -249,7 +258,7 @@ export class ChunkLedger {
     if (more !== 0 || !isSameLease(kept, accountIn(before, account.cluster))) this.#durable.touch([slot]);
   }
 
-  /** Shows leased units as unspent in views, and recalls them if the bucket is in debt. */
+  /** Updates views to count leased units as unspent, and recalls those units if the bucket is in debt. */
   #changed(slot: Slot, nowMs: number): void {
     const running = this.#accountsAt(slot).filter((each) => this.#isRunning(slot, each));
     this.#tables.standings.setElsewhere(
@@ -259,7 +268,7 @@ export class ChunkLedger {
     if (this.#freeIn(slot) < 0) this.#recalls.set(slot, { endMs: nowMs + this.#tuning.recallMs });
   }
 
-  /** The replies that recall the chunks which a cluster holds and has not reported. */
+  /** Builds recall replies for the chunks that a cluster has leased but did not include in its report. */
   #recall(cluster: string, reported: readonly Promised[], nowMs: number): Promised[] {
     const slots = new Set(reported.map(({ slot }) => slot));
     const accounts = [...this.#recalls.keys()].flatMap((slot) => {
@@ -314,7 +323,10 @@ export class ChunkLedger {
   }
 }
 
-/** The totals in the report's period. Only the same holder can tell what its sidecars have carried into it. */
+/**
+ * The account's totals in the report's period. Only the same holder knows what its sidecars carried over from the
+ * previous period.
+ */
 function inPeriodOf({ holder, periodEndMs }: ChunkReport, known: ChunkAccount | undefined): Totals {
   if (known === undefined) return { ...NO_TOTALS, holder };
   if (known.periodEndMs === periodEndMs) return known;
@@ -339,7 +351,7 @@ function heldOf({ leasedTotal, returned, spent }: ChunkAccount): number {
   return leasedTotal - returned - spent;
 }
 
-/** True if the accounts differ at most in `spent`, which is not worth a write. */
+/** True if the accounts are equal apart from `spent`, a change that does not justify a write. */
 function isSameLease(a: ChunkAccount | undefined, b: ChunkAccount | undefined): boolean {
   return LEASE_FIELDS.every((field) => a?.[field] === b?.[field]);
 }

@@ -34,13 +34,16 @@ import type { LimitShares } from './limit-shares.ts';
 
 /** The units and the rate that are outside the owner's bucket. */
 export type Elsewhere = {
-  /** Units that sidecars have reported, or were leased by this owner. */
+  /** Units that sidecars have reported having, or that this owner has leased to them. */
   readonly leased: number;
   /** The allowances of disconnected and missing sidecars. */
   readonly inUse: readonly AllowancesInUse[];
   /** Units that missing sidecars may hold from an earlier owner. */
   readonly missingHeld: number;
-  /** The part of `missingHeld` that the bucket's first level did not account for. It is set aside until they report. */
+  /**
+   * The part of `missingHeld` that the bucket's initial level did not account for. It is set aside until the missing
+   * sidecars report.
+   */
   readonly missingUncharged: number;
   /** The timed leases of sidecars of earlier versions. */
   readonly oldLeases: BucketPart;
@@ -98,13 +101,16 @@ export class FreeUnits {
     return this.#tables.buckets.missingOf(this.slot);
   }
 
-  /** For a budget, the units that are unconfirmed, or that the hub and other clusters have left. */
+  /** For a budget, the unconfirmed units plus the units remaining at the hub and in other clusters. */
   get outside(): number {
     const { standings } = this.#tables;
     return standings.outsideOf(this.slot) + standings.unconfirmedOf(this.slot);
   }
 
-  /** The cap on the sum of all shares. Shares outlive their period, and the hub sets aside only this much for them. */
+  /**
+   * The cap on the sum of all shares. Shares can outlive their period, and the hub sets aside only this much to cover
+   * them.
+   */
   get mostLeased(): number {
     const { drawn, chunks } = this.#tables.buckets;
     return drawn.has(this.slot) ? (chunks.get(this.slot)?.most ?? 0) : Number.POSITIVE_INFINITY;
@@ -148,7 +154,9 @@ export class FreeUnits {
     roundDown(this.#tables.buckets, this.slot);
   }
 
-  /** Restores the equation for what is now outside the bucket. Adds `returned` units back, as far as there is room. */
+  /**
+   * Rebalances the bucket after a change in the units held outside it. Adds `returned` units back, up to the capacity.
+   */
   update(elsewhere: Elsewhere, returned: number, nowMs: number): void {
     const { buckets, standings, touch } = this.#tables;
     if (!this.limit.isBudget) this.#updateRate(elsewhere, returned, nowMs);
@@ -159,7 +167,7 @@ export class FreeUnits {
 
   /** Releases everything that the last update set aside, and then sets aside what is needed now. */
   #updateRate(elsewhere: Elsewhere, returned: number, nowMs: number): void {
-    // The time since the last update refills at the old rate.
+    // Refill at the old rate for the time since the last update.
     this.refill(nowMs);
     const refilled = refilledBy(elsewhere.inUse, this.limit, nowMs);
     // Only whole units can be set aside, so the fraction of the last one is deducted from what is released.
@@ -177,7 +185,8 @@ export class FreeUnits {
   /** The units that the allowances of the last update have refilled by now, plus the carried fractions. */
   #releasable(nowMs: number): number {
     const { elsewhere, limit: before, atMs } = this.last;
-    // Less is set aside for a lowered limit. The difference may have been spent, so it must not come back.
+    // Use the lower of the old and new limits. Lowering a limit sets less aside, but the difference may have been spent
+    // and must not be released.
     const limit = this.limit.perMs < before.perMs ? this.limit : before;
     return (
       refilledBy(elsewhere.inUse, limit, nowMs) + (this.#remainder + this.#remainderPerMs * (nowMs - atMs))
@@ -186,13 +195,15 @@ export class FreeUnits {
 
   #carryRemainder(remainder: number, refilledFraction: number): void {
     const ownLimit = this.#ownLimit;
-    // A full bucket has no room for a remainder, in addition to its own and the sidecars' partially refilled units.
+    // A full bucket cannot carry a remainder on top of its own and the sidecars' fractional units.
     const isFull = this.room <= (ownLimit >= 1 ? 1 : 0);
     this.#remainder = isFull || this.#allowance === 0 ? Math.min(-refilledFraction, remainder) : remainder;
     this.#remainderPerMs = (ownLimit % 1) / this.rule.shape.windowMs;
   }
 
-  /** Charges what disconnected sidecars may have refilled, and keeps the bucket from refilling into its room. */
+  /**
+   * Charges the units that disconnected sidecars may have refilled, and stops the bucket from refilling that capacity.
+   */
   #setAside(refilled: number): void {
     const { leased, oldLeases, missingHeld, missingUncharged } = this.last.elsewhere;
     const uncharged = Math.max(0, Math.min(missingUncharged, this.room));
@@ -214,7 +225,10 @@ export class FreeUnits {
     return allowance < 1 ? Math.floor(Math.max(0, level) / (1 - allowance)) : this.limit.burst;
   }
 
-  /** Keeps the bucket `held` units below the burst, at its own rate. `aside` units are saved as unused. */
+  /**
+   * Caps the bucket at `held` units below the burst, and limits it to the owner's part of the rate. `aside` units are
+   * persisted as unused.
+   */
   #limitBucket(held: number, aside: number): void {
     const [limit, wholeLimit] = [Math.floor(this.#ownLimit), this.rule.shape.limit];
     setLeased(this.#tables.buckets, this.slot, { limit, wholeLimit, held, aside });

@@ -20,7 +20,10 @@ export class Headroom {
     this.#latest = this.#intervalOf(nowMs);
   }
 
-  /** Records the current room. Callers ensure that the room was no smaller at any time since the last call. */
+  /**
+   * Records the current headroom. The caller must ensure that it has not been lower at any time since the previous
+   * call.
+   */
   record(room: number, nowMs: number): void {
     const [least, latest] = [this.#least, this.#intervalOf(nowMs)];
     for (let at = Math.max(this.#latest + 1, latest - least.length + 1); at <= latest; at++)
@@ -29,7 +32,10 @@ export class Headroom {
     least[latest % least.length] = Math.min(this.#leastIn(latest), room);
   }
 
-  /** Returns how much of `amount` is refunded to a call that was allowed at `sinceMs`. The refund uses up that room. */
+  /**
+   * Returns how much of `amount` is refunded to a call that was allowed at `sinceMs`. The refund consumes that much
+   * headroom.
+   */
   refund(amount: number, sinceMs: number): number {
     const first = this.#intervalOf(sinceMs);
     if (first <= this.#latest - this.#least.length) return 0;

@@ -1,9 +1,10 @@
-// A cluster's chunk of one key of a budget: how much it wants, what it takes from a reply, and what it returns.
+// A cluster's chunk for one budget key: computes how much to request, applies the hub's replies, and returns excess
+// units.
 //
 //   free + used = leasedTotal - returned
 //
-// `used` includes open calls and the shares of sidecars, and only free units are returned. A chunk is for one period,
-// and passes its holder on to the next. What the hub leased to another holder counts as used.
+// `used` includes open calls and the shares of sidecars, and only free units are returned. A chunk covers one period,
+// and the next period's chunk inherits its holder id. Units that the hub leased to another holder count as used.
 //
 // Example:
 //
@@ -30,7 +31,7 @@ export type ChunkContext = {
   recall(slot: Slot, nowMs: number): void;
 };
 
-/** Call `follow` before any other method. */
+/** The state of one chunk. Call `follow` before any other method. */
 export class HeldChunk {
   readonly name: BucketName;
   readonly slot: Slot;
@@ -60,14 +61,17 @@ export class HeldChunk {
     );
   }
 
-  /** Opens the chunk of a new period, counts the usage, and returns everything once an override has ended. */
+  /**
+   * Brings the chunk up to date: starts a new one if the period has changed, records usage, and returns all free units
+   * if an override has expired.
+   */
   follow(nowMs: number): void {
     const { buckets, standings } = this.#context.tables;
     const periodEndMs = buckets.periodEndMs(this.slot);
     const spent = this.#used - this.#shares;
     const last = buckets.chunks.get(this.slot);
     if (this.#isDrawn && last?.periodEndMs !== periodEndMs) {
-      // After a backward clock jump, the same period may recur.
+      // Use a new holder id after a backward clock jump, because the same period may recur.
       const holder =
         last !== undefined && last.periodEndMs < periodEndMs ? last.holder : this.#context.nextHolder();
       this.#set({ holder, periodEndMs, leasedTotal: 0, returned: 0, most: 0 });
@@ -111,7 +115,7 @@ export class HeldChunk {
     return this.#answer?.refusal === undefined && this.#level > SLACK * this.#wanted(nowMs);
   }
 
-  /** `waiting`: the cost of the calls that wait for the hub. */
+  /** Builds the report for the hub. `waiting` is the total cost of the calls that are waiting for the hub. */
   report(waiting: number, nowMs: number): ChunkReport {
     const { holder, leasedTotal, returned, most } = this.#chunk;
     const debt = Math.max(0, -this.#free);
@@ -164,7 +168,7 @@ export class HeldChunk {
   /** Closes the chunk if neither side has state to keep after this report. Returns whether it was closed. */
   close({ periodEndMs, wanted }: ChunkReport): boolean {
     const isEmpty = this.#chunk.leasedTotal + this.#chunk.most + this.#used + wanted === 0;
-    // The hub sets `most` of the last period aside, until it accepts a report of this one.
+    // The hub sets aside the previous period's `most` until it accepts a report for the current period.
     const isKnown = this.#answer !== undefined && this.#answer.refusal !== 'period';
     const isClosed = periodEndMs === 0 ? this.#isOver : isEmpty && isKnown;
     if (isClosed) this.#set(undefined);
@@ -172,7 +176,8 @@ export class HeldChunk {
   }
 
   get #chunk(): Chunk {
-    return this.#context.tables.buckets.chunks.get(this.slot) as Chunk; // `follow` has opened it.
+    // The cast is safe because `follow` has opened the chunk.
+    return this.#context.tables.buckets.chunks.get(this.slot) as Chunk;
   }
 
   /** Whether the rule still exists and spans clusters. */
@@ -209,7 +214,9 @@ export class HeldChunk {
     return isInUse ? Math.floor(this.#use.largestShare(this.#typical, nowMs)) : 0;
   }
 
-  /** Returns what exceeds `share` by more than the slack. True if there was such an excess. */
+  /**
+   * Returns units above `share` to the hub if the excess is larger than the slack. True if there was such an excess.
+   */
   #keepAtMost(share: number, nowMs: number): boolean {
     const level = this.#level;
     if (level <= SLACK * share) return false;

@@ -1,6 +1,6 @@
-// Tracks one sidecar's hourly usage of a budget. It sizes the sidecar's share, and so what is lost with the sidecar.
-// Invariant: once the sidecar has used the budget for an hour, the result is at most what it used in the last hour.
-// Before that, the missing part of the hour is estimated, but only from a sustained rate.
+// Tracks one sidecar's hourly usage of a budget. This determines the size of its share, and therefore how much is lost
+// if the sidecar dies. Invariant: once the sidecar has used the budget for an hour, the result is at most its usage in
+// the last hour. Before that, the rest of the hour is extrapolated, but only from a sustained rate.
 
 import { HOUR_MS } from '../../history/hour-sum.ts';
 import { SLACK } from '../protocol/safety.ts';
@@ -13,7 +13,7 @@ import type { OwnerTuning } from './tuning.ts';
 export const BUDGET_SHARES = ['by-use', 'large'] as const;
 export type BudgetShares = (typeof BUDGET_SHARES)[number];
 
-/** All units that were used before `atMs`. */
+/** A sample of the cumulative usage before `atMs`. */
 type Mark = { readonly atMs: number; readonly total: number };
 
 export class HourlyUse {
@@ -58,8 +58,8 @@ export class HourlyUse {
   }
 
   /**
-   * The largest share or chunk. With its slack, the holder has at most an hour of its usage or five `typical` calls,
-   * whichever is more. This bounds the loss if the holder dies.
+   * The maximum size of a share or chunk. Including slack, the holder has at most an hour of its usage or five
+   * `typical` calls, whichever is more. This bounds the loss if the holder dies.
    */
   largestShare(typical: number, nowMs: number): number {
     return Math.max(this.#unitsOfHour(typical, nowMs) / SLACK, Math.ceil(this.#tuning.fewCalls * typical));

@@ -31,7 +31,7 @@ export class Inheritance {
     this.room = room;
   }
 
-  /** Units that further sidecars may bring without a charge. */
+  /** The units that additional sidecars can carry over without incurring a charge. */
   get roomLeft(): number {
     return Math.max(0, this.room + this.charged - this.brought);
   }
@@ -43,7 +43,10 @@ export class Inheritance {
     return this.#charge();
   }
 
-  /** Adds what the sidecar refilled into its bucket of `capacity`. All of it is charged if it brought nothing. */
+  /**
+   * Records the units that the sidecar refilled into its bucket of `capacity`. All of them are charged if it carried
+   * nothing over.
+   */
   settle(id: string, refilled: number, capacity: number): number {
     const brought = this.#unsettled.get(id);
     if (brought === undefined) return refilled;
@@ -53,7 +56,7 @@ export class Inheritance {
     return this.#charge();
   }
 
-  /** Removes a sidecar whose units are already charged. After a restart it may bring them again. */
+  /** Removes a sidecar whose units are already charged. It may carry them over again after a restart. */
   leave(id: string, units: number): void {
     this.#unsettled.delete(id);
     this.room += units;

@@ -24,9 +24,9 @@ export const NOT_DENIED = { deniedUnits: 0, denyMs: 0 };
 
 /** The expected availability of one bucket for a reserve request. */
 export type BucketOutlook = {
-  /** Units that the request must leave for sidecars that have received less. */
+  /** Units that the request must leave in the bucket for sidecars that have received less. */
   readonly forOthers: number;
-  /** Until this time, other sidecars may return the units that are missing. */
+  /** The deadline for other sidecars to return the missing units. */
   readonly comesByMs: number;
   /** The sidecars that must be notified now to return their shares. */
   readonly recalled: readonly string[];
@@ -67,9 +67,12 @@ export interface BucketStatus {
   readonly leased: number;
   /** Units not known to be spent. Sidecars may hold more if the limit was lowered or calls have overrun it. */
   readonly left: number;
-  /** How much of that half may still belong to sidecars that have not reported to this owner yet. */
+  /**
+   * The portion of the usage-based half of the rate that may still belong to sidecars that have not reported to this
+   * owner.
+   */
   readonly missingByUse: number;
-  /** The sidecar's whole allowance, from both halves. */
+  /** The sidecar's total fallback allowance: equal plus usage-based. */
   allowanceOf(id: string): number;
   isDisconnected(id: string): boolean;
 }
@@ -80,7 +83,7 @@ export class LeaseGranter {
   readonly #recall: Recall;
   readonly #recentUse = new FadingSum();
   readonly #parties: Parties;
-  /** The schedule of a crowded bucket. Set only while it is served in rounds. */
+  /** The round schedule. Set only while the bucket is so contended that it is served in rounds. */
   #rounds: Rounds | undefined;
 
   constructor(bucket: BucketStatus) {
@@ -104,7 +107,8 @@ export class LeaseGranter {
   grantLease(account: ShareAccount, nowMs: number): number {
     const { id } = account;
     const { free } = this.#bucket;
-    // A lease would take the units of waiting calls. A disconnected sidecar may hold its whole allowance already.
+    // Do not lease if that would take units from waiting calls, or if the sidecar is disconnected and may already have
+    // its whole allowance.
     if (this.#recall.isOn(this.#limit, nowMs) || free.isAwaited || this.#bucket.isDisconnected(id)) return 0;
     if ((this.#rounds?.waitMs(id, nowMs) ?? 0) > 0) return 0;
     const spare = free.level - this.#forOthers(account, account.report.typical, nowMs);
@@ -162,7 +166,7 @@ export class LeaseGranter {
    */
   beforeRequest(id: string, units: number, nowMs: number): BucketOutlook {
     const account = this.#bucket.accounts.get(id);
-    // The sidecar itself may hold units, if a lease reached it after it had sent this request.
+    // Subtract the sidecar's own share: a lease may have reached it after it sent this request.
     const forOthers =
       account === undefined ? 0 : Math.max(0, this.#forOthers(account, units, nowMs) - account.leased);
     const missing = units - this.#bucket.free.level;
@@ -170,7 +174,7 @@ export class LeaseGranter {
       if (account !== undefined && missing + forOthers > 0) this.#rounds.lacked(id);
       return { forOthers, comesByMs: nowMs, recalled: [] };
     }
-    // The rest of a budget may be enough even for a call that requests more.
+    // For a budget, any recalled unit can help: the remainder may suffice even for a call that requests more.
     const helps = missing > 0 && this.#bucket.leased >= (this.#limit.isBudget ? 1 : missing);
     const comesByMs = helps ? this.#recall.comesByMs(id, this.#limit, nowMs) : nowMs;
     if (comesByMs !== undefined) return { forOthers, comesByMs, recalled: [] };
@@ -217,7 +221,8 @@ export class LeaseGranter {
     );
     const share = Math.max(units, this.#shareOf(account, nowMs));
     const { deniedFillFraction, maxDeniedMs } = this.#tuning.shares;
-    // Until the bucket has refilled the missing units, and the sidecar's fraction of the rate has refilled its share.
+    // The denial lasts until the bucket has refilled the missing units, and the sidecar's fraction of the rate has
+    // refilled its share.
     const refillMs = Math.max(missing, share / fraction) / limit.perMs;
     const denyMs = Math.floor(Math.min(refillMs, limit.fillMs * deniedFillFraction, maxDeniedMs));
     account.denied = { deniedUnits: units, denyMs };
@@ -238,7 +243,8 @@ export class LeaseGranter {
   reported(id: string, nowMs: number): void {
     this.#beginOrEndRounds(nowMs);
     const { level, room } = this.#bucket.free;
-    // The sidecar may have been given a long wait, behind others that no longer have demand.
+    // Cancel the wait if the bucket is nearly full: the sidecar may be scheduled behind others that no longer have
+    // demand.
     if (level > this.#tuning.rounds.nearlyFull * (level + room)) this.#rounds?.forget(id);
   }
 
@@ -269,8 +275,8 @@ export class LeaseGranter {
   }
 
   /**
-   * True if a large share of a budget needs no top-up yet. While its sidecar is new, its target changes by more than is
-   * saved ahead with nearly every call, and each top-up would be a write.
+   * True if topping up a large budget share can be deferred. For a new sidecar, nearly every call changes the target by
+   * more than the save-ahead margin, so each top-up would require a write.
    */
   #canWait({ hourlyUse, leased, leasedMs, report }: ShareAccount, share: number, nowMs: number): boolean {
     const { manyCalls, topUpBelow, topUpMs } = this.#tuning.budgets;
@@ -291,7 +297,10 @@ export class LeaseGranter {
     return share >= Math.max(1, report.typical) ? Math.floor(share) : 0;
   }
 
-  /** The units that a call must leave in the bucket for other sidecars. The more its sidecar used, the more it leaves. */
+  /**
+   * The units that a call must leave in the bucket for other sidecars. The amount grows with its own sidecar's recent
+   * usage.
+   */
   #forOthers(account: ShareAccount, units: number, nowMs: number): number {
     const { accounts, leased, limitShares } = this.#bucket;
     const [limit, isInRounds] = [this.#limit, this.#rounds !== undefined];
@@ -315,7 +324,9 @@ export class LeaseGranter {
     );
   }
 
-  /** Rounds begin when a crowded bucket is more than half empty, and end when nobody has waited for a while. */
+  /**
+   * Rounds begin when a contended bucket is more than half empty, and end when no sidecar has had to wait for a while.
+   */
   #beginOrEndRounds(nowMs: number): void {
     const { limitShares, accounts, free } = this.#bucket;
     const isCrowded =
@@ -329,7 +340,7 @@ export class LeaseGranter {
     return { units: recentUse.valueAt(this.memoryMs, nowMs) + leased, typical: report.typical };
   }
 
-  /** Units as a fraction of what the limit refills in the time over which use is averaged. */
+  /** Expresses units as a fraction of the limit's refill over the usage averaging window. */
   #toFraction(units: number): number {
     return Math.min(1, units / Math.max(1, this.#limit.perMs * this.memoryMs));
   }

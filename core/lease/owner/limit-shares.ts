@@ -35,7 +35,7 @@ import { AllowanceTable } from './allowance-table.ts';
 import { FadingSum } from './fading-sum.ts';
 import type { OwnerContext } from './owner-context.ts';
 
-/** `lastSent` is the allowance in the last reply. See also the `isNewAmongOld` method. */
+/** Per-sidecar state. `lastSent` is the allowance in the last reply. See also the `isNewAmongOld` method. */
 type Member = { isIdle: boolean; lastSent: number; readonly isNewAmongOld: boolean };
 
 export class LimitShares {
@@ -71,7 +71,8 @@ export class LimitShares {
   }
 
   /**
-   * The parameters of the largest bucket. Units that may have been spent from every bucket are counted for that one.
+   * The parameters of the largest bucket. Units that may have been spent from every bucket are expressed relative to
+   * it.
    */
   get limit(): SharedLimit {
     return this.#limit;
@@ -93,7 +94,7 @@ export class LimitShares {
     return this.#limit.isBudget && this.owner.takeover.budgetShares === 'by-use';
   }
 
-  /** When the limit's buckets count as empty; -Infinity if their levels were known. */
+  /** The time at which the limit's buckets are assumed to have been empty; -Infinity if their levels were known. */
   get emptyAtMs(): number {
     return this.#limit.isSlow ? Number.NEGATIVE_INFINITY : this.owner.takeover.emptyAtMs;
   }
@@ -143,8 +144,8 @@ export class LimitShares {
   }
 
   /**
-   * Whether the sidecar's equal allowance is 0. If so, it must not get a usage-based one, which the next owner would
-   * not detect as missing.
+   * Whether the sidecar's equal allowance is 0. Such a sidecar must not get a usage-based allowance, because the next
+   * owner could not detect that it is unaccounted for.
    */
   lacksAllowance(id: string): boolean {
     return this.#members.has(id) && this.allowances.allowanceOf(id) <= ROUNDING;
@@ -188,7 +189,8 @@ export class LimitShares {
     member.lastSent = this.#grow(id);
     const validityMs =
       member.isIdle && this.#hasFewMembers ? MAX_VALIDITY_MS : this.validityMs(member.isIdle);
-    // The sidecar repeats this to the next owner, which learns from it how long a missing one may have been refilling.
+    // The sidecar relays this to the next owner, which uses it to bound how long a missing sidecar may have been
+    // refilling.
     const sinceMs = Math.min(
       this.allowances.inUse.sinceMs,
       this.missingEqual > 0 ? this.missingSinceMs(nowMs) : nowMs,
@@ -214,9 +216,10 @@ export class LimitShares {
     this.missingFraction = Math.min(this.missingFraction, fraction);
   }
 
-  /** Call this when no sidecar is missing any more. Returns units that dead ones may have spent from every bucket. */
+  /** Call this once no sidecars are missing. Returns the units that dead sidecars may have spent from every bucket. */
   allReported(nowMs: number): number {
-    // Without this condition, a restart of all processes would be charged a day's refill.
+    // Charge only if the outage length is known. Otherwise restarting all processes would be charged a full day of
+    // refill.
     const unreported = this.#isOutageKnown ? this.missingEqual + this.missingByUse(0) : 0;
     const units = unreported * refilledIn(this.#limit, nowMs - this.missingSinceMs(nowMs));
     this.missingFraction = 0;
@@ -259,7 +262,7 @@ export class LimitShares {
   #boundOutage(silentMs: number, nowMs: number): void {
     if (silentMs >= LONGEST_OUTAGE_MS) return;
     this.#isOutageKnown = true;
-    // The margin of one validity covers the report's time in transit, and replies that expired a little earlier.
+    // One validity period of margin covers the report's time in transit, and replies that expired slightly earlier.
     this.#outageSinceMs = Math.max(this.#outageSinceMs, nowMs - silentMs - this.#limit.validityMs);
   }
 }

@@ -9,7 +9,7 @@ import { budgetChargesOf } from './reserve-requests.ts';
 import type { Outstanding } from './shard-books.ts';
 import { toMark, unsettledOf } from './share-mark.ts';
 
-/** The parts of an owner that hold units. */
+/** The components of an owner that track outstanding units. */
 type Accounts = {
   readonly decider: Decider;
   readonly shares: { readonly buckets: ReadonlyMap<Slot, BucketShares> };
@@ -31,7 +31,7 @@ export function findOutstanding(accounts: Accounts): (slot: Slot) => Outstanding
     return {
       units,
       marks: Array.from(shares.values(), (account) => toMark(account, grants.get(account.id) ?? 0)),
-      // Only a sidecar that reports `settled` counts its grants, and only in a share.
+      // Grants are accounted for only by sidecars that have a share and report `settled`.
       isComplete: [...grants.keys()].every((sidecar) => shares.get(sidecar)?.report.settled !== undefined),
     };
   };

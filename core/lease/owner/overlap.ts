@@ -32,15 +32,16 @@ export class Overlap {
     this.#refilled = Math.max(this.#refilled, refilled);
   }
 
-  /** The units to charge for a report of a sidecar that is still disconnected, and that frees `returned` units. */
+  /** The units to charge when a sidecar that is still disconnected sends a report that frees `returned` units. */
   settle(returned: number): number {
-    // The reported level includes the refill, so the overlap jumps. That frees no room.
+    // The reported level includes the refill, so the overlap will jump. That jump must not count as freed capacity.
     this.#last = Number.POSITIVE_INFINITY;
     return Math.ceil(Math.min(this.#grown, returned) - ROUNDING);
   }
 
   /**
-   * Like `settle`, for a connected sidecar. Ending a disconnection also frees what was set aside and not `refilled`.
+   * Like `settle`, for a connected sidecar. Reconnecting also frees the units that were set aside beyond the reported
+   * `refilled`.
    */
   end(returned: number, refilled: number): number {
     const units = this.settle(returned + Math.max(0, this.#refilled - refilled));
@@ -51,8 +52,8 @@ export class Overlap {
   }
 
   /**
-   * Call this after the report is applied. If no overlap was assumed in the meantime, the entire next overlap frees
-   * room.
+   * Call this after the report is applied. If `update` was not called in the meantime, the next overlap counts in full
+   * as freed capacity.
    */
   endReport(): void {
     if (this.#last === Number.POSITIVE_INFINITY) this.#last = 0;

@@ -9,7 +9,8 @@ import { NO_SHARE_ANSWERS, type ShareAnswers } from '../protocol/share-messages.
 import { ReserveRequests } from './reserve-requests.ts';
 
 /**
- * The sessions with a reply pending, now or after a save. This avoids scanning thousands of sessions on every report.
+ * The sessions with a reply pending, now or after a save. Tracking them avoids scanning thousands of sessions on every
+ * report.
  */
 export type PendingSessions = Set<OwnerSession>;
 
@@ -22,7 +23,7 @@ export class OwnerSession {
   /** The owner's number for this session. The sidecar adopts it and sends it in its reports. */
   readonly number: number;
   readonly requests = new ReserveRequests();
-  /** The newest report that was accepted; 0 for none. */
+  /** The sequence number of the newest accepted report; 0 if there is none. */
   seq = 0;
   /** The revision of the sidecar's policies. */
   revision = 0;
@@ -59,7 +60,7 @@ export class OwnerSession {
     this.#pending.add(this);
   }
 
-  /** Announces, once, that a request may be held until `untilMs`. */
+  /** Notifies the sidecar, once, that a request may be held until `untilMs`. */
   hold(untilMs: number, nowMs: number): void {
     if (untilMs <= this.#holdsUntilMs) return;
     this.#holdsUntilMs = untilMs;

@@ -1,5 +1,6 @@
-// Groups the sidecars of a bucket by the party whose calls they decide, for fairness.
-// Invariant: a sidecar's usage counts as its party's, divided by the weight of its priority. So more pods gain nothing.
+// Groups a bucket's sidecars by party (the verified user or agent whose calls they decide), for fairness. Invariant: a
+// sidecar is treated as having its party's usage, divided by its priority weight, so adding pods gains no extra
+// capacity.
 
 import type { Call } from '../../call/call.ts';
 import { agentPartyOf, partyOf } from '../../call/subject.ts';
@@ -38,9 +39,9 @@ export class Parties {
   }
 
   /**
-   * Assigns the sidecar to the party of this call. A sidecar that reserves for several users counts as its agent from
-   * then on. A call that only names a bucket (`isRequested` false) counts until the first reserve request: after a
-   * restart it is a synthetic call.
+   * Assigns the sidecar to this call's party. Once a sidecar reserves for several users, it is assigned to its agent
+   * instead. A call that only identifies a bucket (`isRequested` false) is used only until the first reserve request,
+   * because after a restart it is synthetic.
    */
   note(id: string, call: Call, isRequested = true): void {
     const member = this.#members.get(id);
@@ -76,8 +77,8 @@ export class Parties {
     if (sums === undefined) return 1;
     const { frequent, steepness } = this.#sources.tuning;
     const slowness = (this.#meanWeight * busyOf(sums)) / sums.weight;
-    // Frequent rounds lose more to latency, so let a party that is behind catch up. If all parties did, rounds would
-    // save no reports.
+    // Frequent rounds lose more throughput to latency, so let a lagging party catch up. Only these parties may do so,
+    // or rounds would not reduce the number of reports.
     return slowness < frequent ? slowness * this.#nearness(sums) ** steepness : slowness;
   }
 

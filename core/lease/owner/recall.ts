@@ -17,8 +17,8 @@ export class Recall {
   }
 
   /**
-   * Recalls the shares of sidecars with a weight of at most `upTo`. Returns the deadline until which the call waits for
-   * them.
+   * Recalls the shares of sidecars with a weight of at most `upTo`. Returns how long the call waits for them, as a
+   * deadline.
    */
   begin(id: string, limit: SharedLimit, upTo: number, nowMs: number): number {
     this.#atMs = nowMs;
@@ -55,12 +55,12 @@ export class Recall {
       return nowMs < nextMs + waitMs ? this.#atMs + waitMs : undefined;
     }
     if (nowMs >= nextMs) return undefined;
-    // The returned units may have gone to other calls. Then this call may start the next recall, once.
+    // The returned units may have gone to other calls, in which case this call may start one more recall.
     const isNext = waitMs > 0 && !this.isOn(limit, nowMs) && id !== this.#requestedBy;
     return isNext ? nextMs : this.#atMs + waitMs;
   }
 
-  /** A queued call keeps its position, so it need not wait before it joins the queue. */
+  /** No wait is needed for a rate that queues calls, because a queued call keeps its position. */
   #waitMsOf({ isBudget, queues, isSlow }: SharedLimit): number {
     if (queues && !isBudget) return 0;
     return isSlow ? this.#tuning.slowWaitMs : this.#tuning.waitMs;

@@ -26,7 +26,7 @@ export type Remainder = {
 export class Reconciliation {
   /** The earliest time to close the reconciliation. A sidecar that is not known to be missing may still report. */
   notBeforeMs = Number.NEGATIVE_INFINITY;
-  /** The shares that no report has confirmed yet, by sidecar. */
+  /** The saved share snapshots (marks) that no report has confirmed yet, by sidecar. */
   readonly #marks: Map<string, ShareMark>;
   /** True if the record had a mark for every share. A share without one is then newer than the record. */
   readonly #hasAllMarks: boolean;
@@ -39,9 +39,12 @@ export class Reconciliation {
    * account for every unit, and no other owner has served since.
    */
   #isExact: boolean;
-  /** Units used by shares without a mark. They may have been counted before, so they never cause a charge. */
+  /**
+   * Units used by shares that are not in the saved record. They may already have been counted, so they never cause a
+   * charge.
+   */
   #claimed = 0;
-  /** Units leased to shares without a mark. A restarted sidecar has resumed those units. */
+  /** Units leased to shares that are not in the saved record. A restarted sidecar has resumed those units. */
   #resumed = 0;
 
   /** `isFinal`: no owner has changed the budget since its record of `used` units was written. */
@@ -72,13 +75,13 @@ export class Reconciliation {
     return this.#marks.get(sidecar)?.[1] === bucket;
   }
 
-  /** Applies the first report of a share. Returns the units that it accounts for and that were never charged. */
+  /** Applies the first report of a share. Returns the reported units that were never charged. */
   confirm(sidecar: string, report: ShareReport): number {
     const [, , settledBefore = 0] = this.#marks.get(sidecar) ?? [];
     const open = report.open ?? 0;
     if (this.hasMark(sidecar, report)) {
       this.#marks.delete(sidecar);
-      // A closed share does not count the granted calls that still run.
+      // A closed share omits granted calls that are still running, so the result is no longer exact.
       if (report.isOver) this.#isExact = false;
       return this.#deduct(report.level + open + settledOf(report) - settledBefore);
     }
@@ -95,7 +98,7 @@ export class Reconciliation {
     this.#units += mark[3];
   }
 
-  /** Keeps the remainder from being returned. */
+  /** Marks the remainder as possibly spent, so that it is written off instead of returned. */
   doubt(): void {
     this.#isExact = false;
   }
@@ -110,7 +113,7 @@ export class Reconciliation {
     return lost;
   }
 
-  /** Divides the unconfirmed units. Call it once no sidecar is missing. */
+  /** Splits the unconfirmed units into returned and written-off amounts. Call it once no sidecar is missing. */
   close(): { readonly returned: number; readonly remainders: readonly Remainder[] } {
     const marks = [...this.#marks.values()];
     const isUnspent = this.#isExact && marks.length === 0;

@@ -113,7 +113,7 @@ export class ReserveGrants {
     for (const [open, version] of this.#unsaved) {
       const { state } = open;
       if (state.kind !== 'granted') throw new Error('only what is granted waits to be saved');
-      // If the owner died now, the next one would grant these units again.
+      // Wait until the usage is saved. If the owner died before that, its successor would grant these units again.
       if (this.#due !== undefined && this.#decider.durable?.isUnsaved(state.chain.slots, version)) continue;
       this.#unsaved.delete(open);
       open.state = { ...state, answer: { ...state.answer, asOf: seqOf(open.sidecar) } };
@@ -138,8 +138,8 @@ export class ReserveGrants {
   }
 
   /**
-   * Call this after the write has failed. Returns the waiting grants that must end: all except grants for running
-   * calls.
+   * Call this after the write has failed. Returns the waiting grants that must be cancelled, which is all except those
+   * for running calls.
    */
   useNotSaved(): readonly OpenRequest[] {
     this.#isSaving = false;

@@ -49,8 +49,8 @@ export class ReserveHandler {
   }
 
   /**
-   * Applies the requests, top-ups and completions in a report. Running calls go first, because they may end in the same
-   * report. Completions go before new requests, which can use the freed slots.
+   * Applies the requests, progress updates and completions in a report. Running calls go first, because they may end in
+   * the same report. Completions go before new requests, which can use the freed slots.
    */
   take(
     sidecar: string,
@@ -168,10 +168,10 @@ export class ReserveHandler {
     // Under older policies, a new limit would not count the call.
     if (this.#revision < (this.#owner.sessions.get(sidecar)?.revision ?? 0)) return false;
     if (request.isRunning) return true;
-    // A grant of the earlier owner may still be used, and would add to this one.
+    // A grant from the previous owner may still be used, in addition to any new grant.
     if (nowMs < this.#owner.takeover.grantsFromMs) return false;
     if (this.#isOutdated(open)) return nowMs >= this.#appliedByMs;
-    // A missing sidecar may still run calls, whose slots would be granted twice.
+    // A missing sidecar may still have running calls, whose slots would be granted twice.
     if (!this.#owner.takeover.hasMissing) return true;
     return !this.#rules.some(
       (rule) => request.rules.includes(rule.id) && this.#owner.takeover.isInDoubt(rule, nowMs),
@@ -179,8 +179,8 @@ export class ReserveHandler {
   }
 
   /**
-   * Whether the request names a removed limit because the sidecar has older policies. An up-to-date sidecar decides
-   * again by itself, unless the limit is in a policy that this owner cannot read.
+   * Whether the request names a removed limit because the sidecar has older policies. An up-to-date sidecar
+   * re-evaluates such a call itself, unless the limit is in a policy that this owner cannot parse.
    */
   #isOutdated({ sidecar, request }: OpenRequest): boolean {
     const isPartial = this.#owner.decider.policySet?.isPartial === true;
@@ -319,7 +319,7 @@ function toDecideRequest(request: ReserveRequest, weightUnder: DecideRequest['we
     cost,
     output,
     metering,
-    // A reserve request has the fields of a hold policy that an owner needs.
+    // The reserve request doubles as the hold policy, since it has all the fields that an owner needs.
     hold: request,
     callerHash: () => callerHash,
     terms: { kind: 'requested', rules, sums },

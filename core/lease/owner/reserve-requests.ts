@@ -19,7 +19,7 @@ export type OpenRequest = {
   /** When the owner first received it. */
   readonly sinceMs: number;
   state: /** The owner cannot decide yet. */
-  /** `notBeforeMs`: checking it again sooner would be wasted work. */
+  /** `notBeforeMs` is the earliest time at which a retry can succeed. */
     | { readonly kind: 'early'; readonly notBeforeMs?: number }
     | { readonly kind: 'held'; readonly held: HeldCall }
     /** The units are reserved. `answer` is sent once their usage is saved. */
@@ -67,7 +67,10 @@ export class ReserveRequests {
   /** The denials that the sidecar has not acknowledged, by id. */
   readonly denied = new Map<number, DeniedReply>();
 
-  /** Whether the sidecar has more requests than a working one could have. Further requests are then ignored. */
+  /**
+   * Whether the sidecar has more open requests than a correctly working sidecar could have. Further requests are then
+   * ignored.
+   */
   get isFull(): boolean {
     return this.open.size + this.denied.size >= MAX_OPEN_REQUESTS;
   }
@@ -97,7 +100,7 @@ export class ReserveRequests {
     this.denied.delete(id);
   }
 
-  /** Drops the denials of all requests below `id`. The sidecar knows that those have ended. */
+  /** Drops the denials of all requests with an id below `id`, which the sidecar has confirmed as ended. */
   forgetBelow(id: number): void {
     for (const denied of this.denied.keys()) if (denied < id) this.denied.delete(denied);
   }

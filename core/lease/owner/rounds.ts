@@ -1,11 +1,11 @@
-// Serves the sidecars of a crowded bucket in rounds (docs/project/lease-design.md). The owner sends each sidecar the time
-// when the bucket will have refilled for it. So it gets one or two reports a second from each, not one per call.
-// Invariant: rounds only delay requests and leases, each wait by `maxDeniedMs` at most. They add no units.
+// Serves the sidecars of a contended bucket in rounds (docs/project/lease-design.md). The owner sends each sidecar the
+// time at which the bucket will have refilled enough for it, which cuts its reports from one per call to one or two per
+// second. Invariant: rounds only delay requests and leases, by at most `maxDeniedMs` per wait, and never add units.
 
 import { leasable, refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 import type { OwnerTuning } from './tuning.ts';
 
-/** A sidecar that has had its round, and the current status of the bucket. */
+/** The inputs for scheduling a sidecar's next round: its demand and the current status of the bucket. */
 export type NextRound = {
   /** Units that the sidecar will want next. */
   readonly units: number;
@@ -18,7 +18,10 @@ export type NextRound = {
   readonly slowness: number;
 };
 
-/** Since a sidecar was last given a round: the units that it got, and whether any of its calls lacked units. */
+/**
+ * Activity since a sidecar's last scheduled round: the units that it received, and whether any of its calls lacked
+ * units.
+ */
 type Tally = { taken: number; hasLacked: boolean };
 
 /** The rounds at one bucket. */
@@ -30,7 +33,10 @@ export class Rounds {
   #units = 0;
   #lastAtMs: number;
   #sweptMs: number;
-  /** Scales all waits, up to 1. Some waiting sidecars want less than their round, and the bucket must not overflow. */
+  /**
+   * A factor of at most 1 applied to all waits. It keeps the bucket from overflowing when waiting sidecars use less
+   * than their round.
+   */
   #scale = 1;
 
   constructor(tuning: OwnerTuning, nowMs: number) {
@@ -67,9 +73,9 @@ export class Rounds {
   }
 
   /**
-   * Schedules the sidecar's next round and returns the wait; 0 if it need not wait. The wait lasts until the bucket has
-   * refilled for all waiting sidecars, scaled by how much this one got. So all get the same units, whatever their calls
-   * cost.
+   * Schedules the sidecar's next round and returns the wait, or 0 if there is none. The wait is the time for the bucket
+   * to refill for all waiting sidecars, scaled by how much this sidecar received. All sidecars therefore get equal
+   * units, regardless of call size.
    */
   next(
     id: string,
@@ -91,13 +97,14 @@ export class Rounds {
     if (waitMs <= 0) return 0;
     this.#rounds.set(id, { atMs: nowMs + waitMs, units });
     this.#units = all;
-    // Otherwise one busy sidecar at a full bucket would wait a moment each time, and rounds would never end.
+    // Ignore very short waits. Otherwise one busy sidecar at a full bucket would wait briefly each time, and rounds
+    // would never end.
     if (waitMs <= earlyMs) return 0;
     this.#lastAtMs = Math.max(this.#lastAtMs, nowMs + waitMs);
     return waitMs;
   }
 
-  /** Cancels the round of a sidecar that is gone or need not wait. */
+  /** Cancels the round of a sidecar that was removed or no longer needs to wait. */
   forget(id: string): void {
     this.#units -= this.#rounds.get(id)?.units ?? 0;
     this.#rounds.delete(id);

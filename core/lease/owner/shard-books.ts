@@ -1,9 +1,9 @@
-// The books of one shard's budgets. For each key and period:
+// The accounting for one shard's budgets. For each key and period:
 //
 //   charged = settled calls + open reservations + leases + unconfirmed units + write-offs
 //
-// Every unit that is charged as a precaution passes through here. It is unconfirmed for a while (reconciliation.ts), and
-// then returns to the budget or becomes a write-off. The saved record of a budget carries its books to the next owner.
+// This module tracks every unit that is charged as a precaution. Such a unit starts as unconfirmed (reconciliation.ts),
+// and is later returned to the budget or written off. A budget's saved record passes this breakdown to the next owner.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import { periodStartMs } from '../../bucket/budget-rows.ts';
@@ -37,7 +37,9 @@ export type Outstanding = {
   readonly isComplete: boolean;
 };
 
-/** One period of a budget. Its eviction, or an idle reset, replaces the object `budget`. */
+/**
+ * Identifies one period of a budget. `budget` is compared by identity: eviction or an idle reset replaces the object.
+ */
 type Period = { readonly budget: object | undefined; readonly endMs: number };
 
 type OpenReconciliation = {
@@ -49,7 +51,9 @@ type OpenReconciliation = {
 /** The interval at which reconciliations are closed. */
 const RECONCILE_MS = 250;
 
-/** A longer gap between two calls of `reconcile` means that the owner could not process reports. */
+/**
+ * If two calls of `reconcile` are further apart than this, the owner is assumed to have been unable to process reports.
+ */
 const PAUSE_MS = 3_000;
 
 export class ShardBooks {
@@ -73,7 +77,7 @@ export class ShardBooks {
 
   constructor(decider: Decider, takeover: Takeover, { saved, isFinal }: OwnerStart) {
     this.#decider = decider;
-    this.#durable = decider.durable as DurableUse; // An owner always saves use.
+    this.#durable = decider.durable as DurableUse; // The cast is safe because an owner always persists usage.
     this.#tables = decider.ownerBuckets.tables;
     this.#takeover = takeover;
     this.#isFinal = isFinal === true;
@@ -104,10 +108,10 @@ export class ShardBooks {
     const isOfPeriod = report.periodEndMs === 0 || report.periodEndMs === buckets.periodEndMs(slot);
     if (!isOfPeriod && reconciliation?.hasMark(sidecar, report) !== true) return held + report.spentUnknown;
     if (this.#unbooked.has(slot) && reconciliation === undefined) return 0;
-    // The hub has charged everything that a restored cluster had drawn. Open calls are charged anyway, since they may
-    // refund.
+    // The hub has already charged everything that a restored cluster had leased. Open calls are charged regardless,
+    // since they may be refunded.
     if (reconciliation === undefined) return (buckets.drawn.has(slot) ? 0 : held) + open;
-    // The refund of a call of the previous period must not enlarge this one.
+    // A refund for a call from the previous period must not increase the current period's budget.
     if (buckets.wallMs(nowMs - report.refundAgeMs) < periodStartMs(buckets, slot, nowMs))
       reconciliation.doubt();
     const uncovered = reconciliation.confirm(sidecar, report);
@@ -116,7 +120,7 @@ export class ShardBooks {
     return Math.min(uncovered, Math.max(0, buckets.levelOf(slot)) + held + open);
   }
 
-  /** Keeps the share of a sidecar that has died unconfirmed, so that its next process can resume it. */
+  /** Marks a dead sidecar's share as unconfirmed, so that its restarted process can resume it. */
   awaitRestart(slot: Slot, mark: ShareMark, nowMs: number): void {
     const reconciliation =
       this.#reconciliationOf(slot) ??
@@ -146,7 +150,7 @@ export class ShardBooks {
   #writeOffLostShares(nowMs: number): void {
     for (const { sidecar, bucket, periodEndMs, units: held } of this.#lostShares.splice(0)) {
       const slot = this.#decider.budgets.find(bucket, nowMs);
-      // A share costs nothing once its period is over.
+      // A share whose period has ended needs no write-off.
       if (typeof slot === 'string' || this.#tables.buckets.periodEndMs(slot) !== periodEndMs) continue;
       const units =
         this.#reconciliationOf(slot)?.removeLost(sidecar, held) ?? (this.#unbooked.has(slot) ? held : 0);
@@ -160,7 +164,7 @@ export class ShardBooks {
     this.#notBeforeMs = nowMs + REPORT_TIMEOUT_MS;
   }
 
-  /** Closes the reconciliations that no sidecar can add to any more. Returns whether it closed any. */
+  /** Closes the reconciliations for which no more sidecar reports are expected. Returns whether it closed any. */
   reconcile(nowMs: number): boolean {
     if (nowMs < this.#reconciledMs + RECONCILE_MS) return false;
     if (nowMs > this.#reconciledMs + PAUSE_MS) this.postpone(nowMs);
@@ -177,7 +181,8 @@ export class ShardBooks {
   /** Consumes the losses that have not been published yet. */
   takeLosses(nowMs: number): readonly KeyLoss[] {
     const taken = [...this.#losses].flatMap(([slot, { period, losses }]) => {
-      // The store may have been unavailable until the period was over. A refund would enlarge the next one.
+      // Drop the loss if its period ended while the store was unavailable, because refunding it would increase the next
+      // period's budget.
       if (!this.#isRunning(slot, period)) return [];
       const bucket = this.#durable.nameOf(slot);
       const figures = this.#decider.budgets.figuresOf(slot, nowMs);
@@ -234,7 +239,7 @@ export class ShardBooks {
     return reconciliation;
   }
 
-  /** The bucket's reconciliation. One whose period is over is dropped here. */
+  /** Returns the bucket's reconciliation, discarding it if its period has ended. */
   #reconciliationOf(slot: Slot): Reconciliation | undefined {
     const open = this.#open.get(slot);
     if (open === undefined || this.#isRunning(slot, open.period)) return open?.reconciliation;

@@ -44,7 +44,10 @@ const BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072, maxChains: 0 };
 
 /** All shared limits of one shard. Callers pass the time, and for budgets also the wall clock. */
 export class ShardOwner {
-  /** For multi-cluster budgets: a hub leases chunks, and every other owner holds them. */
+  /**
+   * For multi-cluster budgets: a hub's owner leases chunks out, and every other owner receives them through this
+   * holder.
+   */
   readonly holder: ChunkHolder | undefined;
   readonly ledger: ChunkLedger | undefined;
   readonly #shard: number;
@@ -150,15 +153,15 @@ export class ShardOwner {
   }
 
   /**
-   * Returns the sidecars' slot and budget shares to save, one write at a time. They tell the next owner what is in use
-   * or lost if a sidecar never reports.
+   * Returns the sidecars' slot and budget shares to save, one write at a time. The next owner uses them to determine
+   * what is in use, or lost if a sidecar never reports.
    */
   takeHeldShares(nowMs: number): readonly HeldShare[] {
     const budgets = [...this.#shares.heldShares, ...[...this.#inherited.values()].flat()];
     return [...this.#slots.beginSave(nowMs), ...budgets];
   }
 
-  /** Call this after that write has succeeded, with the entries that it had room for. */
+  /** Call this after the write of `takeHeldShares` has succeeded, with the entries that fit into it. */
   heldSharesSaved(shares: readonly HeldShare[], nowMs: number): void {
     this.#slots.saved(shares, nowMs);
   }
@@ -195,7 +198,7 @@ export class ShardOwner {
     session.lastSeenMs = nowMs;
     this.#catchUp(nowMs);
     this.#shares.addOldLeases(sidecar, report.leases, nowMs);
-    // The sidecar may have shares of limits that this owner does not know yet. Those would not be counted.
+    // The sidecar may have shares of limits that this owner does not know yet, which the report would leave uncounted.
     const { equalParts, shares, slotShares = [] } = report;
     const knowsRules = this.#revision >= report.revision;
     const isCounted = knowsRules || equalParts.length + shares.length + slotShares.length === 0;
@@ -348,7 +351,10 @@ export class ShardOwner {
     this.#decideAndReply(nowMs);
   }
 
-  /** Call this after the write has failed. Requests that waited for it are denied and not charged, unless running. */
+  /**
+   * Call this after the write has failed. Requests that were waiting for it are denied and not charged, unless their
+   * calls are already running.
+   */
   useNotSaved(nowMs: number): void {
     this.#handler.useNotSaved(nowMs);
     this.#decideAndReply(nowMs);
@@ -360,7 +366,10 @@ export class ShardOwner {
     return exact && this.#withBooks(exact, true);
   }
 
-  /** The usage of all other buckets, for the next owner only. Undefined while this owner does not know all of it. */
+  /**
+   * The usage of buckets that are not persisted, to hand over to the next owner. Undefined while this owner's knowledge
+   * of it is incomplete.
+   */
   handover(nowMs: number): readonly UseRecord[] | undefined {
     return nowMs < this.#takeover.knowsAllFromMs
       ? undefined
@@ -383,7 +392,7 @@ export class ShardOwner {
     return { ...due, records };
   }
 
-  /** The timer may fire late, in which case reports are processed before it. */
+  /** Runs overdue periodic work, because reports may be processed before a late timer fires. */
   #catchUp(nowMs: number): void {
     if (nowMs >= this.#nextExpiryMs) this.wake(nowMs, this.#decider.wallClock.wallMs(nowMs));
     if (nowMs >= this.#shares.nextSweepMs) this.#shares.sweep(this.#sessions.size, nowMs);
@@ -395,7 +404,7 @@ export class ShardOwner {
     return Math.ceil(wallClock.nextExpiryWallMs - wallClock.wallMs(0));
   }
 
-  /** Ends the overrides and periods that are over. True if a period may have ended. */
+  /** Expires overrides and ends elapsed periods. True if a period may have ended. */
   #setWallClock(nowMs: number, wallMs: number): boolean {
     const isNewPeriod = wallMs >= this.#decider.wallClock.nextResetWallMs;
     const { policySet } = this.#decider;

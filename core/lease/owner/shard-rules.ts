@@ -25,7 +25,7 @@ type Division = {
   readonly priorityRules: readonly PriorityRule[];
 };
 
-/** All shards are planned from the same list. */
+/** Cached, because all shards are planned from the same policy list. */
 const divisions = new WeakMap<readonly Policy[], Division>();
 
 function divide(policies: readonly Policy[]): Division {

@@ -1,6 +1,6 @@
 // All shares of one shard at its owner. Routes reports to the accounts of limits and buckets. Invariants:
-// - A bucket with accounts is pinned, so its slot never goes to another key.
-// - A sidecar gets no reply about shares while one of its leases is not saved.
+// - A bucket with accounts is pinned, so its row is never reassigned to another key.
+// - A sidecar gets no reply about shares while any of its leases is unsaved.
 // - Units that may have been spent from an unknown bucket are charged to every bucket of the limit.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
@@ -53,12 +53,12 @@ export type CallAtOwner = Pick<ReserveRequest, 'rules' | 'cost'> & {
 export type SharesOutlook = {
   /** Keyed by bucket row: units that the request must leave for other sidecars. */
   readonly forOthers: ReadonlyMap<Slot, number>;
-  /** Until this time, other sidecars may return the units that are missing. */
+  /** The deadline for other sidecars to return the missing units. */
   readonly comesByMs: number;
   /**
-   * Whether a new sidecar's request lacks units of a lightly used rate while a new owner is still learning what
-   * remains. Older sidecars can use their allowances in the meantime. A denial could be based on usage that never
-   * happened.
+   * True if a new sidecar's request lacks units of a lightly used rate while a new owner is still determining how much
+   * remains. A denial at this point could be based on usage that never happened. Existing sidecars can use their
+   * allowances in the meantime.
    */
   readonly isUnknown: boolean;
 };
@@ -75,7 +75,10 @@ type SidecarAccount = {
   unknown: readonly EqualAllowanceReport[];
   /** Replies for keys that have no bucket of their own here. */
   overflowed: ShareAnswer[];
-  /** The version of the saved usage at its last report or lease. Its replies wait for a later one. */
+  /**
+   * The saved-usage version at the sidecar's last report or lease. Replies to it are delayed until a later version is
+   * saved.
+   */
   version: number;
 };
 
@@ -84,7 +87,7 @@ export class ShardShares {
   readonly #owner: OwnerContext;
   /** Keyed by rule; undefined before the first policies. */
   #limits: ReadonlyMap<string, LimitShares> | undefined;
-  /** Removed rules, for as long as a sidecar has a share of them. A rule may be added again. */
+  /** Removed rules, retained while any sidecar has a share of them, because a rule may be added again. */
   readonly #retired = new Map<string, LimitShares>();
   readonly #buckets = new Map<Slot, BucketShares>();
   /** The one bucket of each limit that has no keys. */
@@ -307,8 +310,9 @@ export class ShardShares {
   }
 
   #replaceLimits(rules: readonly LimitRule[]): void {
-    // Later rules count as new. Otherwise one missing sidecar would block every new limit. A rule that was removed
-    // before the takeover and is added again is not new: docs/kubernetes/guarantees.md lists that exception.
+    // Only the first set of rules can have missing sidecars. Rules added later count as new, or one missing sidecar
+    // would block every new limit. A rule that was removed before the takeover and then re-added is not really new:
+    // docs/kubernetes/guarantees.md lists that exception.
     const hasMissing = this.#limits === undefined && this.#owner.takeover.hasMissing;
     for (const [id, limitShares] of this.#limits ?? []) this.#retired.set(id, limitShares);
     const limits = new Map<string, LimitShares>();
@@ -349,7 +353,7 @@ export class ShardShares {
   ): void {
     const { of: named, bucket: number } = report;
     const known = buckets.get(number);
-    // The accounts may have been closed, and their slot given to another key.
+    // The accounts may have been closed, and their bucket row reassigned to another key.
     const isOpen = known !== undefined && this.#buckets.get(known.free.slot) === known;
     const bucket = isOpen ? known : named && this.#find(named.rule, toWholeCall(named.call), nowMs);
     if (bucket === undefined) return;
@@ -372,13 +376,13 @@ export class ShardShares {
   }
 
   /**
-   * Under a slow limit: the deadline until which a call waits for units that are set aside for sidecars that should
-   * report soon.
+   * For a slow limit, the deadline for a call to wait for units that are set aside for sidecars expected to report
+   * soon.
    */
   #releasedByMs({ limitShares, free }: BucketShares, units: number, nowMs: number): number {
     if (!free.limit.isSlow || free.level >= units || free.level + free.aside < units)
       return Number.NEGATIVE_INFINITY;
-    // While the whole limit is set aside, any wait that a denial announced would be wrong.
+    // Keep waiting while the whole limit is set aside, because a denial could not give an accurate retry time.
     if (limitShares.missingEqual === HALF_OF_RATE) return nowMs + DISCONNECTION_SWEEP_MS;
     return Math.max(
       this.#cameBackMs + this.#owner.tuning.recall.slowWaitMs,
@@ -393,7 +397,7 @@ export class ShardShares {
       !limitShares.isNewAmongOld(sidecar)
     )
       return false;
-    // Under `Open`, a sidecar that stops waiting allows the call by itself.
+    // Do not hold under `failureMode: Open`, because a sidecar that times out allows the call itself.
     if (
       limitShares.limit.isSlow ||
       limitShares.rule.shadow ||
@@ -423,7 +427,7 @@ export class ShardShares {
         this.#bucketAt(limitShares, slot, nowMs).charge(own, nowMs);
         continue;
       }
-      // Saved with the key's next call. Writing all keys now would delay every grant of the shard.
+      // This charge is saved with the key's next call. Writing all keys now would delay every grant in the shard.
       buckets.refill(slot, nowMs);
       buckets.chargeMore(slot, own);
     }

@@ -48,7 +48,7 @@ export class SlotBucket {
   readonly accounts = new Set<SlotAccount>();
   readonly #tables: DeciderTables;
   readonly #tuning: OwnerTuning['slots'];
-  /** Accounts whose share was lowered, with the number of the first reply that says so. */
+  /** Accounts whose share was lowered, each with the number of the first reply that announced the reduction. */
   readonly #unacknowledged = new Map<SlotAccount, number>();
   #leased = 0;
   #idle = 0;
@@ -101,7 +101,10 @@ export class SlotBucket {
     this.#unacknowledged.delete(account);
   }
 
-  /** Records that a call lacks a slot. Returns true if that begins a recall: then `adjust` every account. */
+  /**
+   * Records that a call lacks a slot. Returns true if this starts a recall, in which case the caller must `adjust`
+   * every account.
+   */
   recall(nowMs: number): boolean {
     const isNew = nowMs >= this.#busyUntilMs;
     if (isNew) this.#recalledMs = nowMs;
@@ -130,7 +133,8 @@ export class SlotBucket {
     account.share = Math.min(this.targetOf(account, nowMs), account.saved);
     if (account.share < before) this.#unacknowledged.set(account, account.answered + 1);
     const room = this.#half - this.#leased;
-    // With less than `room` free, granted calls use over half of the limit, and a lease would soon be recalled.
+    // If fewer than `room` slots are free, granted calls use over half of the limit, so a new lease would soon be
+    // recalled.
     const isLeasing = mayLease && isConnected && this.#free >= room;
     const more = isLeasing ? Math.max(0, Math.min(room, account.share - heldOf(account))) : 0;
     account.leasedTotal += more;
@@ -158,7 +162,7 @@ export class SlotBucket {
     return Math.floor(keys.ruleAt(rule, this.slot).shape.capacity / 2);
   }
 
-  /** Slots of a disconnected sidecar cannot be recalled, so they show as used. */
+  /** A disconnected sidecar's slots cannot be recalled, so they are reported as in use. */
   #countIdle(account: SlotAccount, nowMs: number): void {
     const isConnected = nowMs < account.reportedMs + this.#tuning.disconnectedMs;
     const idle = isConnected ? Math.max(0, heldOf(account) - runningOf(account)) : 0;
@@ -173,7 +177,7 @@ export function heldOf({ leasedTotal, returned }: SlotAccount): number {
   return leasedTotal - returned;
 }
 
-/** The calls on the share, as last reported. */
+/** The number of calls running on the share, as last reported. */
 export function runningOf({ report: { leasedTotal, returned, level } }: SlotAccount): number {
   return leasedTotal - returned - level;
 }

@@ -1,5 +1,6 @@
 // All shares of concurrency limits in one shard, at its owner. Routes reports to buckets, and tracks what is saved.
-// Invariant: what an earlier owner saved for a sidecar stays set aside, and saved, until it has reported or is dead.
+// Invariant: slots that a previous owner saved for a sidecar remain set aside and persisted until that sidecar reports
+// or is declared dead.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import { bucketOfCall } from '../../budgets/budget-name.ts';
@@ -28,7 +29,7 @@ type SidecarSlots = {
 type SetAside = { readonly share: HeldShare; bucket: SlotBucket | undefined };
 
 export class SlotLeases {
-  /** True if a share cannot grow until `beginSave` has been called. */
+  /** True if a share needs a save (`beginSave`) before it can grow. */
   isSaveDue = false;
   readonly #ownerBuckets: OwnerBuckets;
   readonly #owner: OwnerContext;
@@ -174,7 +175,7 @@ export class SlotLeases {
     for (const account of accounts.sort((a, b) => heldOf(b) - heldOf(a))) {
       const { sidecar, bucket } = account;
       const units = Math.max(heldOf(account), bucket.targetOf(account, nowMs));
-      // The write may take effect long before its result arrives.
+      // Lower the bound now, because the write may take effect long before it is confirmed.
       account.saved = Math.min(account.saved, units);
       if (units > 0)
         this.#saving.set({ sidecar, bucket: bucket.name, units, periodEndMs: 0, persists: false }, account);
@@ -200,7 +201,7 @@ export class SlotLeases {
     }
   }
 
-  /** A lease waits as long as a grant does, until a new owner knows the running calls. */
+  /** Like grants, leases must wait until a new owner knows about all running calls. */
   #mayLease({ name }: SlotBucket, nowMs: number): boolean {
     const rule = this.#gaugeOf(name.ruleId);
     if (rule === undefined || nowMs < this.#owner.takeover.grantsFromMs) return false;

@@ -41,7 +41,7 @@ export type OwnerStart = {
   readonly heldShares?: readonly HeldShare[];
   /** Counts the buckets of the replica's other shards. */
   readonly bucketsElsewhere?: KeyBounds['bucketsElsewhere'];
-  /** Without a role, multi-cluster budgets get no units. */
+  /** This owner's role for multi-cluster budgets. If undefined, such budgets get no units. */
   readonly chunks?: ChunkRole | undefined;
   /** Default: OWNER_TUNING. */
   readonly tuning?: OwnerTuning | undefined;
@@ -74,7 +74,8 @@ export class Takeover {
     const knowsAll = isFirst || handedOver !== undefined;
     this.grantsFromMs = isFirst ? nowMs : nowMs + GRANT_MEMORY_MS;
     this.knowsAllFromMs = knowsAll ? nowMs : this.grantsFromMs + SLOW_MS;
-    // Buckets refill only from the end of the wait. Otherwise the last old grant would add to that refill.
+    // Buckets start refilling only when the wait ends. Otherwise the previous owner's last grants could be spent on top
+    // of that refill.
     this.past = { saved, handedOver, emptyAtMs: knowsAll ? undefined : this.grantsFromMs };
     this.#unclaimed = handedOver ?? [];
     this.startedAtMs = nowMs;
@@ -101,13 +102,16 @@ export class Takeover {
     return this.#missing.delete(sidecar) && this.#missing.size === 0;
   }
 
-  /** Records that these limits are active, so their buckets have taken the handed-over usage. */
+  /** Records that these limits are active, so their buckets have absorbed the handed-over usage. */
   claim(rules: readonly LimitRule[]): void {
     const ids = new Set(rules.map(({ id }) => id));
     this.#unclaimed = this.#unclaimed.filter(({ ruleId }) => !ids.has(ruleId));
   }
 
-  /** The handed-over usage that no limit has taken, for the next owner. Empty once those buckets would be full. */
+  /**
+   * The handed-over usage that no active limit has absorbed, to pass on to the next owner. Empty once those buckets
+   * would have refilled.
+   */
   unclaimed(nowMs: number): readonly UseRecord[] {
     return nowMs < this.startedAtMs + SLOW_MS ? this.#unclaimed : [];
   }

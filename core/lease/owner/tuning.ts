@@ -18,31 +18,37 @@ export const OWNER_TUNING = {
     /** The time that sidecars get to apply changed policies. It is shorter than their timeout for an owner. */
     applyTimeoutMs: 1_500,
     /**
-     * The longest wait for a new owner to learn the remaining units. A call waits equally long for its allowance to
-     * fill.
+     * The longest that a call waits for a new owner to determine the remaining units. It equals the wait for a fallback
+     * allowance to fill.
      */
     unknownHoldMs: 15_000,
-    /** How often such a request is checked. There may be thousands of reports a second. */
+    /**
+     * How often a request that waits for a new owner is rechecked. Throttled because there may be thousands of reports
+     * per second.
+     */
     unknownRetryMs: 100,
-    /** Requests wait only this long into an ownership. The kubelet may need 90 s to deliver a new CA to a sidecar. */
+    /**
+     * Requests wait for missing sidecars only this long after a takeover. The kubelet may need 90 s to deliver a new CA
+     * to a sidecar.
+     */
     missingTimeoutMs: 120_000,
-    /** The longest wait for the hub. It is enough to recall the chunks of other clusters. */
+    /** The longest wait for the hub. It is long enough for the hub to recall other clusters' chunks. */
     drawHoldMs: 3_000,
     /** Maximum number of requests that wait for a new owner or for the hub. */
     maxWaiting: 1_024,
   },
   shares: {
-    /** Work that costs a message or a step for each sidecar is done for at most this many sidecars. */
+    /** Work that costs a message or a computation per sidecar is done for at most this many sidecars. */
     fewSidecars: 32,
-    /** Each sidecar adds this much to the validity of replies, so that renewing them takes 200 reports a second. */
+    /** Reply validity grows by this much per sidecar, which keeps renewals at 200 reports per second in total. */
     validityPerSidecarMs: 15,
     /** Maximum number of unacknowledged replies that are tracked separately. Further ones are merged. */
     maxUnacknowledged: 32,
-    /** Recent usage is averaged over this many fill times of the bucket. */
+    /** Recent usage is averaged over this multiple of the time that the bucket takes to fill. */
     memoryFills: 4,
     /** A call can get a refund for at least this long after it was allowed. */
     refundMs: 60_000,
-    /** The number of intervals in which that time is tracked. */
+    /** The number of intervals into which `refundMs` is divided. */
     refundIntervals: 64,
     /** A sidecar denies calls by itself, or waits for its round, for at most this long. */
     maxDeniedMs: 15_000,
@@ -53,12 +59,15 @@ export const OWNER_TUNING = {
   forOthers: {
     /** The fraction of the bucket that a sidecar leaves if it used the whole rate. */
     fraction: 0.4,
-    /** The exponent of its fraction of the rate. It is small, so that a small sidecar leaves much less. */
+    /**
+     * The exponent applied to the sidecar's fraction of the rate. It is small, so that a sidecar with very little usage
+     * leaves much less.
+     */
     exponent: 0.25,
-    /** Units that other sidecars have beyond this fraction of the bucket are deducted. */
+    /** Units leased to other sidecars beyond this fraction of the bucket are deducted from the amount to leave. */
     heldFraction: 0.2,
     /**
-     * A sidecar leaves at most what refills in this time, so that any sidecar can have the last units of a slow limit.
+     * A sidecar leaves at most the refill over this time, so that any sidecar can use the last units of a slow limit.
      */
     refillMs: 60_000,
   },
@@ -66,17 +75,25 @@ export const OWNER_TUNING = {
   budgets: {
     /** The share of a low-usage holder, in calls. Including slack, this is five calls. */
     fewCalls: 4.5,
-    /** Usage is recorded in intervals of this fraction of the observed time, within the next two bounds. */
+    /**
+     * Usage is recorded in intervals of this fraction of the observed time, clamped to [minIntervalMs, maxIntervalMs].
+     */
     intervalFraction: 0.125,
     minIntervalMs: 1_000,
     maxIntervalMs: 300_000,
-    /** A pace is measured over at least this time. */
+    /** The minimum time over which a spending rate is measured. */
     minPaceMs: 30_000,
-    /** A share of at least this many calls is topped up only this often, unless it is below this fraction of its target. */
+    /**
+     * A share worth at least `manyCalls` calls is topped up at most every `topUpMs`, unless it falls below the fraction
+     * `topUpBelow` of its target.
+     */
     manyCalls: 64,
     topUpMs: 30_000,
     topUpBelow: 2 / 3,
-    /** Maximum number of shares whose state is saved with a budget: in each write, and in the last one of an owner. */
+    /**
+     * Maximum number of share snapshots saved with a budget: `maxMarks` in a regular write, and `maxFinalMarks` in an
+     * owner's final write.
+     */
     maxMarks: 128,
     maxFinalMarks: 4_096,
   },
@@ -97,7 +114,7 @@ export const OWNER_TUNING = {
     nearlyFull: 0.9,
     /** One round leases to all sidecars together at most what refills in this time. */
     roundMs: 1_000,
-    /** A report may use its round this early. */
+    /** A report that arrives up to this long before its round is treated as on time. */
     earlyMs: 50,
     /** A sidecar that is this late loses its round. */
     lateMs: 150,
@@ -105,22 +122,33 @@ export const OWNER_TUNING = {
     endMs: 2_000,
     /** A sidecar that received nothing waits as if it had received this fraction of a round. */
     minTaken: 0.25,
-    /** Waits halve in about this time while the bucket is full. Faster scaling makes sidecars arrive in waves. */
+    /**
+     * The approximate half-life of waits while the bucket is full. Faster scaling would make sidecars arrive in waves.
+     */
     scalingMs: 1_100,
     minScale: 0.01,
   },
   parties: {
-    /** The usage of parties is cached this long, plus a little for each sidecar. */
+    /** How long the usage of parties is cached, plus a small increment per sidecar. */
     cacheMs: 20,
-    /** A sidecar counts as busy unless it used this many standard deviations less than the busy ones of its party. */
+    /**
+     * A sidecar counts as busy unless its usage is this many standard deviations below that of its party's busy
+     * sidecars.
+     */
     deviations: 3,
-    /** With this exponent, 5 % less usage than the top party counts as about half. A lower one is too coarse. */
+    /**
+     * The exponent applied to a party's relative usage: 5 % less than the top party counts as about half. A lower
+     * exponent would separate parties too weakly.
+     */
     steepness: 12,
     /** A party catches up faster if it waits less than this fraction of the usual time. */
     frequent: 0.25,
   },
   slots: {
-    /** A share is twice its sidecar's peak, but at least this. That bounds what a lost sidecar blocks. */
+    /**
+     * The minimum share. Above it, a share is twice its sidecar's peak concurrency, which bounds the slots that a lost
+     * sidecar can block.
+     */
     minShare: 8,
     /** The maximum time that a call waits for recalled slots. */
     recallMs: 1_000,
@@ -145,11 +173,14 @@ export const OWNER_TUNING = {
     unusedMs: 86_400_000,
   },
   hub: {
-    /** How long a key stays recalled. It is several `checkMs`, so that every cluster learns of it. */
+    /** How long a recall of a key stays active. It spans several `checkMs`, so that every cluster sees it. */
     recallMs: 3_000,
     /** No call waits for the units of a cluster that has been silent for this long. */
     silentMs: 10_000,
-    /** A cluster lists its chunks again this long after one was rejected. Clocks or policies may agree by then. */
+    /**
+     * A cluster lists its chunks again this long after one was rejected, by which time clocks or policies may have
+     * converged.
+     */
     relistMs: 10_000,
   },
 };

@@ -1,6 +1,7 @@
-// The messages with which a cluster's owner draws chunks of budgets from the hub. See docs/project/lease-design.md. A
-// chunk is leased like a share of slots: it does not expire within its period, and is saved before it is sent.
-// Invariant: amounts are totals of one key and period, so lost and repeated messages do no harm.
+// The messages with which a cluster's owner requests budget chunks from the hub (a "draw"). See
+// docs/project/lease-design.md. A chunk is leased like a share of slots: it does not expire within its period, and is
+// saved before it is sent. Invariant: amounts are cumulative totals per key and period, so lost and duplicated messages
+// are harmless.
 
 import type { Chunk, ChunkAccount } from '../../bucket/chunk.ts';
 import type { BucketName } from '../../key/durable-use.ts';
@@ -30,20 +31,20 @@ export type ChunkAnswer = Omit<ChunkAccount, 'cluster' | 'spent'> &
     readonly refusal?: 'unknown' | 'period' | 'overflow' | undefined;
   };
 
-/** The request of one shard's owner. */
+/** A request to the hub from one shard's owner. */
 export type Draw = {
   readonly shard: number;
-  /** As in the last reply; '' before the first. */
+  /** The session from the hub's last reply; '' before the first reply. */
   readonly session: string;
   /** Whether this request completes the cluster's listing of the shard's chunks in this session. */
   readonly isComplete: boolean;
   readonly chunks: readonly ChunkReport[];
 };
 
-/** A new `session` asks the cluster to report every chunk. */
+/** The hub's reply to a draw. If `session` has changed, the cluster must report every chunk again. */
 export type DrawReply = { readonly session: string; readonly chunks: readonly ChunkAnswer[] };
 
-/** The clusters that must report before the hub leases any units of a rule. The id '' representsevery rule. */
+/** The clusters that must report before the hub leases any units of a rule. The rule id '' represents every rule. */
 export type Awaited = readonly (readonly [cluster: string, ruleId: string])[];
 
 /** An owner's role for multi-cluster budgets. `id` is unique to one ownership. */

@@ -1,5 +1,5 @@
-// Timed leases, which sidecars of earlier versions still report during an upgrade.
-// Invariant: this version only counts them. It grants none.
+// Timed leases, which older sidecar versions still report during an upgrade. Invariant: this version accounts for them
+// but never grants any.
 
 import type { SharedCall } from './shared-call.ts';
 
@@ -31,7 +31,7 @@ export type LeaseReport = {
   readonly returned: number;
   /** The demand of all calls at the sidecar, allowed or denied, in thousandths of a unit per second. */
   readonly demandMilliPerS: number;
-  /** The portion of that demand that is certain. */
+  /** The portion of `demandMilliPerS` that is certain. */
   readonly sureMilliPerS: number;
   /** Units of a typical call. */
   readonly callSize: number;

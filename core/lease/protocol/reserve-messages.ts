@@ -38,10 +38,16 @@ export type ReserveRequest = {
   readonly isRunning: boolean;
 };
 
-/** Ends a reserve request, even one without a reply. `used` is what the call used; undefined or NaN means as reserved. */
+/**
+ * Ends a reserve request, even one without a reply. `used` is the call's usage; if it is undefined or NaN, the reserved
+ * amount is charged.
+ */
 export type ReserveEnd = { readonly id: number; readonly used: CostVector | undefined };
 
-/** Totals of a running call. `held` is what to keep reserved under learned limits; undefined means `usedSoFar`. */
+/**
+ * A progress update with a running call's cumulative usage. `held` is the amount to keep reserved under learned limits,
+ * and defaults to `usedSoFar`.
+ */
 export type ReserveTopUp = {
   readonly id: number;
   readonly usedSoFar: CostVector;
@@ -49,9 +55,9 @@ export type ReserveTopUp = {
 };
 
 /**
- * Maximum number of entries of each kind in one report. `text` bounds the characters of all reserve requests, if there
- * are several. The rest goes into the next report immediately. Shares and allowances, and their names (`shareText`,
- * `slotText`, `equalText`), always fit one report.
+ * Maximum number of entries of each kind in one report. `text` bounds the total characters of the reserve requests, if
+ * there are several. Any excess is sent immediately in the next report. Shares and allowances, including their names
+ * (`shareText`, `slotText`, `equalText`), always fit into one report.
  */
 export const REPORT_BOUNDS = {
   decided: 5_000,
@@ -68,8 +74,8 @@ export const REPORT_BOUNDS = {
 } as const;
 
 /**
- * Maximum number of top-ups that a sidecar sends in one report. Owners accept more, but the report must not get too
- * large.
+ * Maximum number of progress updates that a sidecar sends in one report. Owners accept more, but the report must not
+ * get too large.
  */
 export const SENT_TOP_UPS = 500;
 /** Like SENT_TOP_UPS, for a report that also needs space for slot shares. */
@@ -113,18 +119,21 @@ export type SidecarReport = ShareReports & {
   readonly asks: readonly ReserveRequest[];
   readonly ends: readonly ReserveEnd[];
   readonly topUps: readonly ReserveTopUp[];
-  /** Only sidecars of earlier versions send these. */
+  /** Timed leases, which only older sidecar versions send. */
   readonly leases: readonly LeaseReport[];
   /**
-   * True once this owner has replied for every call that an earlier owner granted and that still runs here. The owner
-   * then knows all concurrency slots in use. Those calls may need several reports.
+   * True once this owner has replied for every call that a previous owner granted and that is still running in this
+   * sidecar. The owner then knows all concurrency slots in use. Reporting those calls may take several reports.
    */
   readonly toldRunning: boolean;
   /** Whether the sidecar is shutting down. It holds no shares and sends no more requests. */
   readonly leaving: boolean;
 };
 
-/** Units left under a limit: an estimate for views and response headers. A grant names its charge to a budget, and the period. */
+/**
+ * An estimate of the units remaining under a limit, for views and response headers. In a grant, it also gives the
+ * amount charged to a budget, and the period.
+ */
 export type RemainingUnits = {
   readonly rule: string;
   readonly remaining: number;
@@ -168,7 +177,9 @@ export type ReserveReply = {
        */
       readonly asOf: number;
       readonly limits: readonly RemainingUnits[];
-      /** The cap on output tokens that the call must be sent with; undefined if the call may go out unchanged. */
+      /**
+       * The cap on output tokens that the call must be sent with; undefined if the request can be forwarded unchanged.
+       */
       readonly outputCap?: number | undefined;
       /** The denial that Shadow rules would have caused, if any. */
       readonly shadow?: SharedDenial | undefined;

@@ -41,19 +41,23 @@ export const HALF_OF_RATE = 0.5;
 export const ROUNDING = 1e-9;
 
 /**
- * How long a reply is valid: the bucket's fill time within the first two bounds, or the third for an idle sidecar. The
- * sidecar uses its allowance only after that. The lower bound leaves room for the delays below.
+ * A reply is valid for the bucket's fill time, clamped to [MIN_VALIDITY_MS, MAX_VALIDITY_MS], or for IDLE_VALIDITY_MS
+ * if the sidecar is idle. The sidecar uses its allowance only after the reply expires. The minimum leaves room for the
+ * detection delays below.
  */
 export const MIN_VALIDITY_MS = 1_500;
 export const MAX_VALIDITY_MS = 10_000;
 export const IDLE_VALIDITY_MS = 30_000;
 
-/** The owner counts a sidecar as disconnected after this fraction of the validity: at least 300 ms before it is over. */
+/**
+ * The owner considers a sidecar disconnected after this fraction of a reply's validity, which is at least 300 ms before
+ * the reply expires.
+ */
 export const DISCONNECTED_AFTER = 0.8;
 
 /**
- * The owner looks for disconnected sidecars this often, and groups them in steps of this length. Both delays and the
- * clock drift must fit into those 300 ms.
+ * How often the owner checks for disconnected sidecars, and the length of the intervals into which it groups them. Both
+ * delays plus clock drift must fit into the 300 ms margin of DISCONNECTED_AFTER.
  */
 export const DISCONNECTION_SWEEP_MS = 150;
 export const DISCONNECTION_STEP_MS = 50;
@@ -62,8 +66,8 @@ export const DISCONNECTION_STEP_MS = 50;
 export const LONGEST_OUTAGE_MS = 86_400_000;
 
 /**
- * A dead sidecar's allowance is charged to every bucket of its limit. Above this number of tracked buckets, the charge
- * of the others is not saved immediately. docs/kubernetes/guarantees.md lists that exception.
+ * A dead sidecar's allowance is charged to every bucket of its limit. If more than this many buckets are tracked, the
+ * charge to the remaining ones is not saved immediately. docs/kubernetes/guarantees.md lists that exception.
  */
 export const MAX_CHARGED_BUCKETS = 4_096;
 
@@ -78,7 +82,7 @@ export const LEASED_FRACTION = 0.9;
  */
 export const SMALL_LEASED_FRACTION = 0.25;
 
-/** A share is lost with its sidecar, so a slow rate leases only what refills in this time. */
+/** A share is lost if its sidecar dies, so a slow rate leases at most its refill over this time. */
 export const LEASED_REFILL_MS = 6 * 3_600_000;
 
 /** A sidecar may hold this multiple of its target share. SLACK × LEASED_FRACTION must not exceed 1. */
@@ -93,14 +97,15 @@ export const UNREPORTED_FRACTION = 1 / 64;
 export const BUDGET_FILL_MS = 360_000;
 
 /**
- * A sidecar spends its whole share unreported once its reply has expired. That is 2 s after it counts as disconnected,
- * of which this much remains after clock drift.
+ * Once its reply expires, a sidecar can spend its whole share without reporting. That happens 2 s after it is
+ * considered disconnected; this margin is those 2 s minus clock drift.
  */
 export const BUDGET_MARGIN_MS = 1_900;
 
 /**
- * After a restore, the most that sidecars may hold of a budget stays set aside at least this long. Those that started
- * after the backup are unknown until they connect, and the kubelet may need 90 s to deliver a new CA to them.
+ * After a restore, the maximum that sidecars could have leased from a budget stays set aside for at least this long.
+ * Sidecars started after the backup are unknown until they connect, and the kubelet may need 90 s to deliver a new CA
+ * to them.
  */
 export const RESTORE_MARGIN_MS = 120_000;
 

@@ -83,7 +83,7 @@ export type ShareReport = AllowanceReport & {
   /** The usual and the largest cost of a call. */
   readonly typical: number;
   readonly largest: number;
-  /** As in the last reply. */
+  /** The period end from the owner's last reply. */
   readonly periodEndMs: number;
   /** Whether the sidecar keeps its share across a restart. */
   readonly persists: boolean;
@@ -95,7 +95,7 @@ export type ShareReport = AllowanceReport & {
 export type ShareAnswer = AllowanceAnswer & {
   /** As in ShareReport. */
   readonly bucket: number;
-  /** The last report of this share that the owner has counted. */
+  /** The sequence number of the last report of this share that the owner has processed. */
   readonly asOf: number;
   readonly leasedTotal: number;
   /** The units that the sidecar should hold. It returns any excess. */
@@ -107,7 +107,10 @@ export type ShareAnswer = AllowanceAnswer & {
   /** For `denyMs`, the sidecar denies calls of at least this many units by itself. 0 for none. */
   readonly deniedUnits: number;
   readonly denyMs: number;
-  /** The wait for the sidecar's next round at a crowded bucket. Until then it decides from its share. 0 for no wait. */
+  /**
+   * The wait until the sidecar's next round at a contended bucket, or 0 for none. Until then it decides calls from its
+   * share.
+   */
   readonly turnMs: number;
 };
 
@@ -152,7 +155,9 @@ export function spentOf({ leasedTotal, returned, level }: ShareReport): number {
   return leasedTotal - returned - level;
 }
 
-/** The units that finished calls have used. For a sidecar of an earlier version: those that they took from the share. */
+/**
+ * The units used by finished calls. For an older sidecar version, this falls back to the units spent from the share.
+ */
 export function settledOf(report: ShareReport): number {
   return report.settled ?? spentOf(report) - report.refunded;
 }

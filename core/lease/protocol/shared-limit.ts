@@ -35,9 +35,9 @@ export type SharedLimit = {
 };
 
 /**
- * Whether the rule's units can be leased as shares, as for rates and budgets. Strict windows, sessions, sums of
- * arguments, budgets with a pace and limits in Shadow mode are always reserved at the owner. For concurrency, see
- * below.
+ * Whether the rule's units can be leased as shares, which applies to rates and budgets. Strict windows, sessions,
+ * argument sums, paced budgets and Shadow limits are always reserved at the owner. For concurrency, see
+ * `hasLeasableSlots`.
  */
 export function isLeasable({ shape, shadow, unit, headStartPercent }: LimitRule): boolean {
   const isAtOwner = unit === 'ArgumentSum' || headStartPercent !== undefined;
@@ -106,6 +106,6 @@ export function mostHeld(limit: SharedLimit, allowance: number, disconnectedMs: 
   const most = limit.isSlow
     ? Math.min(limit.burst, refilled + SLACK * leasable(limit, limit.burst))
     : limit.burst;
-  // Rounded together: two fractions that are dropped separately can add up to a unit.
+  // Round the sum rather than each term, because two separately dropped fractions can add up to a whole unit.
   return Math.floor(allowance * most + ROUNDING) - Math.floor(allowance * refilled);
 }

@@ -17,7 +17,7 @@ export type SavedEqualAllowance = SavedAllowance & {
   readonly spent: number;
 };
 
-/** For a budget the allowance stays 0 and is not reported. */
+/** The equal allowance of one limit. For a budget it is always 0 and is not reported. */
 export class EqualAllowance {
   readonly fallback: FallbackAllowance;
   rule: LimitRule;
@@ -25,7 +25,8 @@ export class EqualAllowance {
   /** The time of the last call under the limit. */
   calledAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * Whether this process has received a reply. Until then it may not go into debt, because an earlier process may have.
+   * Whether this process has received a reply. Until then it may not go into debt, because a previous process may
+   * already have done so.
    */
   isAnswered = false;
   readonly #tuning: SidecarTuning;
@@ -75,7 +76,7 @@ export class EqualAllowance {
     return {
       rule: this.rule.id,
       session,
-      // An acknowledgement would release what the owner has set aside.
+      // Withhold the acknowledgement while settling, because it would release the units that the owner has set aside.
       acked: this.#isSettling ? 0 : acked,
       part,
       isIdle: nowMs - this.calledAtMs >= this.#tuning.idleMs,
@@ -97,7 +98,7 @@ export class EqualAllowance {
     return true;
   }
 
-  /** Call once the owner knows all spending from the disconnection. */
+  /** Call once the owner has received all usage from the disconnected period. */
   settled(): void {
     this.#isSettling = false;
     this.#spent = 0;

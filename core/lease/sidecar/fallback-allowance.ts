@@ -8,7 +8,7 @@ import type { SidecarTuning } from './tuning.ts';
 /** The state of an allowance that persists across restarts. `part` is the allowance. */
 export type SavedAllowance = {
   readonly part: number;
-  /** For this long after a start, the owner may not have set the allowance aside yet. */
+  /** How long to wait after startup before using the allowance, because the owner may not have set it aside yet. */
   readonly goodMs: number;
   readonly isCalm: boolean;
 };
@@ -88,8 +88,8 @@ export class FallbackAllowance {
   }
 
   /**
-   * Whether the allowance must be reported now. With `isSending`, a report is sent anyway and includes what is due
-   * soon.
+   * Whether the allowance must be reported now. `isSending` means that a report is being sent anyway, so anything due
+   * soon is included too.
    */
   isDue(isSending: boolean, nowMs: number): boolean {
     if (this.#isUrgent) return true;

@@ -1,9 +1,11 @@
-// Counts one granted call in the totals of the shares of its budgets, so that a new owner can tell what is spent.
-// See core/lease/owner/reconciliation.ts. Invariants:
-// - A call is counted only in reports that also carry its end, or in those after the owner has acknowledged that.
-//   Otherwise an owner could save the call as both settled and open, and its successor would return the reservation.
-// - A call that continues with a new owner is inherited: it is counted with all that it has reserved or used so far.
-//   Its end charges that owner what exceeds the estimate, and the share refunds the rest of the difference.
+// Adds one granted call to the totals of its budgets' shares, so that a new owner can determine what was spent. See
+// core/lease/owner/reconciliation.ts. Invariants:
+// - A call is counted only in reports that also carry its completion, or after the owner has acknowledged the
+//   completion. Otherwise an owner could save the call as both settled and open, and its successor would refund the
+//   reservation.
+// - A call that continues under a new owner is "inherited": it is counted with everything that it has reserved or used
+//   so far. On completion, the new owner is charged any excess over the estimate, and the share refunds the rest of the
+//   difference.
 
 import { toAmount } from '../../call/cost.ts';
 import type { CostVector } from '../../call/unit.ts';
@@ -38,7 +40,7 @@ export class GrantTally {
   /** `ended`: the completion has been sent to the current owner. */
   #state: 'granted' | 'inherited' | 'ended' = 'granted';
 
-  /** The call began at `sinceMs`. */
+  /** `sinceMs` is the call's start time. */
   constructor(charges: readonly BudgetCharge[], sinceMs: number) {
     this.#entries = charges.map((charge) => ({ ...charge, counted: 0, held: charge.reserved }));
     this.#sinceMs = sinceMs;
@@ -68,7 +70,8 @@ export class GrantTally {
   }
 
   /**
-   * Call this when the owner changes. `continues`: the new owner is told of the call, and will receive its completion.
+   * Call this when the owner changes. `continues` is true if the call is reported to the new owner, which will then
+   * receive its completion.
    */
   changeOwner(end: FinalUsage | undefined, continues: boolean, nowMs: number): void {
     if (end !== undefined) this.sendEnd(end, undefined, nowMs);
@@ -81,7 +84,7 @@ export class GrantTally {
     this.#state = 'inherited';
   }
 
-  /** A call of an earlier period is not charged to the one that the share reports on. */
+  /** A call from an earlier period is not charged to the share's current period. */
   #findShares(nowMs: number): void {
     if (this.#state !== 'granted') return;
     for (const entry of this.#entries) {

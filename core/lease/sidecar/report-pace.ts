@@ -1,6 +1,6 @@
-// Paces a sidecar's reports to one owner. If the owner replies late, the sidecar reports less often. A grant is valid
-// for only a second, so an owner with a long backlog of reports would allow nothing at all.
-// Invariant: no pause is longer than `maxPauseMs`. Pacing only delays reports, so it cannot exceed a limit.
+// Paces a sidecar's reports to one owner, backing off when the owner replies late. A grant is valid for only a second,
+// so an owner with a long backlog of reports could not allow any calls. Invariant: no pause is longer than
+// `maxPauseMs`. Pacing only delays reports, so it cannot cause a limit to be exceeded.
 
 import type { SidecarTuning } from './tuning.ts';
 
@@ -27,7 +27,10 @@ export class ReportPace {
     return pauseMs === 0 ? Number.NEGATIVE_INFINITY : atMs + pauseMs;
   }
 
-  /** Records that a report is sent. `isAwaited`: the owner replies as soon as it has read it. */
+  /**
+   * Records that a report was sent. `isAwaited` is true if the owner is expected to reply as soon as it reads the
+   * report.
+   */
   sent(seq: number, isAwaited: boolean, nowMs: number): void {
     this.#last = { seq, atMs: nowMs, isAwaited };
     const [oldest] = this.#sent;
@@ -44,12 +47,15 @@ export class ReportPace {
     }
     if (seq < this.#last.seq) return;
     this.#last.isAwaited = false;
-    // An owner may hold a call, so replies that are not awaited may only lower the delay estimate. Some sidecars get no
-    // other replies.
+    // A reply that was not awaited may be late because the owner held the call, so it can only lower the delay
+    // estimate. It is still used, because some sidecars receive no other replies.
     this.#lateMs = Math.min(this.#lateMs, this.#latenessOf(this.#last, nowMs));
   }
 
-  /** Call when a new owner has read the first report. It will not reply to the reports sent since then. */
+  /**
+   * Call when a new owner has read the first report. That owner will not reply to the reports that were sent in the
+   * meantime.
+   */
   adopted(nowMs: number): void {
     this.answered(this.#sent[0]?.seq ?? 0, nowMs);
     this.#sent = [];

@@ -33,7 +33,7 @@ type SentRequest = {
   readonly wanted: Wanted;
   /** When the call was first requested. Its hold time is measured from then, across retries and owners. */
   readonly sinceMs: number;
-  /** The request as it is sent. A new owner gets a new one. */
+  /** The request in its wire form. It is rebuilt for each new owner. */
   request: ReserveRequest;
   isGranted: boolean;
   /** When it was last sent. */
@@ -69,7 +69,7 @@ export class ReserveClient {
   #seq = 0;
   #nextId = 1;
   #nextNumber = 1;
-  /** No request with a higher number has been sent. */
+  /** The highest request number sent so far. */
   #lastSent = 0;
   readonly #open = new Map<number, SentRequest>();
   /** The same requests by the number that the owner knows, ascending. */
@@ -82,7 +82,7 @@ export class ReserveClient {
   readonly #sentMs = new Map<number, number>();
   #lastReportMs = DUE;
   readonly #pace: ReportPace;
-  /** Requests that got a reply since the last report, and when the owner must be notified of them. */
+  /** The requests that received a reply since the last report, and the deadline for acknowledging them to the owner. */
   readonly #decided: number[] = [];
   #decidedDueMs = Number.POSITIVE_INFINITY;
   #isLeaving = false;
@@ -108,20 +108,21 @@ export class ReserveClient {
   }
 
   /**
-   * Ends a request, even one that has no reply yet. `used` is what the call used: undefined for as reserved, zeros if
-   * it was never sent. Does nothing if the request has already ended or was denied.
+   * Ends a request, even one that has no reply yet. `used` is the call's usage: undefined to charge the reserved
+   * amount, or zeros if the call was never sent. Does nothing if the request has already ended or was denied.
    */
   end(id: number, used: CostVector | undefined): void {
     const open = this.#open.get(id);
     if (open === undefined) return;
-    // The new owner does not know the call yet. It would drop the completion, and with it the usage beyond the
-    // reservation.
+    // Defer the completion until the new owner knows the call. Otherwise the owner would drop it, along with any usage
+    // beyond the reservation.
     if (open.request.isRunning && !open.isGranted) {
       open.over = { used };
       return;
     }
     this.#drop(open);
-    // No owner knows this request. While the owner is unavailable, such completions would pile up.
+    // The request was never sent, so no completion is needed. These would otherwise accumulate while the owner is
+    // unavailable.
     if (open.request.id > this.#lastSent) return;
     const isUrgent = !open.isGranted || this.#shares?.canWait(open.wanted, used) !== true;
     const end = { id: open.request.id, used: beyond(used, open.charged) };
@@ -308,7 +309,7 @@ export class ReserveClient {
     if (answer.kind === 'refused') {
       this.#drop(open);
       this.#decided.push(request.id);
-      // A call that is already running continues without being counted.
+      // If the call is already running, it continues without being counted.
       return request.isRunning ? undefined : { ...answer, id };
     }
     const isGood = nowMs < (this.#sentMs.get(answer.asOf) ?? DUE) + GRANT_MS;
@@ -330,8 +331,8 @@ export class ReserveClient {
   }
 
   /**
-   * Switches to a new owner or session, which knows none of the requests. What calls had reserved stays charged. The
-   * new owner gets the concurrency slots that they hold, and what they use beyond their reservations.
+   * Switches to a new owner or session, which knows none of the requests. Existing reservations remain charged. The new
+   * owner is sent only the calls' concurrency slots, and any usage beyond their reservations.
    */
   #adopt({ epoch, session, leasesSlots }: OwnerReply, nowMs: number): void {
     this.#epoch = epoch;

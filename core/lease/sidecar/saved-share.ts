@@ -1,5 +1,5 @@
-// The state of a share that persists across restarts. Invariant: it is written ahead, and never records more than the
-// sidecar has. It records somewhat less, so that most calls and replies need no write.
+// The state of a share that persists across restarts. Invariant: it is written ahead of spending, and never records
+// more units than the sidecar has. It includes a margin, so that most calls and replies need no write.
 
 import { type Call, CLEAN_ID, UNKNOWN } from '../../call/call.ts';
 import { isFixedPart } from '../../call/custom-parts.ts';

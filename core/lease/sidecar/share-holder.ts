@@ -1,7 +1,7 @@
 // A sidecar's shares and allowances in one shard. Opens and closes shares, reports them and saves them. Invariants:
-// - One report has room for all open shares, apart from `#extra`. So a new owner learns of all of them at once.
-// - Anything that a report returns is removed from the saved state before the report is sent. Otherwise a restart would
-//   spend it again.
+// - All open shares, apart from `#extra`, fit into one report, so a new owner learns of all of them together.
+// - Units returned in a report are removed from the saved state before the report is sent. Otherwise a restart would
+//   spend them again.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
@@ -67,7 +67,7 @@ export class ShareHolder {
   #textLength = 0;
   #isReportDue = false;
   #isOn = false;
-  /** Whether the owner may have changed. A new one would reject reports of the last session. */
+  /** Whether the owner may have changed. A new owner would reject reports from the previous session. */
   #isInDoubt = false;
   #save: ((saved: SavedShares) => void) | undefined;
   #savedMs = Number.NEGATIVE_INFINITY;
@@ -147,7 +147,10 @@ export class ShareHolder {
     return share;
   }
 
-  /** While the owner is unavailable: when the call can be decided locally. Infinity if it should not wait for that. */
+  /**
+   * While the owner is unavailable, the time at which the call can be decided locally; Infinity if the call should not
+   * wait for that.
+   */
   localAtMs(rule: LimitRule, { call, cost }: Pick<DecideRequest, 'call' | 'cost'>, nowMs: number): number {
     if (!this.#limits.has(rule.id) && !this.slots.holds(rule)) return Number.POSITIVE_INFINITY;
     const slot = this.#tables.keys.slotOf(rule, call, nowMs);
@@ -160,8 +163,9 @@ export class ShareHolder {
   }
 
   /**
-   * Whether the acknowledgement or completion of a granted call can wait for the next report. It can if the call took
-   * few units, only of rates, and used what it reserved. An undefined `used` means as reserved.
+   * Whether the acknowledgement or completion of a granted call can be deferred to the next report. That requires a
+   * small call, charged only to rates, that used exactly what it reserved. An undefined `used` means the reserved
+   * amount.
    */
   canWait({ rules, cost }: Pick<ReserveRequest, 'rules' | 'cost'>, used: CostVector | undefined): boolean {
     return rules.every((id) => {
@@ -216,7 +220,7 @@ export class ShareHolder {
       shares: [...this.#takeClosing(shares, nowMs), ...shares],
     };
     this.#isReportDue = false;
-    // Save first: an owner that receives a smaller amount gives the rest to other sidecars.
+    // Save before reporting, because the owner reassigns any returned units to other sidecars.
     if (this.#save !== undefined && this.#mustSave(nowMs)) this.#write(nowMs);
     return reports;
   }
@@ -235,7 +239,10 @@ export class ShareHolder {
     this.#checkDue(nowMs);
   }
 
-  /** Call this when the stream has changed. No units are returned until the owner replies: a new one would not count them. */
+  /**
+   * Call this when the stream to the owner has changed. No units are returned until the owner replies, because a new
+   * owner would not credit them.
+   */
   doubt(): void {
     this.#isInDoubt = true;
   }
@@ -354,7 +361,9 @@ export class ShareHolder {
     return !this.all.some((share) => share.equal === equal && share.totals.refilledUnknown > 0);
   }
 
-  /** Closes an unused share. Only right after a reply: without an owner, its units could not be returned. */
+  /**
+   * Closes an unused share. Call it only right after a reply, because the units cannot be returned without an owner.
+   */
   #forget(share: Share | undefined, nowMs: number): void {
     if (share === undefined) return;
     const isCrowded =
@@ -365,7 +374,7 @@ export class ShareHolder {
     if (isOld && !this.#isOpen(share.name.slot) && share.totals.inherited === 0) this.#close(share, nowMs);
   }
 
-  /** An open call may still cost more. */
+  /** Whether the bucket has an open call, which may still incur more cost. */
   #isOpen(slot: Slot): boolean {
     return this.#tables.buckets.isOpen(slot);
   }

@@ -5,7 +5,7 @@ import { type ShareReport, spentOf } from '../protocol/share-messages.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** Amounts are as in ShareReport. `level` is what the share holds now. */
+/** The cumulative totals of a share, as defined in ShareReport. `level` parameters are the share's current balance. */
 export class ShareTotals {
   leasedTotal = 0;
   returned = 0;

@@ -3,9 +3,9 @@
 //
 //   level = leasedTotal + refilled - returned - refunded - what its calls have been charged
 //
-// Once the owner's answers have expired, the bucket refills at the fallback allowance, up to allowance × burst. When the
-// sidecar reconnects it adds that refill to `refilled`, but at most one such bucket. The limit has made up for anything
-// older, since the owner did not refill at that part of the rate.
+// Once the owner's replies have expired, the bucket refills at the fallback allowance, up to allowance × burst. When
+// the sidecar reconnects it adds that refill to `refilled`, capped at one such bucket. Any older refill is already
+// accounted for, because the owner did not refill at that part of the rate.
 //
 // Example: 600 a minute, an allowance of 0.25, and replies that are valid for 10 s.
 //
@@ -16,9 +16,9 @@
 //
 // Further invariants, apart from what `failureMode` allows (`#owe`, `takeOver`):
 // - While connected, at most one call or UNREPORTED_FRACTION of a budget's share is spent without an acknowledgement.
-// - The saved state is lowered before a call spends units that it shows.
-// - When the bucket's amount falls by d, d units of the share are frozen until the owner has replied a later report.
-//   So all shares together fall by d at least, or to 0, whether or not their sidecars are connected.
+// - The saved state is lowered before a call spends any units recorded in it.
+// - When the bucket's limit is lowered by d, d units of the share are frozen until the owner replies to a later report.
+//   The sum of all shares therefore falls by at least d, or to 0, whether or not their sidecars are connected.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { BucketTable } from '../../bucket/bucket-table.ts';
@@ -88,13 +88,13 @@ export class Share {
   readonly byUse: FallbackAllowance;
   readonly totals = new ShareTotals();
   calledAtMs: number;
-  /** True from the one extra call that `failureMode: Share` allows until the next reply. */
+  /** True if the share has used the one extra call that `failureMode: Share` allows. Reset by the next reply. */
   hasOwed = false;
   readonly #context: ShareContext;
   /** The rule variant for this bucket, and its derived parameters. */
   #rule: LimitRule;
   #limit: SharedLimit;
-  /** The units that may not be spent, and the number of the last report before the amount fell. */
+  /** The frozen units, which may not be spent, and the number of the last report before the limit was lowered. */
   #frozen = 0;
   #frozenSeq = 0;
   /** True once the local bucket holds this share. Before that it only mirrors the owner's bucket. */
@@ -107,7 +107,10 @@ export class Share {
   #periodSinceMs = Number.NEGATIVE_INFINITY;
   #typical = 0;
   #largest = 0;
-  /** Units of calls that did not fit. Up to this many are returned with their requests, for the owner to grant. */
+  /**
+   * The cost of calls that did not fit the share. Up to this many units are returned along with their reserve requests,
+   * so that the owner can grant them.
+   */
   #short = 0;
   /** Until `untilMs`, calls of at least `units` are denied locally. */
   #denied = { units: 0, untilMs: 0 };
@@ -126,7 +129,7 @@ export class Share {
     this.calledAtMs = nowMs;
   }
 
-  /** True from the start of an outage at this share until an owner replies. */
+  /** True from when this share falls back to its allowance until an owner replies. */
   get isAlone(): boolean {
     return this.#fallback !== undefined;
   }
@@ -141,7 +144,7 @@ export class Share {
     const wasIdle = nowMs - this.calledAtMs >= this.#context.tuning.idleMs;
     this.calledAtMs = nowMs;
     if (this.equal.called(nowMs) || wasIdle) this.#hurry();
-    // Larger calls can never fit.
+    // Ignore calls larger than the burst, which can never fit.
     if (units > this.#limit.burst) return;
     this.#typical = this.#typical === 0 ? units : 0.9 * this.#typical + 0.1 * units;
     if (units <= this.#largest) return;
@@ -163,7 +166,10 @@ export class Share {
     return true;
   }
 
-  /** While the owner is unavailable: when the call can be decided locally. Infinity if it should not wait for that. */
+  /**
+   * While the owner is unavailable, the time at which the call can be decided locally; Infinity if the call should not
+   * wait for that.
+   */
   localAtMs(units: number, nowMs: number): number {
     this.#fallBackIfExpired(nowMs);
     this.#owe(units, nowMs);
@@ -181,13 +187,13 @@ export class Share {
   }
 
   /**
-   * Handles units that a call allowed at `sinceMs` has refunded to the bucket. They go to the owner, which knows how
-   * many of them the limit would still have. They stay here if no message was exchanged since the call began: the
-   * effect is then the same as if it had reserved less.
+   * Handles units refunded to the bucket by a call that was allowed at `sinceMs`. They are forwarded to the owner,
+   * which determines how many the limit can still accept. If no message was exchanged since the call began, they stay
+   * in the share, which is equivalent to having reserved less.
    */
   refund(units: number, sinceMs: number): void {
     if (this.#fallback !== undefined || sinceMs > Math.max(this.byUse.reportedMs, this.#answeredMs)) return;
-    // A new owner would write the units off.
+    // Keep the units if the owner may have changed, because a new owner would write them off.
     if (this.#limit.isBudget && this.#context.isInDoubt() && sinceMs >= this.#periodSinceMs) return;
     this.#add(-units);
     this.passRefund(units, sinceMs);
@@ -201,7 +207,7 @@ export class Share {
     this.#hurry();
   }
 
-  /** Passes on units that a call allowed at `sinceMs` did not use, and that the share does not hold. */
+  /** Forwards to the owner the unused units of a call allowed at `sinceMs`, where those units are not in the share. */
   passRefund(units: number, sinceMs: number): void {
     if (units === 0) return;
     this.totals.refund(units, sinceMs);
@@ -213,7 +219,7 @@ export class Share {
   isDue(isSending: boolean, nowMs: number): boolean {
     this.#fallBackIfExpired(nowMs);
     if (this.byUse.isDue(isSending, nowMs)) return true;
-    // A new owner writes off the shares of budgets that the first report lacks.
+    // Always include budget shares in the first report, because a new owner writes off any that are missing from it.
     if (isSending && this.#limit.isBudget && this.byUse.acked === 0) return true;
     const sinceMs = nowMs - this.byUse.reportedMs;
     if (sinceMs < this.#context.tuning.topUpMs) return false;
@@ -225,7 +231,7 @@ export class Share {
 
   /** Builds the report to send now. `mayReturn`: it goes to the owner that replied last, so units can be returned. */
   report(mayReturn: boolean, nowMs: number): ShareReport {
-    // A lease may have arrived since. Returning all of it would leave the next calls short again.
+    // A lease may have arrived in the meantime. Returning all of it would leave the next calls without units again.
     if (this.#short > 0 && mayReturn && this.byUse.acked > 0)
       this.#giveBack(Math.max(0, this.levelAt(nowMs) - this.#short), nowMs);
     this.#short = 0;
@@ -277,7 +283,8 @@ export class Share {
     if (this.#limit.isBudget) return;
     const refilled = Math.floor(Math.min(burst, allowance * this.#limit.perMs * (nowMs - sinceMs)));
     this.totals.refilled += refilled;
-    // Under `Open` the bucket held the whole limit. Keeping that would exceed the limit after the outage too.
+    // Under `failureMode: Open` the bucket had the whole limit. Discard the excess, or the limit would be exceeded
+    // after the outage too.
     if (this.#limit.failureMode === 'Open') this.#add(Math.min(0, level + refilled - this.levelAt(nowMs)));
     this.#setBucket(0, this.#limit.burst, nowMs);
   }
@@ -310,7 +317,7 @@ export class Share {
   /** Returns all units. Calls are reserved at the owner from now on. */
   drain(nowMs: number): void {
     this.reconnect(nowMs);
-    // An owner that never knew the share takes nothing back, and charges all refilled units. So undo the unused refill.
+    // An owner that never knew the share reclaims nothing and charges all refilled units, so undo the unused refill.
     const unused = Math.max(0, Math.min(this.levelAt(nowMs), this.totals.refilledUnreported));
     this.#add(-unused);
     this.totals.refilled -= unused;
@@ -336,7 +343,7 @@ export class Share {
   /** Restores the state that an earlier process saved. */
   resume(saved: ShareState, nowMs: number): void {
     const { isBudget, burst } = this.#limit;
-    // The owner never takes back a saved share of a budget, so it can be spent immediately.
+    // The owner never reclaims a saved budget share, so it can be spent immediately.
     this.byUse.resume(isBudget ? { ...saved, goodMs: 0 } : saved, nowMs);
     this.#saved = saved;
     this.#periodEndMs = saved.periodEndMs;
@@ -430,7 +437,7 @@ export class Share {
 
   /** For a call that does not fit the share: true to hold or deny it here, false to send a reserve request. */
   #isShortLocally(units: number, nowMs: number): boolean {
-    // More of a budget may be left elsewhere, so never report it as used up.
+    // A budget may have units left elsewhere, so never report it as exhausted locally.
     if (this.#fallback !== undefined) return !this.#limit.isBudget && this.#fillsAtMs(units, nowMs) === NEVER;
     if (nowMs < this.#denied.untilMs && units >= this.#denied.units) return true;
     if (this.#round.isAhead(nowMs)) return !this.#round.reservesAhead(units);
@@ -450,7 +457,10 @@ export class Share {
     );
   }
 
-  /** When the allowance of a lightly used limit will have refilled `units`. NEVER unless soon after it starts. */
+  /**
+   * When the allowance of a lightly used limit will have refilled `units`. Returns NEVER unless that is soon after the
+   * fallback starts.
+   */
   #fillsAtMs(units: number, nowMs: number): number {
     const perMs = this.#allowance * this.#limit.perMs;
     const atMs = Math.max(nowMs, this.#fallbackAtMs) + (units - this.#usableOf(this.levelAt(nowMs))) / perMs;
@@ -458,7 +468,10 @@ export class Share {
     return isWorthIt && atMs <= this.#fallbackAtMs + this.#context.tuning.fillingWaitMs ? atMs : NEVER;
   }
 
-  /** Without an owner, lets the share go into debt for one call, once, if the limit was lightly used. */
+  /**
+   * While the owner is unavailable, lets the share go into debt for a single call, provided that the limit was lightly
+   * used.
+   */
   #owe(units: number, nowMs: number): void {
     const limit = this.#limit;
     const mayOwe = limit.failureMode === 'Share' && this.equal.isAnswered && this.#isCalm && !this.hasOwed;
@@ -470,7 +483,10 @@ export class Share {
     this.#add(units - level);
   }
 
-  /** Starts using the fallback allowance once both replies have expired. By then the owner has set it aside. */
+  /**
+   * Starts using the fallback allowance once the replies for both the equal and the usage-based allowance have expired.
+   * By then the owner has set it aside.
+   */
   #fallBackIfExpired(nowMs: number): void {
     this.byUse.expire(nowMs);
     const sinceMs = this.#fallbackAtMs;
@@ -484,13 +500,13 @@ export class Share {
   }
 
   /**
-   * Sizes the bucket for the fallback: the allowance's fraction of the burst, but at least the largest call, which
-   * could otherwise never pass. The owner sets aside only the former, so that one call can exceed the limit.
+   * Sizes the bucket for fallback: the allowance's fraction of the burst, but at least the largest call, which could
+   * otherwise never pass. The owner sets aside only that fraction, so this single call can exceed the limit.
    */
   #sizeFallback(fallback: Fallback, fromMs: number): void {
     const { burst, isBudget, failureMode } = this.#limit;
     if (isBudget) return;
-    // No reply will come, and the allowance must be usable.
+    // Unfreeze the share, because no reply will arrive to do so and the allowance must be usable.
     const level = this.levelAt(fromMs);
     this.#add(this.#usableOf(level) - level);
     this.#frozen = 0;
@@ -518,7 +534,7 @@ export class Share {
     this.#context.buckets.chargeMore(this.name.slot, -units);
   }
 
-  /** Returns all but `keeps` units to the owner. The result is the number of units returned. */
+  /** Gives all but `keeps` units back to the owner, and returns the number given back. */
   #giveBack(keeps: number, nowMs: number): number {
     const units = Math.max(0, this.levelAt(nowMs) - keeps);
     this.#add(-units);

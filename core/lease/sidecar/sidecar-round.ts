@@ -1,5 +1,5 @@
-// A sidecar's next round at a crowded bucket. The owner's side is core/lease/owner/rounds.ts.
-// Invariant: while the sidecar waits for its round, at most one call of this share is reserved at the owner.
+// A sidecar's next round at a contended bucket. The owner's side is core/lease/owner/rounds.ts. Invariant: while the
+// sidecar waits for its round, at most one call of this share is reserved at the owner.
 
 import type { ShareAnswer } from '../protocol/share-messages.ts';
 
@@ -27,7 +27,10 @@ export class SidecarRound {
     this.#atMs = undefined;
   }
 
-  /** Call this when the share is reported. If the round is due, that report uses it for up to `answerMs`. */
+  /**
+   * Call this when the share is reported. If the round is due, the report consumes it, and other calls wait up to
+   * `answerMs` for the reply.
+   */
   use(answerMs: number, nowMs: number): void {
     if (this.#atMs === undefined || nowMs < this.#atMs) return;
     this.#atMs = nowMs + answerMs;

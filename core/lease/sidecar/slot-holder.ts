@@ -1,5 +1,5 @@
-// A sidecar's shares of the concurrency limits in one shard. They are not saved: a process's calls end with it.
-// Invariant: one report has room for all of them, so a new owner learns of all at once.
+// A sidecar's shares of the concurrency limits in one shard. They are not persisted, because running calls end when the
+// process exits. Invariant: all of them fit into one report, so a new owner learns of them together.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
@@ -85,7 +85,7 @@ export class SlotHolder {
       const share = this.#shares.get(answer.bucket);
       if (share?.take(answer) !== true) continue;
       if (share.isOver) this.#delete(share);
-      // Close only right after a reply: without an owner, the next call would get no new share.
+      // Close only right after a reply, because the next call could not get a new share if the owner were unavailable.
       else if (nowMs >= share.calledAtMs + this.#forgetMs) this.#closeIfUnused(share);
     }
   }
@@ -101,7 +101,7 @@ export class SlotHolder {
   }
 
   #add(rule: LimitRule, slot: Slot, call: Call, nowMs: number): SlotShare | undefined {
-    // Calls that `failureMode: Open` has allowed hold no leased slots.
+    // Calls allowed under `failureMode: Open` do not use leased slots.
     if (this.#ownerLeases === false || this.#context.buckets.isOpen(slot)) return undefined;
     if (this.#shares.size >= REPORT_BOUNDS.slotShares) return undefined;
     const of = { rule: rule.id, call: toSharedCall(call, [rule]) };

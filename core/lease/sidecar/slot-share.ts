@@ -44,7 +44,7 @@ export class SlotShare {
   #reported = { atMs: Number.NEGATIVE_INFINITY, running: 0, largest: 0 };
   #isAnswered = false;
   #isUrgent = false;
-  /** Ends the reserve requests that count the running calls at an owner that leases no slots. */
+  /** Functions that end the reserve requests representing running calls, used when the owner does not lease slots. */
   readonly #requests: (() => void)[] = [];
 
   /** The bucket must have no open reservation. */
@@ -87,13 +87,13 @@ export class SlotShare {
     this.#hurry();
   }
 
-  /** Starts no more calls until the next reply. */
+  /** Prevents new calls from starting on this share until the next reply. */
   recall(): void {
     this.#share = 0;
     this.returnExcess();
   }
 
-  /** Applies an edit of the limit. The share of a higher `max` may not fit a lower one. */
+  /** Applies an edit of the limit. A share sized for a higher `max` may be too large for the new one. */
   reshape(rule: LimitRule): void {
     if (rule.shape.capacity < this.#rule.shape.capacity) this.recall();
     this.#rule = rule;
@@ -145,7 +145,7 @@ export class SlotShare {
     return this.#isAnswered && !this.#isUrgent;
   }
 
-  /** Gives up all slots. Calls that still run stay charged to the bucket, which is an ordinary one again. */
+  /** Releases all slots. Running calls remain charged to the bucket, which reverts to an ordinary bucket. */
   close(): void {
     const { buckets, standings } = this.#context;
     const { slot } = this.name;
@@ -162,9 +162,9 @@ export class SlotShare {
 
   #apply({ number, leasedTotal, share, elsewhere }: SlotAnswer): void {
     const { buckets, standings } = this.#context;
-    // Calls at the owner may wait for this acknowledgement.
+    // Report immediately, because calls at the owner may be waiting for this acknowledgement.
     if (share < this.#share) this.#hurry();
-    // This owner counts the share, so it would count its calls twice.
+    // End the per-call requests: this owner counts the share, so it would otherwise count those calls twice.
     for (const end of this.#requests.splice(0)) end();
     buckets.chargeMore(this.name.slot, this.#leasedTotal - leasedTotal);
     standings.setElsewhere(this.name.slot, elsewhere);

@@ -12,7 +12,10 @@ export const SIDECAR_TUNING = {
   maxUnanswered: 16,
 
   // ---- Reserve requests ----
-  /** The heartbeat while a request waits. A grant is valid only briefly after the newest report that the owner has. */
+  /**
+   * The heartbeat interval while a request is waiting. It is short because a grant expires soon after the newest report
+   * that the owner received.
+   */
   waitingHeartbeatMs: 250,
   /** The heartbeat while granted calls run. */
   runningHeartbeatMs: 1_000,
@@ -25,7 +28,7 @@ export const SIDECAR_TUNING = {
   // ---- Pacing ----
   /** The next report waits this long for a reply to the last one, and batches changes. A slower reply counts as late. */
   usualAnswerMs: 100,
-  /** The pause between two reports is this multiple of the lateness, up to a bound that is shorter than GRANT_MS. */
+  /** The pause between two reports is this multiple of the owner's reply delay, capped below GRANT_MS. */
   pausePerLateness: 4,
   maxPauseMs: 900,
   /** After the sidecar uses its round, other calls wait at most this long for the reply. */
@@ -34,16 +37,20 @@ export const SIDECAR_TUNING = {
   // ---- Allowances ----
   /** A reply is renewed this many times during its validity. */
   renewals: 3,
-  /** An unanswered renewal is retried this many times during the validity, but no sooner than the second value. */
+  /** An unanswered renewal is retried this many times per validity period, but at least `minRenewalRetryMs` apart. */
   renewalRetries: 10,
   minRenewalRetryMs: 250,
   /** A limit is idle after this long without a call. Its replies are then valid for longer. */
   idleMs: 60_000,
   /**
-   * A reduction this large is acknowledged immediately: others wait for it. One more sidecar among dozens causes one.
+   * An allowance reduction of at least this size is acknowledged immediately, because other sidecars are waiting for
+   * it. Adding one sidecar to a few dozen is enough to cause such a reduction.
    */
   urgentReduction: 0.0005,
-  /** An allowance starts empty. Under a lightly used limit, calls wait this long for it, as they would for the owner. */
+  /**
+   * A fallback allowance starts empty. Under a lightly used limit, calls wait up to this long for it to fill, as they
+   * would wait for the owner.
+   */
   fillingWaitMs: 15_000,
 
   // ---- Shares ----
@@ -51,17 +58,22 @@ export const SIDECAR_TUNING = {
   reportMs: 1_000,
   /** How often a top-up is requested for a share that is more than half spent. */
   topUpMs: 200,
-  /** A share is closed after this long without a call. The shorter time applies once a report would be half full. */
+  /**
+   * A share is closed after this long without a call, or after `crowdedUnusedMs` once shares would fill half a report.
+   */
   unusedMs: 86_400_000,
   crowdedUnusedMs: 120_000,
   /** How often unused extra shares are evicted during an outage. */
   sweepMs: 10_000,
-  /** A share of slots is reported at least this often, and at most this often unless an owner waits for it. */
+  /**
+   * The maximum interval between reports of a slot share. The minimum is `slotReportMs`, unless an owner is waiting for
+   * the report.
+   */
   slotHeartbeatMs: 10_000,
   slotReportMs: 500,
 
-  // ---- The saved state. It shows less than the sidecar has, so that most calls and replies need no write. ----
-  /** The shortest interval between writes that a restart does not depend on. */
+  // ---- Saved state. It understates the sidecar's units, so that most calls and replies need no write. ----
+  /** The minimum interval between optional writes, which are those not required for a safe restart. */
   saveMs: 500,
   /**
    * The fractions that are saved: of an allowance, of a slow limit's units, and of a lightly used fast limit's units.

@@ -24,7 +24,7 @@ const COLUMNS = [
   { name: 'Fullest', type: 'string', jsonPath: '.status.fullestLimit.name' },
   { name: 'Used%', type: 'integer', jsonPath: '.status.fullestLimit.usedPercent' },
   { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp' },
-  // Last, because it is usually empty.
+  // This column is last because it is usually empty.
   { name: 'Warning', type: 'string', jsonPath: '.status.conditions[?(@.type=="Warning")].reason' },
 ];
 

@@ -48,7 +48,7 @@ function checkMatch(match: Fields, unit: Unit | undefined, path: Path): Finding[
   return findings;
 }
 
-/** Whether `kinds` is given and contains only kinds from `these`. */
+/** Whether `kinds` is set and is a subset of `these`. */
 function hasOnly(kinds: unknown, these: readonly CallKind[]): boolean {
   const given = listOf(kinds);
   return given.length > 0 && given.every((kind) => these.some((each) => each === kind));
@@ -97,7 +97,7 @@ function checkBesideZero(limit: Fields, unit: Unit | undefined, path: Path): Fin
     );
 }
 
-/** The bound of 0 as the user wrote it, for messages; undefined if the limit is not 0. */
+/** The zero bound as the user wrote it, for use in messages; undefined if the limit is not 0. */
 function zeroOf(limit: Fields, unit: Unit | undefined): string | undefined {
   if (unit === 'Concurrency') return limit.max === 0 ? 'max 0' : undefined;
   const forbids = listOf(limit.rates).some((rate) => isZero(unit, mapOf(rate).limit));

@@ -41,7 +41,7 @@ export function checkKeys(spec: Fields): Finding[] {
   ];
 }
 
-/** A finding for a misspelt fixed part. The shape reports other invalid parts. */
+/** Reports a misspelled fixed key part. Other invalid parts are reported by schema validation. */
 function checkSlip(part: unknown, path: Path): Finding[] {
   if (KEY_PARTS.some((known) => known === part) || (typeof part === 'string' && isCustomPart(part)))
     return [];

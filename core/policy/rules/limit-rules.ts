@@ -275,7 +275,7 @@ function besideLog(unit: Unit, path: Path): Finding {
   return invalid([...path, 'burst'], message);
 }
 
-/** Findings for the amounts of a strict rate that is not logged. */
+/** Validates the amounts of a strict rate that uses a token bucket rather than a sliding window log. */
 export function checkBucket(limit: number, burst: number | undefined, path: Path): Finding[] {
   const least = leastStrictBucket(limit);
   if (burst === undefined) {

@@ -50,7 +50,8 @@ function checkSize(override: Fields, rate: Fields | undefined, unit: Unit, path:
       : [];
   const written = parseAmount(unit, rate?.limit);
   if (rate?.strict !== true || written.kind === 'invalid') return [];
-  // A key keeps its bucket when an override begins or ends, and a log cannot become a bucket.
+  // A key keeps its bucket when an override starts or ends, and a sliding window log cannot be converted to a token
+  // bucket or back.
   const isLog = isLogged(unit, written.steps);
   if (isLog === isLogged(unit, amount.steps)) return isLog ? [] : checkBucket(amount.steps, undefined, path);
   const message =

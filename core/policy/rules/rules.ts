@@ -54,7 +54,10 @@ function checkKind(kind: unknown): Finding[] {
   return [invalid(['kind'], `must be ${oneOf(POLICY_KINDS)}${hintFor(POLICY_KINDS, kind)}`)];
 }
 
-/** For each field that can give a policy a purpose: whether this raw value, of any shape, enforces nothing. */
+/**
+ * For each field that can give a policy an effect, a predicate that is true if its raw value (of any type) enforces
+ * nothing.
+ */
 const IDLE: Readonly<Record<string, (value: unknown) => boolean>> = {
   limits: (value) => value === undefined,
   restrictedTools: (value) => value === undefined || (Array.isArray(value) && value.length === 0),
@@ -124,7 +127,9 @@ function checkStops(spec: Readonly<Record<string, unknown>>): Finding[] {
   return stops.flatMap((stop, at) => (isMap(stop) ? checkStop(stop, ['spec', 'stops', at]) : []));
 }
 
-/** An API server prunes a misspelt field, and the remaining empty entry must not stop everything. */
+/**
+ * Validates a stop. An API server prunes misspelled fields, and the empty entry that remains must not stop everything.
+ */
 function checkStop(stop: Readonly<Record<string, unknown>>, path: Path): Finding[] {
   const hasTarget = TARGET_PARTS.some((part) => stop[part] !== undefined);
   const findings: Finding[] = [];

@@ -1,5 +1,5 @@
-// Finds text that is well-formed and can never match: pasted typography, and names in the wrong case. It reports and
-// never repairs, so that a stored policy keeps its meaning.
+// Finds strings that are well-formed but can never match, such as pasted typographic characters and names in the wrong
+// case. It only reports them and never corrects them, so that a stored policy keeps its meaning.
 
 import { CALL_KINDS } from '../../call/call.ts';
 import { findOddity, toBareText } from '../../common/plain-text.ts';
@@ -56,7 +56,7 @@ function checkValue(value: unknown, path: Path): Finding[] {
   const field = path.findLast((key) => typeof key === 'string');
   if (field === 'reason') return [];
   if (field === 'when') return checkExpression(value, path);
-  // The key of a label may be any word, such as `models`.
+  // A label key can be any word, including a field name such as `models`, so do not look it up in SUBJECTS.
   const subject = path.at(-2) === 'matchLabels' ? undefined : SUBJECTS.get(field?.replace(/:.*/, ''));
   return toFindings([findFlawInName(value, subject ?? 'name')], path);
 }
@@ -91,12 +91,13 @@ function findWrongCase(glob: string, subject: string | undefined): Flaw | undefi
     subject === 'upstream' &&
     (PROVIDER_NAMES.includes(lower) || BUILT_IN_NAMES.some((name) => matchesGlob(lower, name)))
   )
-    // `A*`, `LlamaCpp`, `ChatGPT` and the catalog's names are as likely to mean the user's own upstreams.
+    // Names such as `A*`, `LlamaCpp`, `ChatGPT` and those in the catalog could equally be the user's own upstreams, so
+    // they are not certain errors.
     return {
       message,
       isCertain: BUILT_IN_NAMES.includes(lower.replaceAll('*', '')) && !/llamacpp|chatgpt/.test(lower),
     };
-  // A deployment at Azure may have any name.
+  // Not a certain error, because an Azure deployment can have any name.
   return subject === 'model' && LOWER_CASE_MODEL.test(glob) ? { message, isCertain: false } : undefined;
 }
 

@@ -5,8 +5,8 @@ import { type Finding, invalid, type Path, valueAt } from '../finding.ts';
 import { readWhen } from '../when/when.ts';
 
 /**
- * Maximum number of parts that all expressions of a policy may have together. bench/when.ts measures the slowest valid
- * ones.
+ * Maximum total size of a policy's expressions, in syntax tree nodes. bench/when.ts measures the slowest valid
+ * expressions.
  */
 export const MAX_POLICY_PARTS = 360;
 

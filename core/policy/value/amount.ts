@@ -1,4 +1,4 @@
-// Parses `limit` and `burst`: a written amount becomes an integer of the unit's smallest step.
+// Parses `limit` and `burst` into an integer count of steps, the unit's smallest denomination (such as micro-dollars).
 
 import { MICROS_PER_USD, type Unit } from '../../call/unit.ts';
 import { parseUsd, toUsd } from '../../call/usd.ts';

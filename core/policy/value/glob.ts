@@ -5,11 +5,11 @@ import { UNKNOWN } from '../../call/call.ts';
 import type { ClaimList } from '../../call/claim-list.ts';
 
 /**
- * Whether the whole of `text` matches `glob`, case-sensitively. A character is a UTF-16 code unit.
+ * Whether all of `text` matches `glob`, case-sensitively. A character is a UTF-16 code unit.
  *
- * Takes at most `glob.length * text.length` steps and no memory: on a mismatch only the last `*` can take one more
- * character, because letting an earlier one take more never matches a string that this does not (a parsed glob has at
- * most 128 characters, so the time is linear in the text).
+ * Runs in at most `glob.length * text.length` steps and allocates nothing. On a mismatch it backtracks only to the last
+ * `*`, because extending an earlier one cannot produce any additional match. A parsed glob has at most 128 characters,
+ * so the time is linear in the text.
  */
 export function matchesGlob(glob: string, text: string): boolean {
   let at = 0;
@@ -40,7 +40,7 @@ export function matchesAny(globs: readonly string[] | undefined, text: string): 
   return globs === undefined || globs.some((glob) => matchesGlob(glob, text));
 }
 
-/** Like `matchesAny`, for the two names that an agent may have. */
+/** Like `matchesAny`, but checks both the agent's name and its alias. */
 export function matchesAgent(
   globs: readonly string[] | undefined,
   { agent, agentAlias }: { readonly agent: string; readonly agentAlias?: string | undefined },

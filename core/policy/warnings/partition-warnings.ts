@@ -1,5 +1,5 @@
-// Warns about what a caller gains by choosing its names. Users, sessions and tags are client-supplied, so a limit per
-// one of them bounds the agent only if another limit counts the same calls of all of them together.
+// Warns about limits that a caller can evade by choosing its own names. Users, sessions and tags are client-supplied,
+// so a limit keyed by one of them bounds the agent only if another limit covers the same calls across all keys.
 
 import { CALL_KINDS, type CallKind, UNKNOWN } from '../../call/call.ts';
 import { METERED_UNITS, type Unit } from '../../call/unit.ts';
@@ -21,7 +21,7 @@ export function warnAboutPartitions({ limits }: Policy): string[] {
   });
 }
 
-/** One warning for each override whose higher amount a caller gets by choosing a name, or by sending no token. */
+/** One warning for each override whose higher limit a caller can obtain by choosing a name or by omitting its token. */
 export function warnAboutOverrides({ limits }: Policy): string[] {
   const isChosen = ([part, glob]: [string, unknown]): boolean =>
     isCallers(part) || part === 'agent' || (part.startsWith('claim:') && glob === UNKNOWN);
@@ -100,7 +100,7 @@ function lower(text: string): string {
   return text.toLowerCase();
 }
 
-/** Whether the limit is 0, which more keys cannot multiply. */
+/** Whether the limit is 0, in which case additional keys gain a caller nothing. */
 function allowsNothing(limit: Limit): boolean {
   return [limit, ...(limit.overrides ?? [])].every(({ bound }) => amountOf(bound) === 0);
 }

@@ -43,8 +43,8 @@ export function fieldsForToolServers(policy: Policy): string[] {
 }
 
 /**
- * Whether the limit counts only tool calls. With `per: [tool]`, or kinds besides Tool, it counts other calls too.
- * ComputeSeconds for an upstream or a model may be those of a model server.
+ * Whether the limit counts only tool calls. It also counts other calls if it has `per: [tool]` or kinds other than
+ * Tool. A ComputeSeconds limit on an upstream or model may be meant for a model server.
  */
 function isForToolsAlone({ unit, match: { kinds, ...match } }: Limit): boolean {
   const mayMeanModels = match.models !== undefined || match.upstreams !== undefined || kinds?.includes('LLM');
@@ -99,7 +99,10 @@ function whyBlind(limit: Limit, { agentTools }: Policy): string | undefined {
     : undefined;
 }
 
-/** A tool call inside the agent has the upstream of its model. This code does not know which upstreams serve models. */
+/**
+ * Warns about `match.upstreams` on tool limits: an agent-internal tool call has its model's upstream, and this code
+ * cannot tell which upstreams serve models.
+ */
 function warnAboutUpstreamLimits({ limits }: Policy): string[] {
   return limits.flatMap((limit, at) =>
     countsAgentTools(limit, 'Named') && limit.match.upstreams?.includes('*') === false

@@ -3,7 +3,7 @@
 import { type Call, type CallKeys, UNKNOWN, UNREADABLE_ARGS, UNREADABLE_MODEL } from '../../call/call.ts';
 import { CelJson, toCel, UnreadableJson } from './json.ts';
 
-/** For each attribute: its type in the CEL library, and its sentence in the reference, which keeps this order. */
+/** The CEL type and reference description of each attribute. The reference lists them in this order. */
 export const ATTRIBUTES = {
   kind: ['string', '`LLM`, `Tool` or `HTTP`. A tool call over HTTP has `HTTP`.'],
   namespace: ['string', 'Namespace of the agent.'],

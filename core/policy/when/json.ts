@@ -33,7 +33,7 @@ export class CelJson extends Map<unknown, unknown> {
   /** Returns undefined, which the library treats as an error, if there is no such element. */
   override get(key: unknown): unknown {
     const value = this.#value;
-    // Names for maps, integers for lists.
+    // Maps accept only string keys, and lists only integer indexes.
     const isKey = typeof value === 'object' && (typeof key === 'string') !== Array.isArray(value);
     const name = key as keyof typeof value;
     return isKey && Object.hasOwn(value, name) ? toCel(value[name]) : undefined;
@@ -56,13 +56,21 @@ export class CelJson extends Map<unknown, unknown> {
     return this.#value === text;
   }
 
-  /** The value, if it is a long string. Throws otherwise. */
+  /**
+   * The wrapped long string.
+   *
+   * @throws NOT_KNOWN if the value is not a string.
+   */
   get text(): string {
     if (typeof this.#value === 'string') return this.#value;
     throw NOT_KNOWN;
   }
 
-  /** The length of a string or list. Throws for a map. */
+  /**
+   * The length of a string or list.
+   *
+   * @throws NOT_KNOWN if the value is a map.
+   */
   get length(): number {
     return Array.isArray(this.#value) ? this.#value.length : this.text.length;
   }
@@ -73,7 +81,10 @@ export class CelJson extends Map<unknown, unknown> {
   }
 }
 
-/** A map whose fields are unknown. Null would not do: the library treats it as empty, so has() would be false. */
+/**
+ * A map whose fields are unknown. Null cannot be used for this, because the library treats it as empty, so has() would
+ * return false.
+ */
 export class UnreadableJson extends CelJson {
   constructor() {
     super({});
@@ -88,7 +99,11 @@ export class UnreadableJson extends CelJson {
   }
 }
 
-/** Lists and maps are not compared, nor are two long strings. */
+/**
+ * The equality operator for lists, maps and two long strings, none of which can be compared.
+ *
+ * @throws NOT_KNOWN always.
+ */
 export function compareJson(): never {
   throw NOT_KNOWN;
 }

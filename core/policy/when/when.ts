@@ -1,5 +1,5 @@
-// Validates and compiles `when`: a CEL expression over the attributes of a call. Its library checks types and bounds
-// what it parses; deep brackets overflow the stack of @bufbuild/cel.
+// Validates and compiles `when`: a CEL expression over the attributes of a call. The CEL library used here type-checks
+// expressions and bounds its parsing, unlike @bufbuild/cel, which overflows the stack on deeply nested brackets.
 
 import {
   type ASTNode,
@@ -62,7 +62,10 @@ export type ReadWhen =
   | { readonly kind: 'valid'; readonly parts: number }
   | { readonly kind: 'invalid'; readonly message: string; readonly wasValid: boolean };
 
-/** The library's codes for what earlier versions allowed: has() of a field behind an index, and `c ? 1 : 1.5`. */
+/**
+ * The library's error codes for constructs that earlier versions allowed: has() on a field after an index, and `c ? 1 :
+ * 1.5`.
+ */
 const ONCE_VALID: readonly string[] = ['invalid_macro_argument', 'incompatible_ternary_branches'];
 
 const CALCULATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
@@ -97,8 +100,8 @@ export function readWhen(source: string): ReadWhen {
 export type CallCondition = (call: Call) => boolean;
 
 /**
- * Compiles an expression. If `readWhen` finds it invalid, the condition is true for every call. The condition caches its
- * last result, because a call without a known chain is tested at every step of building one.
+ * Compiles an expression. If `readWhen` finds it invalid, the condition is true for every call. The condition caches
+ * its last result, because it is evaluated repeatedly for the same call while a chain is built.
  */
 export function compileWhen(source: string): CallCondition {
   const expression = parseIfValid(source);
@@ -112,7 +115,7 @@ export function compileWhen(source: string): CallCondition {
   return (call) => {
     if (call === last) return answer;
     const { pathTool } = call;
-    // An expression that names the path of an MCP server as a tool means the whole server, as `match.tools` does.
+    // If the expression names an MCP server's path as a tool, it matches the whole server, as `match.tools` does.
     const meant = pathTool !== undefined && named.includes(pathTool) ? { ...call, tool: pathTool } : call;
     const tested = withMeantAgent(meant, agentTexts);
     answer = claims.length === 0 ? isTrue(tested) : (toCallPerMember(tested, claims)?.some(isTrue) ?? true);
@@ -121,12 +124,12 @@ export function compileWhen(source: string): CallCondition {
   };
 }
 
-/** The call once for each combination of the members of these claims; undefined if there are too many. */
+/** Returns one copy of the call per combination of these claims' members; undefined if there are too many. */
 function toCallPerMember(call: Call, claims: readonly CustomPart[]): readonly Call[] | undefined {
   const choices = claims.flatMap((part) => {
     const list = call.keys?.[part];
     if (typeof list !== 'object') return [];
-    // The list itself represents its unknown members: reading it is an error.
+    // The list object stands in for its unknown members, so that evaluating them is an error.
     return [[part, list.gap === undefined ? list.members : [list, ...list.members]] as const];
   });
   if (choices.length === 0) return [call];
@@ -134,8 +137,8 @@ function toCallPerMember(call: Call, claims: readonly CustomPart[]): readonly Ca
 }
 
 /**
- * An expression that was written for the agent's alias sees the alias. Trying both names would make an exception such
- * as `call.agent != "ALIAS"` true. `texts` are what the expression compares the agent with.
+ * Substitutes the agent's alias for its name if the expression refers to the alias. Evaluating both names would make an
+ * exclusion such as `call.agent != "ALIAS"` true. `texts` are the strings that the expression compares the agent with.
  */
 function withMeantAgent(call: Call, texts: readonly WrittenText[]): Call {
   const { agent, agentAlias } = call;
@@ -163,7 +166,11 @@ export function customPartsIn(source: string): CustomPart[] {
   return expression === undefined ? [] : customPartsBelow(expression.ast);
 }
 
-/** Throws for any other use of `call.keys`: a call carries only the parts that policies name. */
+/**
+ * Returns the custom parts that this subtree reads through `call.keys["PART"]`.
+ *
+ * @throws ParseError for any other use of `call.keys`, because a call carries only the parts that policies name.
+ */
 function customPartsBelow(node: ASTNode): CustomPart[] {
   if (node.op === '[]' && isKeys(node.args[0])) {
     const { op, args: part } = node.args[1];
@@ -231,10 +238,10 @@ function textsBelow(node: ASTNode): WrittenText[] {
 /** The expressions of the last `prepareWhen`. This cache only affects performance. */
 let prepared: ReadonlyMap<string, ParseResult> = new Map();
 
-/** A few milliseconds of parsing. */
+/** The number of characters to parse per step, which takes a few milliseconds. */
 const CHARACTERS_AT_ONCE = 1_024;
 
-/** Parses expressions ahead, in short steps. The other functions then need not parse them, until the next call. */
+/** Pre-parses expressions in short steps. The other functions reuse the results until this function is called again. */
 export function* prepareWhen(sources: Iterable<string>): Generator<undefined, void> {
   const next = new Map<string, ParseResult>();
   let characters = 0;
@@ -269,7 +276,7 @@ const ERRORS: ErrorConstructor & { stackTraceLimit?: number | undefined } = Erro
 /** The attributes of the last evaluated call, cached because all expressions are evaluated for it in a row. */
 let seen: { readonly of: Call; readonly call: CallAttributes } | undefined;
 
-/** The value, or undefined for an error. */
+/** Evaluates an expression for a call. Returns undefined on an evaluation error. */
 function evaluate(expression: ParseResult, call: Call): unknown {
   if (seen?.of !== call) seen = { of: call, call: new CallAttributes(call) };
   // Capturing an error's stack trace takes longer than the evaluation, and the trace is never read.
@@ -284,7 +291,11 @@ function evaluate(expression: ParseResult, call: Call): unknown {
   }
 }
 
-/** Parses an expression. Throws one of the library's errors if it is invalid. */
+/**
+ * Parses and type-checks an expression.
+ *
+ * @throws one of the CEL library's errors if the expression is invalid.
+ */
 function parse(source: string): ParseResult {
   const known = prepared.get(source);
   if (known !== undefined) return known;
@@ -308,12 +319,17 @@ function parse(source: string): ParseResult {
   return expression;
 }
 
-/** Throws for features that the library supports but policies do not. */
+/**
+ * Rejects features that the library supports but policies do not.
+ *
+ * @throws ParseError if the node uses such a feature.
+ */
 function denyLeftOut(node: ASTNode): void {
   const { op, args } = node;
   if ((op === 'call' || op === 'rcall') && !FUNCTIONS.includes(args[0]))
     throw new ParseError(`there is no ${args[0]}(), only ${FUNCTIONS.join(', ')}`, node);
-  // The type of their elements is unknown. The library crashes on that instead of reporting it.
+  // Reject map literals and empty lists: their element type is unknown, which crashes the library instead of producing
+  // an error.
   if (op === 'map' || (op === 'list' && args.length === 0))
     throw new ParseError('an empty list or map has nothing in it: remove it', node);
 }
@@ -346,7 +362,8 @@ function createEnvironment(): Environment {
       )
       .registerOperator('Json == Json', compareJson)
       .registerOperator('Json == list', compareJson)
-      // `dyn` also matches numbers of a known type. Without it, two overloads would fit an argument, which is an error.
+      // `dyn` also matches numbers of a known type. Without it, two overloads would match the same operand, which is an
+      // error.
       .registerOperator('dyn<double> in list<int>', (a: number, list: bigint[]) =>
         list.some((b) => Number(b) === a),
       )
@@ -360,7 +377,10 @@ function createEnvironment(): Environment {
   );
 }
 
-/** Numbers in JSON are decimals: without these, `call.args.n + 1` would be an error for every call. */
+/**
+ * Registers mixed int and double arithmetic. JSON numbers are doubles, so `call.args.n + 1` would otherwise fail for
+ * every call.
+ */
 function withCalculations(known: Environment): Environment {
   for (const [operator, calculate] of Object.entries(CALCULATIONS)) {
     known.registerOperator(`int ${operator} double: double`, (a: bigint, b: number) =>

@@ -1,4 +1,4 @@
-// One provider's models during a price update: which published entries are accepted, and the resulting changes.
+// Tracks one provider's models during a price update: which published entries are accepted, and the resulting changes.
 
 import { conditionalPrices, type PublishedModel, type PublishedProvider } from './published.ts';
 import type { ReadProvider } from './read-published.ts';
@@ -6,7 +6,7 @@ import type { ReadProvider } from './read-published.ts';
 /** The outcome for one model, identified as `PROVIDER/ID`. */
 export type PriceChange = {
   readonly model: string;
-  /** `refused`: the model keeps its old entry, if it has one. */
+  /** The kind of change. With `refused`, the model keeps its old entry, if it has one. */
   readonly kind: 'added' | 'changed' | 'refused';
   /** The formatted prices, or the reason for rejecting them. */
   readonly detail: string;
@@ -82,7 +82,7 @@ export class Draft {
         this.refuseFor(model.id, model, [OUTDATED]);
   }
 
-  /** The entries whose input or output would cost less than half from now on. */
+  /** The entries whose input or output price would drop by more than half from now on. */
   halved(wallMs: number): readonly PublishedModel[] {
     return this.#replacements().flatMap(([model, old]) => {
       const [[before], [after]] = [periodsOf(old, wallMs), periodsOf(model, wallMs)];

@@ -69,8 +69,8 @@ function momentsOf(listings: readonly Listing[], wallMs: number): readonly numbe
 }
 
 /**
- * Anything that was free may get any price. A reseller's first entry may lack search prices, since not all offer the
- * vendor's search.
+ * Names the first price that changed implausibly, if any. A previously free item may get any price. A reseller's first
+ * entry may lack search prices, since not all resellers offer the vendor's search.
  */
 function farAmount(before: Price, after: Price, isSuccessor: boolean): string | undefined {
   const tiers = [...new Set(['', ...before.tiers.keys(), ...after.tiers.keys()])];

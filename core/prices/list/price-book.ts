@@ -1,4 +1,4 @@
-// Where the price of a model comes from: the user's table, else the price list, else a guess.
+// Resolves a model's price from the user's table, then the price list, and finally by guessing.
 
 import type { Price } from '../price.ts';
 import { entryOf, type PriceTable, type TableEntry } from '../price-table.ts';
@@ -44,7 +44,7 @@ export class PriceBook {
     if (table === undefined) return undefined;
     if (seller === undefined) return this.#toDated(entryOf(table, model));
     const atSeller = `${seller}/${model}`;
-    // `gemini*` means the models of that name, not all that the Gemini API sells.
+    // The pattern `gemini*` matches models with that name, not every model sold by the seller `gemini`.
     const prefixes = table.prefixes.filter(([prefix]) => seller !== 'gemini' || prefix.includes('/'));
     return this.#toDated(
       table.models.get(atSeller) ?? entryOf(table, model) ?? entryOf({ ...table, prefixes }, atSeller),
@@ -63,8 +63,8 @@ export class PriceBook {
   }
 
   /**
-   * Guesses a price, with `guessedFrom` set. Uses the same model without its prefix up to the slash, or else the most
-   * expensive of its `nearestRelatives`, ignoring free models.
+   * Guesses a price and sets `guessedFrom`. It uses the model's name without its `PREFIX/` if that has a price, and
+   * otherwise the most expensive of its `nearestRelatives`, ignoring free models.
    */
   guess(
     model: string,
@@ -87,12 +87,17 @@ export class PriceBook {
     return seller === undefined ? undefined : this.guess(model, undefined, wallMs, versions);
   }
 
-  /** The price with the most expensive output, marked as a guess. Parses most lists. */
+  /**
+   * Returns the price with the most expensive output, marked as a guess. This is slow, because it parses most price
+   * lists.
+   */
   dearest(wallMs: number): DatedPrice | undefined {
     return this.#dearest(this.names(), undefined, wallMs, (price) => price.outputMicrosPerMTok);
   }
 
-  /** The names that have a price without a seller. It parses most lists. */
+  /**
+   * The model names that have a price without specifying a seller. This is slow, because it parses most price lists.
+   */
   names(): readonly string[] {
     return [...new Set([...this.#ownNames(), ...(this.#list?.names() ?? [])])];
   }

@@ -77,10 +77,13 @@ const MAKERS: readonly (readonly [list: string, names: RegExp])[] = [
   ['moonshotai', /^(?:kimi|moonshot)-[^:/]*$/],
 ];
 
-/** No list has longer names. The bound limits the run time of the published regular expressions. */
+/** Maximum model name length; no listed name is longer. It bounds the run time of the published regular expressions. */
 const MAX_NAME_LENGTH = 256;
 
-/** Each search scans a list, so cache its result. A list is parsed when it is first searched. */
+/**
+ * Searches list prices by model name. Each search is a linear scan, so cache the result. A list is parsed on its first
+ * search.
+ */
 export class PriceList {
   readonly #data: PublishedData;
   readonly #lists = new Map<string, List>();
@@ -101,7 +104,8 @@ export class PriceList {
     // Azure's own entries for OpenAI's reasoning models lack their tiers and searches.
     if (seller === undefined || (seller === 'azure' && /^o\d/.test(name)))
       return findIn([this.#list(makerOf(name))], name);
-    // OpenRouter writes `anthropic/claude-opus-4.5:nitro`. Its response corrects the price of the variant.
+    // Strip OpenRouter's variant suffix, as in `anthropic/claude-opus-4.5:nitro`. The cost reported in its response
+    // corrects for the variant's price.
     const plain = name.replace(/(\/[^:]*):.*/, '$1');
     const lists = this.#listsOf(seller);
     return (
@@ -242,7 +246,7 @@ class List {
     return this.#facts.get(name) ?? this.#facts.get(id);
   }
 
-  /** A model that came with an update has the tiers and surcharges of its predecessor. */
+  /** A model added by a price update inherits the tiers and surcharges of its predecessor. */
   factsOfRelative({ id }: PublishedModel): ModelFacts | undefined {
     this.#withFacts ??= [...this.#facts.keys()].map(toRelative);
     const [predecessor] = nearestRelatives(id, this.#withFacts, 'predecessor');

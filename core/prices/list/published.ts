@@ -40,9 +40,9 @@ export type PublishedModel = {
 
 export type PublishedProvider = {
   readonly id: string;
-  /** The providers whose models it sells too, at their prices. */
+  /** Other providers whose models this provider resells at their prices. */
   readonly fallback_model_providers: readonly string[];
-  /** The first that matches a name applies. */
+  /** The provider's models. The first entry that matches a name applies. */
   readonly models: readonly PublishedModel[];
 };
 

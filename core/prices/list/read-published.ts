@@ -1,4 +1,4 @@
-// Reads a file that genai-prices published, in version 2 or 3, and keeps what bills depend on.
+// Parses a file published by genai-prices (schema version 2 or 3), and keeps only the fields that affect billing.
 
 import { MICROS_PER_USD } from '../../call/unit.ts';
 import { isMap } from '../../common/plain-value.ts';

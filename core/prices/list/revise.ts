@@ -59,7 +59,8 @@ export function* revisePrices(
  * file.
  */
 function refuseOutdated(drafts: readonly Draft[]): string | undefined {
-  // Models are added all the time, and seldom removed. Only a newer file may cancel an announced change.
+  // Models are added often and rarely removed, so a net gain indicates a newer file. Only a newer file may cancel an
+  // announced price change.
   if (total(drafts, 'added') > total(drafts, 'vanished')) return undefined;
   for (const draft of drafts) draft.refuseOutdated();
   const outdated = total(drafts, 'outdated');
