@@ -37,13 +37,16 @@ export type RelayContext = {
 type RelayedRequest = {
   readonly a2a: A2aRequest;
   readonly upstream: Upstream;
-  /** Set for a message: the caller's identity in its own model calls, and its identity in the message's call. */
+  /**
+   * Set only for a message. The caller's identity as it appears in its own model calls, then as it appears in the call
+   * that sends the message.
+   */
   readonly callers: readonly [Call, Call] | undefined;
 };
 
 /**
- * Returns a relay for the request, or undefined unless it is a message or refers to one task. `call` is the allowed
- * call, if the request counts as one.
+ * Returns a relay if the request is a message or refers to a single task, and undefined otherwise. `call` is the
+ * allowed call, if the request is counted as a call.
  */
 export function toRelay(
   context: RelayContext,
@@ -126,7 +129,8 @@ class AgentRelay implements CallRelay {
   }
 
   /**
-   * Whether the caller or one of its payers may have a limit that fails closed when the control plane is unavailable.
+   * Whether a limit of the caller, or of an agent that it acts for, may fail closed when the control plane is
+   * unavailable.
    */
   #failsClosed({ delegation }: Call): boolean {
     const { rules } = this.#context.governor.views;
@@ -161,7 +165,7 @@ class AgentRelay implements CallRelay {
   #see(news: A2aNews): void {
     const { a2a, upstream } = this.#request;
     this.#isAnswered = true;
-    // Non-A2A services also return tasks with a state, but not in response to a message.
+    // Only a response to a message confirms an A2A endpoint, because non-A2A services also return tasks with a state.
     if (news.kind !== 'error' && this.#task === undefined && a2a.operation === 'send')
       ENDPOINTS.confirm(upstream, toEndpoint(a2a.base));
     if (news.kind !== 'task') return;
@@ -171,8 +175,8 @@ class AgentRelay implements CallRelay {
 }
 
 /**
- * A caller's model calls do not carry the `contextId` of its messages. If they belong to a different session, both
- * sessions are charged.
+ * Lists the callers to charge for the called agent's usage. A caller's model calls do not carry the `contextId` of its
+ * messages, so they may belong to a different session. In that case both sessions are charged.
  */
 function toDelegation(own: Call, ofMessage: Call): Delegation {
   const { delegation, subagent } = own;

@@ -32,14 +32,14 @@ export type A2aNews =
 const TASK_NOT_FOUND = -32_001;
 
 /**
- * Whether the agent is working on a task in this state. In any other state, it has finished or is waiting for its
+ * Whether the agent is working on a task in this state. In any other state, the task has finished or is waiting for its
  * caller.
  */
 export function isActive(state: RemoteState): boolean {
   return state === 'submitted' || state === 'working';
 }
 
-/** Whether the task can never continue. */
+/** Whether this state is final, so that the task can never resume. */
 export function isTerminal(state: RemoteState): boolean {
   return !isActive(state) && state !== 'input-required' && state !== 'auth-required';
 }
@@ -73,7 +73,10 @@ function toState(value: unknown): RemoteState | undefined {
   return STATES.find((state) => state === name);
 }
 
-/** Most events of a long stream are pieces of an artifact. They have none of these keys, and are not parsed. */
+/**
+ * Only events that contain one of these keys are parsed. This skips artifact chunks, which make up most of a long
+ * stream.
+ */
 const TELLING = ['state', 'error', 'messageId', 'message_id'].map((key) => new KeySearch(key));
 
 /** Reads task updates from a response body. Messages larger than MAX_RESULT_BYTES are ignored. */

@@ -85,7 +85,7 @@ export type CardParts = {
 
 const WARNED = new WeakSet<Upstream>();
 
-/** Returns the edit to apply to the requested agent card, or undefined if the client asks for the original. */
+/** Returns the edit to apply to the requested agent card, or undefined if the client requested the unmodified card. */
 export function toCardEdit({ upstreams, log }: CardParts, head: ToolHead): MessageEdit | undefined {
   const { request, upstream, target } = head;
   const host = fieldValue(request.fields, 'host');

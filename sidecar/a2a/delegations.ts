@@ -16,15 +16,15 @@ import { denial } from '../call/denials.ts';
 import type { FindDelegation } from '../front-ends/http/caller.ts';
 import type { TaskStorage } from '../tasks/store/task-records.ts';
 
-/** The delegation of one message. */
+/** The open delegation of one A2A message. It lets the called agent's usage be charged to the caller. */
 export type OpenDelegation = {
   /** The member to add to the baggage of the message. */
   readonly member: string;
   /** Resolves to true if the delegation was stored for other sidecars. Undefined without a control plane. */
   readonly stored: Promise<boolean> | undefined;
   /**
-   * Closes the delegation; call once. Pass `isOver` if the agent is known to have finished. Otherwise the id stays
-   * valid for a while.
+   * Closes the delegation. Call it once, with `isOver` set if the called agent is known to have finished. Otherwise the
+   * delegation id remains valid until it expires.
    */
   close(isOver: boolean): void;
 };
@@ -56,7 +56,7 @@ export class Delegations {
   readonly #lingering = new RecentTable<Known, string>(REMEMBERED);
   /** A separate cache, so that forged ids cannot evict a closed delegation that is still valid. */
   readonly #read = new RecentTable<Known, string>(REMEMBERED);
-  /** Oldest first. */
+  /** The closed delegations that remain in the store, oldest first. */
   readonly #left: StoredDelegation[] = [];
   readonly #reading = new Map<string, Promise<FoundDelegation>>();
 
@@ -136,7 +136,8 @@ export class Delegations {
 }
 
 /**
- * Attaches the policy names of this process's payers, because the called agent's sidecar may have different policies.
+ * Adds the names of the policies that apply to this process's callers, because the called agent's sidecar may have
+ * different policies.
  */
 function withPolicies({ payers: [first, ...others], depth }: Delegation, own: readonly string[]): Delegation {
   const named = (payer: typeof first): typeof first => ({ ...payer, policies: payer.policies ?? own });
@@ -146,10 +147,10 @@ function withPolicies({ payers: [first, ...others], depth }: Delegation, own: re
 /** How long a delegation stays valid if the sidecar does not see the agent finish. */
 export const LINGER_MS = 600_000;
 
-/** Leaves time for two failed renewals. */
+/** The renewal interval. It is short enough that a delegation survives two failed renewals. */
 const RENEW_MS = LINGER_MS / 4;
 
-/** At most two sessions are charged per caller. */
+/** The maximum number of payers in a delegation. Each caller in the chain adds at most two, one for each session. */
 const MAX_PAYERS = 2 * MAX_DELEGATION_DEPTH;
 
 /**
@@ -162,7 +163,7 @@ class StoredDelegation {
   readonly #key: TaskKey;
   #revision = 0;
   #renewer: NodeJS.Timeout | undefined;
-  /** The last write. It never rejects. */
+  /** The most recently queued write. This promise never rejects. */
   #writing: Promise<unknown> = Promise.resolve();
 
   constructor(storage: TaskStorage, clock: Clock, id: string) {
@@ -198,7 +199,10 @@ class StoredDelegation {
     if (isRevoked) this.#enqueue(() => this.#storage.store.remove(this.#key, this.#revision));
   }
 
-  /** A failure is harmless: the next renewal follows, and a record that is not removed expires. */
+  /**
+   * Queues a write and ignores its failure: a failed renewal is followed by the next one, and a record that could not
+   * be removed expires.
+   */
   #enqueue(write: () => Promise<unknown>): void {
     this.#writing = this.#writing.then(() => this.#revision > 0 && write()).catch(() => undefined);
   }

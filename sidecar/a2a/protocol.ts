@@ -1,5 +1,5 @@
-// The A2A tool protocol. A message is still governed as a plain HTTP call to its path, so policies on that path keep
-// their meaning. Reads are not charged.
+// The A2A tool protocol. A message is still governed as a plain HTTP call to its path, so policies on that path
+// continue to apply. Read requests are not charged.
 
 import { type CallCost, STRENGTHS } from '../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../core/call/unit.ts';
@@ -75,8 +75,8 @@ function read(context: RelayContext & CardParts, head: ToolHead, body?: ToolBody
   const facts = head.toPlain(body);
   const id = request.id ?? undefined;
   const unrun = new UnrunRequests([id], A2A_UNRUN_CODES);
-  // Outside a known A2A endpoint, the request may be a disguised plain call, and the status may come from a tool that
-  // did run.
+  // Refund a rejected message only at a known A2A endpoint. Elsewhere, the request may be a plain call disguised as
+  // A2A, and the error status may come from a tool that did run.
   const isUnrun = (status: number): boolean =>
     request.operation === 'send' &&
     ENDPOINTS.has(head.upstream, toEndpoint(request.base)) &&
@@ -111,7 +111,7 @@ function parse(
   const found = rest ?? (isAmbiguous ? undefined : rpc);
   if (found === undefined) return undefined;
   const isOfEndpoint = ENDPOINTS.has(upstream, toEndpoint(found.base));
-  // Other services have `/tasks` too.
+  // The path alone does not identify A2A, because other services also serve `/tasks`.
   return isOfEndpoint || head.version !== undefined || PUBLIC_CARD.test(path)
     ? { ...found, isOfEndpoint }
     : undefined;

@@ -38,7 +38,7 @@ const TICK_MS = 1_000;
 /** A task is considered lost if its agent has not reported it for this long. */
 const SILENCE_MS = 60_000;
 
-/** How long a finished task is listed. Its result is stored only by the remote agent. */
+/** How long a finished task remains in the task list. Its result is stored only by the remote agent. */
 const TTL_MS = 600_000;
 
 const ENDINGS: Readonly<Partial<Record<RemoteState, TaskEnding>>> = {
@@ -66,7 +66,7 @@ class RemoteTask implements OpenTask {
   #ticker: NodeJS.Timeout | undefined;
   /** The callback returned by `Tasks.adopt`. Set while the task is being tracked. */
   #onEnd: (() => void) | undefined;
-  /** The revision is 0 until the task is stored. */
+  /** The task's record in the store. Its revision is 0 until the first write. */
   #stored: StoredTask;
   #ending: TaskEnding | undefined;
   #isSettled = false;
@@ -155,7 +155,7 @@ class RemoteTask implements OpenTask {
     const verb = this.#ending !== undefined && !this.#isCancelled ? 'cancel' : 'get';
     this.#askAtMs = Number.POSITIVE_INFINITY;
     const answer = await agent.ask(verb, remoteId);
-    // Ignore a response about a different task: it must neither release nor extend the slot.
+    // Ignore a response about a different task, so that it cannot release or extend this task's concurrency slot.
     const news = answer?.kind === 'task' && answer.id !== remoteId ? undefined : answer;
     this.#isCancelled ||= verb === 'cancel' && news !== undefined;
     // Subtract half a tick, or the poll would run one tick late.
@@ -220,8 +220,8 @@ class RemoteTask implements OpenTask {
 }
 
 /**
- * Maximum number of finished tasks that this process leaves in the store. No caller requested them, and other tasks
- * need the space.
+ * Maximum number of finished tasks that this process leaves in the store. The limit is low because no caller created
+ * them explicitly, and other tasks need the space.
  */
 const MAX_ENDED = 250;
 
@@ -230,7 +230,7 @@ export class RemoteTasks {
   readonly #tasks: Tasks;
   /** Keyed by endpoint and remote id. Each message to a task is a separate call. */
   readonly #followed = new Map<string, Set<RemoteTask>>();
-  /** Oldest first. */
+  /** The finished tasks that remain in the store, oldest first. */
   readonly #ended: StoredTask[] = [];
 
   constructor(tasks: Tasks) {
@@ -271,7 +271,7 @@ export class RemoteTasks {
 
 const TIMEOUT_MS = 10_000;
 
-/** The headers that describe the message, not its sender. */
+/** The headers that describe the A2A message itself, as opposed to its sender. */
 const OF_MESSAGE = [
   ...['accept', 'content-type', 'content-encoding', 'content-md5', 'content-digest', 'digest'],
   ...['idempotency-key', 'baggage', 'traceparent', 'tracestate'],

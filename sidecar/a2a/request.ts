@@ -15,10 +15,11 @@ import { fieldValue } from '../transport/http1/fields.ts';
 import type { RequestHead } from '../transport/http1/head.ts';
 
 /**
- * - send: a message, with or without a stream. Only this makes the agent work.
+ * The kind of an A2A request.
+ * - send: sends a message, with or without streaming. This is the only operation that starts work at the agent.
  * - task: reads, watches or cancels one task.
  * - card: reads the agent card.
- * - list: lists tasks, or reads or deletes the settings of their notifications.
+ * - list: lists tasks, or reads or deletes their notification settings.
  */
 type A2aOperation = 'send' | 'task' | 'card' | 'list';
 
@@ -40,7 +41,7 @@ export type A2aRequest = {
   readonly tenant?: string | undefined;
 };
 
-/** The request line, and the header `A2A-Version`. A query is '' or starts with `?`. */
+/** The request line and the `A2A-Version` header. `query` is either empty or starts with `?`. */
 type A2aHead = {
   readonly method: string;
   readonly path: string;
@@ -70,7 +71,7 @@ const OPERATIONS = new Map(
   ),
 );
 
-/** Path suffixes, by HTTP method. A message is matched as leniently as servers route it. */
+/** The HTTP method and path suffix of each operation. Message paths are matched as leniently as servers route them. */
 const ROUTES: readonly (readonly [method: string, end: RegExp, operation: A2aOperation])[] = [
   ['POST', /\/message(?::|%3a)(?:send|stream)\/?$/i, 'send'],
   ['POST', /\/tasks\/[^/]+:(?:cancel|subscribe)$/, 'task'],

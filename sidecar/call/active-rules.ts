@@ -24,7 +24,7 @@ export type PlannedPolicies = PolicySet & {
   readonly custom?: { readonly parts: readonly CustomPart[]; readonly labels: Selectable } | undefined;
   /** The runaway detection plan; undefined unless a policy enables it. */
   readonly anomaly?: AnomalyPlan | undefined;
-  /** The policies of agents that may call this one. */
+  /** The policies of the agents that may call this agent. */
   readonly payerPolicies?: PayerPolicies | undefined;
 };
 
@@ -56,12 +56,12 @@ function toActivePolicies(planned: PlannedPolicies): ActivePolicies {
 }
 
 /**
- * Where a stop comes from, other than from a policy.
+ * The source of a stop that is not defined in a policy.
  *
  * - machine: `flyball stop`, run by this user.
- * - control: `flyball stop` at the control plane.
- * - runaways: quarantines of this process that neither `machine` nor `control` has yet.
- * - unsaved: quarantines, and stops from the web UI, of a process that saves nothing.
+ * - control: `flyball stop`, run against the control plane.
+ * - runaways: quarantines created by this process that are not yet in `machine` or `control`.
+ * - unsaved: quarantines and web UI stops in a process that does not persist them.
  */
 export type StopSource = 'machine' | 'control' | 'runaways' | 'unsaved';
 
@@ -78,11 +78,14 @@ const UNSELECTED: Stop = {
 
 /** The rules currently in effect. Until the first policies are loaded, the revision is 0 and there are no rules. */
 export class ActiveRules {
-  /** Whether an admission step inspects tool calls regardless of the rules. Set before the first call. */
+  /** Whether an admission step inspects tool calls even if no rule applies to them. Set it before the first call. */
   hasToolStep = false;
-  /** Whether some conversation has a budget note, which its requests must repeat regardless of the rules. */
+  /**
+   * Whether any conversation has a budget note. Later requests of that conversation must include the note, even if the
+   * rules change.
+   */
   hasKeptNotes = (): boolean => false;
-  /** Set before the first call. */
+  /** The listener for problems with the claims of user tokens. Set it before the first call. */
   onClaimProblem: ClaimListener | undefined;
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #bySource = new Map<StopSource, readonly Stop[]>();
@@ -116,7 +119,7 @@ export class ActiveRules {
     return this.#readingFingerprint;
   }
 
-  /** Whether a model request may get a budget note, or need an earlier one repeated. */
+  /** Whether a budget note may have to be added to a model request, either a new note or one from an earlier turn. */
   get writesBudgetNotes(): boolean {
     return this.#policies.tellsModels || this.hasKeptNotes();
   }
@@ -148,7 +151,7 @@ export class ActiveRules {
     );
   }
 
-  /** The stop that applies to this call now, if any. `runaways`: see `findStop`. */
+  /** Returns the stop that currently applies to this call, if any. `runaways` are the runaway ids of the call. */
   stopOf(call: Call, runaways?: readonly string[]): Stop | undefined {
     return this.#stops.length === 0 ? undefined : findStop(this.#stops, call, this.#clock.wallMs(), runaways);
   }
@@ -176,7 +179,7 @@ export class ActiveRules {
     this.#changed();
   }
 
-  /** If true, every call is denied while no policy selects the agents. */
+  /** Sets whether to deny every call while no policy selects this process's agents. */
   requirePolicy(needsPolicy: boolean): void {
     if (needsPolicy === this.#needsPolicy) return;
     this.#needsPolicy = needsPolicy;

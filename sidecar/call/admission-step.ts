@@ -1,7 +1,7 @@
-// The contract between the driver of an admission (admission.ts) and its steps (../steps/).
+// The contract between the admission driver (admission.ts) and the admission steps (../steps/).
 //
-// The driver calls the steps in order, in one or more passes. A step judges the request's calls as they are at that
-// moment. It has no timer, never responds to a client, and must not acquire anything twice.
+// The driver calls the steps in order, in one or more passes. A step evaluates the request's calls in their current
+// state. It has no timer, never responds to a client, and must not acquire a resource twice.
 
 import type { BudgetNote } from '../../core/budget-notes/budget-note.ts';
 import type { Call } from '../../core/call/call.ts';
@@ -49,7 +49,10 @@ export interface AdmissionStep {
   readonly judgesTools?: boolean;
   /** Starts the step for one request, or returns undefined to skip it in this pass. */
   begin(admission: OpenAdmission): StepRun | undefined;
-  /** A dry run, as for gRPC's `Check`. Returns `later`, the result of the following steps, or a replacement. */
+  /**
+   * Performs a dry run, for example for gRPC's `Check`. `later` is the result of the following steps; return it, or a
+   * replacement.
+   */
   preview?(request: UnqueuedRequest, later: Preview): Preview;
 }
 
@@ -60,18 +63,18 @@ export interface AdmissionStep {
  * A step undoes its own effects: in `release` until the calls are allowed, and with {@link onCallEnd} afterwards.
  */
 export interface StepRun {
-  /** Called in every pass, unless an earlier step objects. */
+  /** Evaluates the calls. Called in every pass, unless an earlier step has returned an objection. */
   judge(): Objection | undefined;
-  /** Called once every `judge` of the pass has agreed. The calls then have their reservations. */
+  /** Called once no step's `judge` has objected in this pass. At that point the calls have their reservations. */
   confirm?(): Objection | undefined;
   /** Called when a later step denies a call. Can replace that denial, for example with a wait. */
   review?(denied: DenyObjection): Objection | undefined;
   /** Called when a wait that this step requested ends, for any reason. */
   cancel?(): void;
   /**
-   * Releases what the step has acquired for the calls, except `kept`, because they are not sent now. It must be
-   * idempotent: it may be called repeatedly, before anything was acquired, and after a denial. It is not called for a
-   * `lookup` wait.
+   * Releases the resources that the step has acquired, except `kept`, because the calls are not being sent now. It must
+   * be idempotent: it may be called repeatedly, before anything was acquired, and after a denial. It is not called for
+   * a `lookup` wait.
    */
   release?(kept: Kept): void;
   /**
@@ -90,7 +93,7 @@ export type DenyObjection = {
   readonly kind: 'deny';
   readonly call: PendingCall;
   readonly denial: Denial;
-  /** The call as the denying limit saw it, which may have another model or a payer's identity. */
+  /** The call as evaluated by the limit that denied it. It may have a different model, or the identity of a payer. */
   readonly deniedAs?: Call;
 };
 
@@ -103,14 +106,14 @@ export type Objection =
       readonly waitsFor: WaitKind;
       readonly forMs?: number;
     }
-  /** The step has changed a call. All steps release it, and a new pass starts. */
+  /** The step has modified a call. All steps release their resources for it, and a new pass starts. */
   | { readonly kind: 'changed' }
-  /** The step has changed the request's content. The front end reads it again. */
+  /** The step has modified the request's content, so the front end must parse the request again. */
   | { readonly kind: 'rewritten' };
 
-/** A request as the steps see it. */
+/** The view of an undecided request that is passed to admission steps. */
 export interface OpenAdmission {
-  /** The calls to decide. A front end may replace them, for example after it has read its request again. */
+  /** The calls to decide. A front end may replace them, for example after it has parsed the request again. */
   readonly calls: readonly PendingCall[];
   readonly content: AdmittedContent;
   readonly deadline: Deadline;
@@ -168,7 +171,10 @@ type CallReservation = {
 
 /** The parts of a request that steps may read or change, where the front end provides them. */
 export type AdmittedContent = {
-  /** Distinguishes a retry of the request's only call from a different call. */
+  /**
+   * The request's target and body, used to tell a retry from a different call. Set only if the request has a single
+   * call.
+   */
   readonly sent?: { readonly target: string; readonly body: Buffer | undefined } | undefined;
   readonly model?: EditableModelCall | undefined;
   /** The batch-only admission step (steps/batches.ts). Set if the calls represent the models of a batch. */
@@ -179,17 +185,19 @@ export type AdmittedContent = {
 export interface EditableModelCall {
   /** The latest turn of the conversation, if a step needs it and the request has a history. A simulation has no body. */
   readonly turn: (Omit<ReadTurn, 'notes'> & { readonly notes?: NoteWriter }) | undefined;
-  /** The smallest output cap that the provider accepts, over all choices. */
+  /** The smallest output cap that the provider accepts, summed over all requested choices. */
   readonly leastOutputTokens?: number | undefined;
   /** Adds a note for the model, to this request only. The step must return `rewritten`. */
   addNote(note: string): void;
-  /** Sets the notes that later requests of the conversation will have too. The step must return `rewritten`. */
+  /**
+   * Sets the notes to add to this request and to later requests of the conversation. The step must return `rewritten`.
+   */
   keepNotes(notes: readonly PlacedNote[]): void;
   /** The id of the response, stored at the provider, that the call continues. */
   readonly previousAnswer?: string | undefined;
   /** The model's price at this upstream, if it has one. */
   priceOf(model: string): Price | undefined;
-  /** The same call with `model` instead of `from`. Undefined if the model cannot be changed. */
+  /** Returns a variant of the call that uses `model` instead of `from`, or undefined if the model cannot be changed. */
   withModel(from: string, model: string, maxOutputTokens: number | undefined): ModelVariant | undefined;
 }
 
@@ -197,6 +205,6 @@ export type ModelVariant = {
   readonly request: CallRequest;
   readonly leastOutputTokens: number;
   readonly tier: CallFacts['tier'];
-  /** Makes this the variant that is sent. */
+  /** Selects this variant as the one to send upstream. */
   use(): void;
 };

@@ -1,8 +1,8 @@
-// The driver that runs the calls of one request through the admission steps: all of them are allowed, or none.
+// The driver that runs the calls of one request through the admission steps. Either all of them are allowed, or none.
 //
-// Invariant: calls are allowed only by a pass in which every step agreed without waiting. After any wait, and after any
-// change of the rules, a new pass starts at the first step. So a call is checked against the rules that are active when
-// it is sent, and no step needs to know what another one waits for.
+// Invariant: calls are allowed only by a pass in which no step objected or waited. After any wait or rule change, a new
+// pass starts at the first step. A call is therefore checked against the rules that are active when it is sent, and no
+// step needs to know what another step is waiting for.
 
 import type { Preview } from '../../core/decide/decision.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -81,7 +81,7 @@ export class Admissions {
     if (steps.some(({ judgesTools }) => judgesTools)) governor.active.hasToolStep = true;
     governor.active.onChange(() => {
       const held = [...this.held];
-      // Requests that must be read again leave their queues first, and then join them in their old order.
+      // Requests that must be parsed again first leave their queues, and then rejoin them in their original order.
       for (const admission of held.toReversed()) admission.withdrawIfOutdated();
       for (const admission of held) admission.wake();
     });
@@ -110,7 +110,7 @@ export class Admission implements OpenAdmission {
   #submission: SubmittedCalls | undefined;
   #wait: Wait | undefined;
   #passState: 'idle' | 'passing' | 'due' = 'idle';
-  /** The rules under which the front end began to read the request. */
+  /** The fingerprint of the rules that were active when the front end began to parse the request. */
   #readingFingerprint: string;
   /** Wait time carried over from a submission that is being parsed again. */
   #carried = AT_ONCE;
@@ -171,7 +171,10 @@ export class Admission implements OpenAdmission {
     this.wake();
   }
 
-  /** Cancels the wait of a request that was parsed under outdated rules. `wake` then has it parsed again. */
+  /**
+   * Cancels the wait of a request that was parsed under outdated rules. The next `wake` makes the front end parse it
+   * again.
+   */
   withdrawIfOutdated(): void {
     if (this.#isOutdated()) this.#endWait();
   }
@@ -252,7 +255,8 @@ export class Admission implements OpenAdmission {
     wait.sinceMs = this.#context.clock.nowMs();
     const ms = wait.sinceMs - sinceMs;
     this.deadline.add(waitsFor, ms);
-    // Only the governor knows how much of its wait was a hold, and how much a round trip to an owner.
+    // Waits for a limit are recorded by the governor, which alone can separate hold time from the round trip to an
+    // owner.
     if (waitsFor !== 'limit') call.waited = { ...call.waited, heldMs: Math.max(1, call.waited.heldMs + ms) };
   }
 
@@ -313,7 +317,7 @@ export class Admission implements OpenAdmission {
     else for (const call of [cause, ...this.#giveUp(cause)]) this.#recordAbandoned(call);
   }
 
-  /** Ends the submission because of one call. Returns the other calls that had their reservations. */
+  /** Aborts the submission because of the call `cause`. Returns the other calls that already had reservations. */
   #giveUp(cause: PendingCall): PendingCall[] {
     const others = this.calls.filter((call) => call !== cause && call.reservations.length > 0);
     this.#endWait();
@@ -327,7 +331,7 @@ export class Admission implements OpenAdmission {
     observer.abandoned({ id: nextDecisionId(), call, revision: governor.active.policies.revision, waited });
   }
 
-  /** The calls refer to the request's body, which must not stay in memory while its response streams. */
+  /** Drops the references to the calls, so that the request body does not stay in memory while the response streams. */
   #close(): void {
     this.#submission = undefined;
     this.calls = NO_CALLS;

@@ -37,9 +37,9 @@ const TARGET_ENDINGS: Readonly<Record<CallOutcome, TargetEnding>> = {
 export class AllowedCall {
   /** The decision id. */
   readonly id: string;
-  /** The call without its arguments, because it may stay open for a day. */
+  /** The call, with its arguments removed to save memory, because it may stay open for a day. */
   readonly call: Call;
-  /** The limits of the agent that the call was charged to. */
+  /** The agent's limits that the call was charged to. */
   readonly chain: Chain;
   /** Set if an adaptive limit observes the call. `settle` and `abandon` end the observation. */
   readonly watched: WatchedCall | undefined;
@@ -51,14 +51,14 @@ export class AllowedCall {
   readonly #allowedAtMs: number;
   #isRecorded = false;
 
-  /** `pending` must have its reservations. */
+  /** `pending` must already have been granted its reservations. */
   constructor(context: CallContext, pending: PendingCall, decidingMs: number) {
     const { request, reservations, waited, modelChange, onEnd } = pending;
     const [own] = reservations;
     if (own === undefined) throw new Error('a call was allowed without a reservation');
     const { governor, clock } = context;
     const chain = own.group === undefined ? own.decision.chain : joinOwnChains(reservations);
-    // Caps only decrease, so the last one is the lowest.
+    // Each reservation can only lower the output cap, so the last cap is the lowest.
     const cap = reservations.findLast(({ decision }) => decision.cap !== undefined)?.decision.cap;
     const cost = cap?.cost ?? request.cost;
     this.id = context.nextDecisionId();
@@ -122,7 +122,10 @@ export class AllowedCall {
     this.#context.observer.decided(this.decided);
   }
 
-  /** Reports the usage so far, and the amounts to reserve under learned limits. Renews the reservation. */
+  /**
+   * Reports the usage so far and renews the reservation. `held` are the amounts to reserve under limits that use
+   * learned estimates.
+   */
   topUp(usedSoFar: CostVector, held?: CostVector): void {
     const { governor } = this.#context;
     for (const each of this.#reservations) {
@@ -143,8 +146,8 @@ export class AllowedCall {
   }
 
   /**
-   * Describes the call for a job that is settled later, and raises its reservations to the estimate, so that a crash
-   * leaves at least that charged. See `LateCall.details`.
+   * Describes the call as a job that is settled later. Also raises its reservations to the estimate, so that at least
+   * this much stays charged after a crash. See `LateCall.details`.
    */
   toLateCall(details: unknown, progress?: CallProgress): LateCall {
     // A Shadow limit that would have denied the call has not charged it.
@@ -162,7 +165,7 @@ export class AllowedCall {
     return { decision: this.id, caller, estimate, charges: toCharges(parts), details };
   }
 
-  /** Ends the call at the estimate of `toLateCall`. Its usage is reported when its job is settled. */
+  /** Ends the call and charges the estimate from `toLateCall`. The actual usage is reported when the job is settled. */
   defer(estimate: CostVector, status: number): void {
     this.settle({
       // Compute time is never corrected later, so keep the amount charged so far.
@@ -204,7 +207,7 @@ function countsRequestedModel({ group }: { readonly group: ModelGroup | undefine
   return group === undefined || hasRequestedModel(group);
 }
 
-/** One chain with the buckets of all these reservations, except those of payers. */
+/** Merges the buckets of these reservations into one chain, excluding the buckets of payers. */
 function joinOwnChains(reservations: PendingCall['reservations']): Chain {
   const chains = reservations
     .filter(({ request }) => request.call.payerRules === undefined)
@@ -215,7 +218,7 @@ function joinOwnChains(reservations: PendingCall['reservations']): Chain {
   );
 }
 
-/** The denial that Shadow limits would have caused for a call that has its reservations. */
+/** Returns the denial that Shadow limits would have caused, if any. The call must already have its reservations. */
 export function limitShadowOf({ reservations }: PendingCall): Denial | undefined {
   return reservations.find(({ decision }) => decision.shadow !== undefined)?.decision.shadow;
 }

@@ -1,4 +1,4 @@
-// The dependencies of a call from arrival to settlement, for every front end.
+// The dependencies that every front end needs to handle a call, from arrival to settlement.
 
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Workload } from '../identity/identity.ts';

@@ -58,7 +58,10 @@ export type SettledCall = {
   readonly call: Call;
   readonly chain: Chain;
   readonly outcome: CallOutcome;
-  /** The status that the caller got: the upstream's, or ours if the upstream failed before responding; 0 for none. */
+  /**
+   * The HTTP status sent to the caller: the upstream's, or the sidecar's if the upstream failed before responding. 0 if
+   * none was sent.
+   */
   readonly status: number;
   /** Why the upstream failed, if it did. */
   readonly failure: Reason | undefined;
@@ -75,7 +78,7 @@ export type SettledCall = {
   readonly byModel?: readonly ModelUsage[] | undefined;
   /** True when the tokens are our estimate, not the provider's report. */
   readonly estimated: boolean;
-  /** How far the estimate was off; undefined if no usage was reported. */
+  /** The error of the token estimate; undefined if the provider reported no usage. */
   readonly estimateError: EstimateError | undefined;
   /** Whether the response was truncated at the output cap set by a strict limit. */
   readonly isCut?: boolean;
@@ -87,7 +90,7 @@ export type SettledCall = {
   readonly durationMs: number;
 };
 
-/** The part of a call's spend that was guessed: all or nothing. */
+/** Returns the call's entire spend if its price was guessed, and 0 otherwise. */
 export function guessedMicrosOf({ isPriceGuessed, spendMicros = 0 }: SettledCall): number {
   return isPriceGuessed ? spendMicros : 0;
 }

@@ -7,15 +7,15 @@ import type { RepeatableCall } from './denied-callers.ts';
 /** A request that never enters the retry queue, so it needs no caller hash. */
 export type UnqueuedRequest = Omit<DecideRequest, 'callerHash'> & Partial<Pick<DecideRequest, 'callerHash'>>;
 
-/** A call to decide. */
+/** A call that a front end submits for a decision. */
 export type CallRequest = Omit<DecideRequest, 'callerHash' | 'terms'> & {
-  /** Describes the call so that its retry can be recognized. Called only if the call does not fit. */
+  /** Describes the call so that its retry can be recognized. Called only if the call exceeds a limit. */
   toRepeatable(): RepeatableCall;
-  /** The same call for each other model that it can run; undefined if there is none. */
+  /** A variant of this request for each other model that the call can run; undefined if there are none. */
   readonly otherModels?: readonly ModelRequest[] | undefined;
-  /** Set if this request is for one group of the buckets of a call with `otherModels`. */
+  /** Set if the call has `otherModels` and this request covers only one group of its buckets. */
   readonly group?: ModelGroup | undefined;
-  /** Path and query of a plain HTTP call. A person's approval covers them too. */
+  /** The path and query of a plain HTTP call. They are part of what a person approves. */
   readonly target?: string | undefined;
   /** See `CallFacts.whyAlsoPlain`. */
   readonly whyAlsoPlain?: string | undefined;

@@ -10,7 +10,9 @@ import { digestArguments } from './argument-digest.ts';
 /** How long a counted call is remembered. */
 export const MATCH_MS = 600_000;
 
-/** Beyond this number the oldest call is evicted, and is counted again if it arrives. */
+/**
+ * Maximum number of remembered calls. Beyond it the oldest call is evicted, and is counted a second time if it arrives.
+ */
 export const MAX_COUNTED_CALLS = 10_000;
 
 /** Separates the words of a tool name. */
@@ -19,7 +21,7 @@ const SEPARATOR = /[-_.:/]/;
 type CountingRule = Pick<LimitRule, 'id' | 'per' | 'argument'>;
 
 type CountedCall = {
-  /** The agent, and the last word of `name`. */
+  /** The lookup key, made of the agent and the last word of `name`. */
   readonly key: string;
   /** The tool's name, in lower case. */
   readonly name: string;
@@ -33,10 +35,10 @@ type CountedCall = {
 /** Reverts `remember` or `take` for a call that was never made. Call it at most once. */
 export type UndoMatch = () => void;
 
-/** One instance serves all front ends of a process. */
+/** The tool calls that were counted in a model's response. One instance is shared by all front ends of a process. */
 export class CountedCalls {
   readonly #clock: Clock;
-  /** Oldest first. */
+  /** All remembered calls, oldest first. */
   readonly #all = new Set<CountedCall>();
   readonly #byKey = new Map<string, Set<CountedCall>>();
 
@@ -48,7 +50,7 @@ export class CountedCalls {
   remember(call: Call, charged: readonly CountingRule[]): UndoMatch | undefined {
     if (call.isFromModel !== true || call.args === undefined || call.args === UNREADABLE_ARGS)
       return undefined;
-    // The bucket of the tool's own upstream has not been charged.
+    // Skip per-upstream rules, because the bucket of the tool's upstream has not been charged yet.
     const rules = charged.filter(({ per }) => !per.includes('upstream'));
     if (rules.length === 0) return undefined;
     const name = (call.toolNames[0] ?? call.tool).toLowerCase();
@@ -75,7 +77,7 @@ export class CountedCalls {
     return { rules: rulesThatCounted(counted, call), undo: () => this.#add(counted) };
   }
 
-  /** The rules that `take` would return. Changes nothing. */
+  /** Returns the same rules as `take`, without consuming the match. */
   peek(call: Call): readonly string[] | undefined {
     const counted = this.#find(call);
     return counted && rulesThatCounted(counted, call);
@@ -87,7 +89,7 @@ export class CountedCalls {
     for (const counted of this.#all) if (counted.untilMs <= nowMs) this.#remove(counted);
   }
 
-  /** A call without arguments is recognized by its name alone. */
+  /** Finds the remembered call that matches `call`. A call without arguments is matched by name only. */
   #find(call: Call): CountedCall | undefined {
     if (this.#all.size === 0 || call.isFromModel === true || call.args === UNREADABLE_ARGS) return undefined;
     const names = call.toolNames.map((name) => name.toLowerCase());
@@ -143,7 +145,7 @@ function keyOf({ agent }: Call, name: string): string {
   return `${agent}\n${name.split(SEPARATOR).at(-1)}`;
 }
 
-/** Clients prefix the tool's name with the server's name, each in its own way. */
+/** Matches by suffix, because clients prefix a tool's name with its server's name in different formats. */
 function endsWithWords(name: string, end: string): boolean {
   return name === end || (name.endsWith(end) && SEPARATOR.test(name.charAt(name.length - end.length - 1)));
 }

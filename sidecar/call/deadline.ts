@@ -8,15 +8,21 @@ export const MAX_HOLD_MS = 60_000;
 /** The policy for a client whose timeout is unknown. */
 export const DEFAULT_HOLD: HoldPolicy = { maxHoldMs: MAX_HOLD_MS };
 
-/** A hold may take this fraction of the client's timeout. */
+/** The fraction of the client's timeout for which a call may be held. */
 const DEADLINE_SHARE = 0.25;
 
-/** Time reserved for the call itself after a late approval, unless a regular hold would already leave less. */
+/**
+ * The part of the client's timeout that a wait for approval must leave for the call itself. It does not shorten a
+ * regular hold.
+ */
 const LEAST_LEFT_MS = 60_000;
 
 const MAX_APPROVAL_WAIT_MS = 600_000;
 
-/** The longest wait for a person's approval if the client times out after `timeoutMs`. People need minutes. */
+/**
+ * The longest wait for approval if the client times out after `timeoutMs`. It can exceed a regular hold, because
+ * approvers need minutes to respond.
+ */
 export function approvalWaitBoundMs(timeoutMs: number): number {
   const mostMs = Math.min(MAX_APPROVAL_WAIT_MS, timeoutMs * (1 - DEADLINE_SHARE), timeoutMs - LEAST_LEFT_MS);
   return Math.max(holdBoundMs(timeoutMs), Math.floor(mostMs));
@@ -29,7 +35,7 @@ export function holdBoundMs(timeoutMs: number): number {
   return Math.max(0, Math.floor(Math.min(MAX_HOLD_MS, timeoutMs * DEADLINE_SHARE)));
 }
 
-/** The timeout assumed for an unknown client that announces none. All tested clients wait at least this long. */
+/** The timeout assumed for an unknown client that does not send one. All tested clients wait at least this long. */
 export const ASSUMED_TIMEOUT_MS = 20_000;
 
 /**
@@ -41,14 +47,14 @@ export const ASSUMED_TIMEOUT_MS = 20_000;
  */
 export type WaitKind = 'limit' | 'lookup' | 'person' | 'rule';
 
-/** How long a request that has not waited yet may wait for a person. */
+/** The maximum time that a request may wait for approval, if it has not waited yet. */
 export function longestApprovalWaitMs({ maxHoldMs, maxApprovalWaitMs }: HoldPolicy): number {
   return maxApprovalWaitMs ?? Math.min(maxHoldMs, ASSUMED_TIMEOUT_MS);
 }
 
 /**
- * The policy for the tool calls in a model's response, given that of the model call. It always prefers a hold, and
- * treats an assumed timeout as known.
+ * Derives the hold policy for the tool calls in a model's response from the model call's policy. The result prefers
+ * holding to denying, and treats an assumed client timeout as known.
  */
 export function toToolCallHold(hold: HoldPolicy): HoldPolicy {
   const { maxHoldMs, hasKnownTimeout } = hold;
@@ -60,7 +66,7 @@ export function toToolCallHold(hold: HoldPolicy): HoldPolicy {
 /**
  * Tracks the total wait time of a request.
  *
- * Invariant: the waits for anything but a person add up to at most `maxHoldMs`. With those for a person, they add up to
+ * Invariant: waits other than for approval add up to at most `maxHoldMs`. Including waits for approval, they add up to
  * at most the larger of `maxHoldMs` and `maxApprovalWaitMs`. Only a reply that is already in flight is awaited beyond
  * that.
  */
@@ -79,7 +85,7 @@ export class Deadline {
     else this.#heldMs += ms;
   }
 
-  /** The policy with the waits so far deducted from its bounds. */
+  /** Returns a copy of the hold policy with the time already waited subtracted from its limits. */
   remaining(hold: HoldPolicy): HoldPolicy {
     // Most requests never wait, and need no copy.
     if (this.#heldMs === 0 && this.#personMs === 0 && !this.#process.isDraining) return hold;
@@ -96,7 +102,7 @@ export class Deadline {
     return this.#leftOf(longestHoldMs(hold), hold);
   }
 
-  /** How long the request may still wait for a person. */
+  /** How much longer the request may wait for approval. */
   leftForPerson(hold: HoldPolicy): number {
     return this.#left(longestApprovalWaitMs(hold) - this.#personMs);
   }

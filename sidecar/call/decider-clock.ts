@@ -4,7 +4,10 @@ import { JUMP_MS } from '../../core/bucket/wall-clock.ts';
 import type { Decider } from '../../core/decide/decider.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 
-/** Reads the clock for a decider, and passes the wall clock on whenever it has jumped or a period has ended. */
+/**
+ * Reads the clock for a decider, and updates the decider's wall clock time after a clock jump or at the end of a budget
+ * period.
+ */
 export class DeciderClock {
   readonly #clock: Clock;
   readonly #decider: Decider;

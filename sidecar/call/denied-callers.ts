@@ -19,7 +19,7 @@ const EXPIRY_MS = 5_000;
  */
 const TOGETHER_MS = 1_000;
 
-/** A connection of a caller. */
+/** The client connection on which a call arrived. */
 export type CallerConnection = { readonly id: number; readonly isOpen: boolean };
 
 /** The attributes by which a retry is recognized. */
@@ -63,7 +63,7 @@ export class DeniedCallers {
     return returning.caller;
   }
 
-  /** What `numberOf` would return for a retry; undefined for any other call. Changes nothing. */
+  /** Like `numberOf`, but does not consume the match. Returns undefined if the call is not a retry. */
   preview(call: RepeatableCall, nowMs: number): number | undefined {
     const expected = this.#expectedByDigest.get(call.digest)?.filter((each) => !isExpired(each, nowMs));
     return findReturning(expected ?? [], call, nowMs)?.caller;
@@ -102,11 +102,14 @@ export class DeniedCallers {
 export type ReturningCaller = {
   /** A 32-bit number that is the same for a call and its retries. */
   number(): number;
-  /** Records that the call may retry after `waitMs`, 0 for never. Does nothing unless `number` was called. */
+  /**
+   * Records that the call was denied and may be retried after `waitMs` (0 means never). Does nothing unless `number`
+   * was called.
+   */
   denied(waitMs: number): void;
 };
 
-/** `describe` is called at most once. */
+/** Returns a lazy handle for the caller of one call. `describe` is called at most once. */
 export function toReturningCaller(
   denied: DeniedCallers,
   clock: Clock,
@@ -132,7 +135,8 @@ export function toReturningCaller(
 export type DenialTimes = { readonly nowMs: number; readonly dueMs: number };
 
 /**
- * The caller that is retrying: the one on the same connection, otherwise the first one that could have sent the call.
+ * Finds the denied caller that is retrying: the one on the same connection, or else the first one that could have sent
+ * the call.
  */
 function findReturning(
   expected: readonly ExpectedCaller[],

@@ -14,7 +14,7 @@ export type DenialToRecord = {
   readonly call: Call;
   readonly denial: Denial;
   readonly waited?: Waited;
-  /** See `DecidedCall`. */
+  /** The time taken to decide, in milliseconds. See `DecidedCall.decidingMs`. */
   readonly decidingMs?: number;
   readonly modelChange?: ModelChange | undefined;
   readonly budgetNote?: BudgetNote | undefined;

@@ -7,7 +7,10 @@ import { WEIGHTS } from '../../core/policy/priority.ts';
 import type { Governor } from './governor.ts';
 import type { Metrics } from './metrics.ts';
 
-/** Connects the gauges to this governor. `runaways`: the calls that are held before they reach the governor. */
+/**
+ * Connects the gauges to this governor. `runaways` counts the runaway calls, which are held before they reach the
+ * governor.
+ */
 export function observeGovernor(
   metrics: Metrics,
   governor: Governor,

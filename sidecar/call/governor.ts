@@ -93,7 +93,9 @@ export class Governor {
 
   // Deciding
 
-  /** Returns the decision, or returns a hold and later calls `decided` once. */
+  /**
+   * Returns the decision if it is immediate. Otherwise returns a `Hold`, and calls `decided` once when the wait ends.
+   */
   decide(request: DecideRequest, decided: WaitingCall['decided']): FinalDecision | Hold {
     const nowMs = this.#now();
     const decision = this.#persistence.locked(() => this.#decider.decide(request, nowMs));
@@ -121,7 +123,7 @@ export class Governor {
     }
   }
 
-  /** Returns the rules that apply. */
+  /** Charges the request `calls` times, and returns the rules that apply to it. */
   #chargeOne(request: UnqueuedRequest, calls: number): readonly LimitRule[] {
     const actual = Array.from(request.cost, (units) => units * calls).slice(LEARNED, LEARNED + VECTOR_LENGTH);
     // A zero-cost reservation is allowed at any bucket level. Settling it then charges the full usage.
@@ -132,7 +134,8 @@ export class Governor {
       );
       this.settle(reservation, actual);
     };
-    // Always reserve at the owners: a share would accept a free call even before it has a bucket for the debt.
+    // Always reserve at the owners, because a local share would allow a zero-cost call even if it has no bucket yet to
+    // record the debt.
     const all = this.check(free).chain?.rules ?? [];
     const rules = all.filter(({ shared }) => shared);
     if (rules.length === 0) {
@@ -142,7 +145,7 @@ export class Governor {
     this.#owners?.reserve(free, rules, (answer) => {
       if (answer.kind === 'granted') {
         answer.grant.settle(actual);
-        // Such calls never pass through `decide`, so `check` learns the remaining units only here.
+        // These calls never pass through `decide`, so record the remaining units here for `check`.
         this.#decider.noteShared(request.call, remainingAfter(answer.remaining, rules, actual), this.#now());
       }
       chargeHere(answer.kind === 'granted' ? toTerms(undefined, rules, answer) : undefined);
@@ -166,7 +169,8 @@ export class Governor {
   }
 
   /**
-   * Reports what an open call has used so far, and the amounts to reserve under learned limits. Both are cumulative.
+   * Reports an open call's usage so far. `held` are the amounts to reserve under limits that use learned estimates.
+   * Both values are cumulative.
    */
   topUp(reservation: ReservationId, usedSoFar: CostVector, held = usedSoFar): void {
     this.#persistence.locked(() => this.#decider.topUp(reservation, usedSoFar, this.#now(), held));
@@ -195,7 +199,7 @@ export class Governor {
 
   #activate(planned: PlannedPolicies): void {
     this.#persistence.loadShared();
-    // This applies the policies to the decider too.
+    // The adaptive limits also pass the policies to the decider.
     this.#adaptive.apply(planned, this.#now());
     this.#adaptTimer?.cancel();
     if (this.#adaptive.isOn) this.#adaptTimer = this.timers.every(STEP_MS, () => this.#adapt());
@@ -213,7 +217,7 @@ export class Governor {
     return isSaved ? result : { outcome: 'pending' };
   }
 
-  /** Corrects what a finished call was charged under a local limit, and saves it. */
+  /** Corrects the amount that a finished call was charged under a local limit, and saves the result. */
   correct(correction: Correction): void {
     this.#persistence.locked(() => this.#decider.budgets.correct(correction, this.#now()));
     this.#persistence.save();
@@ -282,7 +286,7 @@ class DelegatedPolicies {
   /** The labels of the active policies. */
   #active: ReadonlySet<string> = new Set();
 
-  /** Applies new policies and returns the full set to enforce. */
+  /** Replaces this process's policies, and returns them merged with the active policies of calling agents. */
   apply(own: PlannedPolicies): PlannedPolicies {
     this.#own = own;
     this.#active = new Set([...this.#active].filter((label) => own.payerPolicies?.has(label)));

@@ -31,7 +31,7 @@ export type HostProgram = {
    */
   readonly recordFolder?: string | undefined;
   /**
-   * Verifies that a person is present before lifting a stop or allowing more. If undefined, those routes are not
+   * Verifies that a human made a request to lift a stop or to allow more usage. If undefined, those routes are not
    * served.
    */
   readonly confirmation?: Confirmation | undefined;

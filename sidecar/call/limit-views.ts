@@ -1,4 +1,4 @@
-// The status of this process's limits, for people, metrics and response headers. Nothing here charges a bucket.
+// Read-only views of this process's limits, for display, metrics and response headers.
 
 import type { Call } from '../../core/call/call.ts';
 import type { Chain } from '../../core/chain/chain.ts';
@@ -34,7 +34,7 @@ export class LimitViews {
     return new Map(names.map((name) => [policyLabel(name), name.revision]));
   }
 
-  /** Counts for metrics. */
+  /** The decider's counters, which are exported as metrics. */
   get counts(): DeciderCounts {
     return this.#decider.counts;
   }
@@ -49,12 +49,12 @@ export class LimitViews {
     return this.#decider.standings.tightest(chain, this.#clock.nowMs());
   }
 
-  /** See `Standings.spentPercent`. */
+  /** The percentage of a budget that has been spent. See `Standings.spentPercent`. */
   spentPercent(chain: Chain, at: number, granted?: number): number | undefined {
     return this.#decider.standings.spentPercent(chain, at, granted);
   }
 
-  /** See `Standings.balance`. */
+  /** The balance of a budget. See `Standings.balance`. */
   balance(chain: Chain, at: number, granted?: number): Balance | undefined {
     return this.#decider.standings.balance(chain, at, granted);
   }

@@ -15,7 +15,7 @@ export interface OpenCall {
   place: number;
 }
 
-/** Calls of one agent that are in progress. */
+/** The number of open calls and held calls of one agent. */
 export type OpenCount = { readonly open: number; readonly held: number };
 
 /** An unordered collection with constant-time `add` and `remove`. */
@@ -35,7 +35,7 @@ export class OpenCalls<Call extends OpenCall> {
     return this.#calls[call.place] === call;
   }
 
-  /** Removes a call that was added and not removed since. */
+  /** Removes a call, which must currently be in the collection. */
   remove(call: Call): void {
     if (!this.has(call)) throw new Error('removed a call that is not open');
     const last = this.#calls.pop();

@@ -12,7 +12,10 @@ export interface SharedGrant {
    * once.
    */
   settle(actual: CostVector | undefined): void;
-  /** Reports the usage so far, and the amounts to reserve under learned limits. Both are cumulative. */
+  /**
+   * Reports the usage so far. `held` are the amounts to reserve under limits that use learned estimates. Both values
+   * are cumulative.
+   */
   topUp(usedSoFar: CostVector, held: CostVector): void;
 }
 
@@ -32,7 +35,9 @@ export type SharedAnswer = {
       readonly shadow?: Denial | undefined;
       /** The rules whose owner is currently unavailable. They are enforced locally. */
       readonly alone: readonly LimitRule[];
-      /** The rules in `alone` whose whole limit this process may use. Under the others it uses only its own share. */
+      /**
+       * The rules in `alone` for which this process may use the full limit. For the others it may use only its share.
+       */
       readonly whole: readonly LimitRule[];
     }
   | { readonly kind: 'denied'; readonly denial: Denial }

@@ -95,7 +95,7 @@ export class UsePersistence {
 
   /** Saves pending usage. Returns false if any of it could not be saved. */
   save(): boolean {
-    // `locked` has saved each step. Usage that was charged without the lock must not be saved later.
+    // `locked` already saves after each step, and usage that was charged without the lock must not be saved later.
     if (this.#spending?.isOn) return this.#decider.durable?.due(this.#clock.nowMs()) === undefined;
     const due = this.#saving && this.#decider.durable?.due(this.#clock.nowMs());
     if (due === undefined) return true;
@@ -115,7 +115,7 @@ export class UsePersistence {
     return { kind: 'deny', denial: denyUnsaved(callerHash()) };
   }
 
-  /** Saves the exact usage for a graceful shutdown, without the step that is normally saved in advance. */
+  /** Saves the exact usage at a graceful shutdown, without the margin that is normally saved in advance. */
   saveExactly(): void {
     const exact = this.#saving && this.#decider.durable?.exact(this.#deciderClock.nowMs());
     if (exact !== undefined) this.#saving?.save(exact);

@@ -3,7 +3,7 @@
 import type { PolicyName } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 
-/** A policy that held a call without using a limit, and why. */
+/** The policy that held a call for a reason other than a limit, and that reason. */
 export type HoldCause = { readonly policy: PolicyName; readonly detail: string };
 
 /** A call's wait times, in whole milliseconds. */
@@ -18,7 +18,7 @@ export type Waited = {
   readonly heldFor?: HoldCause;
 };
 
-/** The call did not wait. */
+/** The wait times of a call that was decided immediately. */
 export const AT_ONCE: Waited = { heldMs: 0, askedMs: 0 };
 
 /** Adds two waits, keeping the causes of the first. */

@@ -20,7 +20,7 @@ export class WaitingCall {
   #grants: SharedGrant[] = [];
   /** The rules that `grants` cover. */
   #granted: readonly LimitRule[] = [];
-  /** When the oldest of `grants` arrived. */
+  /** The time at which the oldest of `grants` arrived. */
   #grantedMs = 0;
   /** The rules whose grants were returned during a hold. */
   #givenBack: readonly LimitRule[] = [];
@@ -88,13 +88,13 @@ export class WaitingCall {
       terms: toTerms(terms, rules, answer),
     };
     this.lower(answer.outputCap);
-    // An earlier grant has expired while this owner held the call, so all owners are asked again, together.
+    // If an earlier grant expired while this owner held the call, release all grants and reserve at all owners again.
     if (nowMs >= this.#grantedMs + GRANT_MS) this.giveBack(undefined, nowMs);
   }
 
   /**
-   * Releases the call's grants because it is held locally under this limit. Owners count a grant as used immediately,
-   * so using it later would come on top of the units that have refilled since.
+   * Releases the call's grants because the local limit `heldBy` holds it. Owners count a grant as used immediately, so
+   * using it later would exceed the limit by the units that have refilled in the meantime.
    */
   giveBack(heldBy: LimitRule | undefined, nowMs: number): void {
     this.#heldBy ??= heldBy;
@@ -143,7 +143,7 @@ export class WaitingCall {
   }
 }
 
-/** The `earlier` terms, extended by the owners' reply for these rules. */
+/** Returns the `earlier` terms, merged with the owners' reply for these rules. */
 export function toTerms(
   earlier: SharedTerms | undefined,
   requested: readonly LimitRule[],
@@ -153,7 +153,7 @@ export function toTerms(
   const rules = new Set(known?.rules);
   const own = new Set(known?.alone);
   for (const rule of requested) rules.add(memberIdOf(rule));
-  // A grant from before a hold has been returned.
+  // Any grant that these rules had before a hold has since been released.
   for (const rule of alone) rules.delete(memberIdOf(rule));
   for (const rule of whole) own.add(memberIdOf(rule));
   return { kind: 'granted', rules, alone: own };

@@ -19,7 +19,7 @@ import type { UsePersistence } from './use-persistence.ts';
 import type { Waited } from './waited.ts';
 import { WaitingCall } from './waiting-call.ts';
 
-/** A call that waits for its decision. */
+/** A handle for a call that is waiting for a decision. */
 export type Hold = {
   /** The ids of the rules whose owners the call waits for, or has reserved at. */
   readonly sharedRules: ReadonlySet<string>;
@@ -94,7 +94,7 @@ export class WaitingCalls {
       this.#held.delete(held);
       if (waiting !== undefined) this.#advance(waiting, decision, nowMs);
       else if (decision.kind === 'allow') {
-        // The decision on an earlier call of this loop has ended this call's wait.
+        // Deciding an earlier call in this loop cancelled this call's wait, so release its reservation.
         this.#persistence.locked(() => this.#decider.settle(decision.reservation, UNSENT, nowMs));
         this.#wakeState = 'due';
       }
@@ -182,7 +182,8 @@ export class WaitingCalls {
         this.#advance(waiting, { kind: 'deny', denial: answer.denial }, nowMs);
       } else {
         this.#decider.noteShared(waiting.request.call, answer.remaining, nowMs);
-        // Rules without an owner, and new rules, join the local chain. So the call must be decided again.
+        // The call must be decided again if the rules have changed or an owner is unavailable, because that adds rules
+        // to its local chain.
         const isSameChain = answer.alone.length === 0 && generation === this.#decider.policySet?.generation;
         if (!isSameChain) releaseLocal();
         const decision =

@@ -10,7 +10,7 @@ import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Stream = Pick<ReplicaStream, 'isFull' | 'send'>;
 
-/** Longer than a replica's timeout for etcd. */
+/** The request timeout. It must be longer than a replica's timeout for etcd. */
 const TIMEOUT_MS = 5_000;
 
 const KINDS: readonly ApprovalVerdict['kind'][] = ['open', 'yes', 'no', 'full'];
@@ -18,10 +18,10 @@ const KINDS: readonly ApprovalVerdict['kind'][] = ['open', 'yes', 'no', 'full'];
 export class ControlApprovals implements ApprovalService {
   readonly #streams: () => readonly Stream[];
   readonly #sent = new Map<number, (reply: ApprovalReply | undefined) => void>();
-  /** The latest claim without a verdict, keyed by subject. It may still have consumed an approval. */
+  /** For each subject, the latest claim that got no verdict. Such a claim may still have consumed an approval. */
   readonly #unanswered = new BoundedMap<string>(2 * MAX_OPEN);
   #number = 0;
-  /** Selects the stream to use. A failure moves it to the next one. */
+  /** Selects the stream to use. It advances to the next stream after a failure. */
   #choice = Math.floor(Math.random() * 1_000);
 
   /** `streams` returns the streams to the replicas that store approval requests. */
@@ -30,8 +30,8 @@ export class ControlApprovals implements ApprovalService {
   }
 
   /**
-   * Must not be called concurrently for the same approval request. A new claim means that no call is waiting for the
-   * previous one.
+   * Requests the verdict for an approval request. Do not call it concurrently for the same request: a new claim
+   * releases the previous one, on the assumption that no call is waiting for it.
    */
   async consult(question: Question, claim: string): Promise<ApprovalVerdict> {
     const subject = subjectOf(question);

@@ -56,7 +56,7 @@ export type OwnerlessLimit = {
   readonly effect: ReturnType<typeof effectWithoutOwner>;
 };
 
-/** The worst effect comes first. */
+/** The description of each effect, most severe first. */
 const EFFECTS: readonly (readonly [OwnerlessLimit['effect'], string])[] = [
   ['refused', 'calls under them are denied'],
   ['unshared', 'this sidecar enforces them alone'],

@@ -65,7 +65,8 @@ export class ControlLabels {
 
   /**
    * Applies each label set from a replica if it is newer than the current one. Resolves once the labels are active and
-   * saved. Rejects with a Problem (INVALID) for an incomplete message.
+   * saved.
+   * @throws Problem (INVALID) if the message is incomplete.
    */
   async take({ pod, namespace }: Labels): Promise<AppliedLabels> {
     if (pod === undefined || namespace === undefined)
@@ -106,7 +107,7 @@ function format({ pod, namespace }: PodLabels): string {
   return JSON.stringify({ format: FORMAT, pod: toData(pod), namespace: toData(namespace) });
 }
 
-/** Throws for anything that `format` did not write. */
+/** Parses the saved labels. Throws if the text was not written by `format`. */
 function parse(text: string): PodLabels {
   const data = mapOf(JSON.parse(text));
   if (data.format !== FORMAT) throw new Problem('INVALID', `it is no file of format ${FORMAT}`);

@@ -66,7 +66,7 @@ export class ControlLateStore implements LateStore {
     this.#requests.receive(number, problem === '' ? reply : new Problem('UNAVAILABLE', problem));
   }
 
-  /** Call it when the streams change. */
+  /** Fails requests on closed streams, and sends queued ones. Call it when the streams change. */
   advance(): void {
     this.#requests.advance();
   }

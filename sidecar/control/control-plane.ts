@@ -63,7 +63,7 @@ type PolicyConsumer = Pick<Governor, 'active' | 'views' | 'sharesOf'>;
 /** How long startup waits for the first policies if none were saved. Until they arrive, every call is denied. */
 const START_TIMEOUT_MS = 5_000;
 
-/** Connects only on `start`. */
+/** The control plane client. It does not connect until `start` is called. */
 export class ControlPlane {
   /** The share implementation to pass to the governor. */
   readonly Shares = SidecarShares;
@@ -83,7 +83,7 @@ export class ControlPlane {
   readonly sent: SentSettings;
   /** New list prices from the control plane. Subscribe before `start`. */
   readonly prices: ControlPrices;
-  /** The labels of the pod. When they change, the listener of `start` gets the active policies again. */
+  /** The pod's labels. When they change, the listener passed to `start` is called again with the active policies. */
   readonly labels: ControlLabels;
   readonly #options: ControlPlaneOptions;
   readonly #owners: OwnerClient;
@@ -160,8 +160,8 @@ export class ControlPlane {
       this.labels.resume(),
     ]);
     this.#lock = lock;
-    // Without saved policies the sidecar may join another registry. It allows nothing until it has that registry's
-    // stops.
+    // Without saved policies, the sidecar may connect to a different registry, so other saved state is not restored. It
+    // denies all calls until it has received that registry's stops.
     if (saved !== undefined)
       await Promise.all([this.#stops.resume(), this.sent.resume(), this.prices.resume()]);
     const owners = this.#owners;
@@ -235,8 +235,8 @@ export class ControlPlane {
   }
 
   /**
-   * The revision to report to replicas, or 0 if one of its policies cannot be read. An owner then denies calls under
-   * limits that it no longer has, and a replica sends the policies again, so that it learns of the problem.
+   * The revision to report to replicas, or 0 if one of its policies cannot be parsed. With 0, an owner denies calls
+   * under limits that have been removed, and a replica resends the policies and so learns of the problem.
    */
   get #fullyAppliedRevision(): number {
     return this.#policies?.isPartial === true ? 0 : this.#revision;

@@ -67,12 +67,15 @@ export class ControlPolicies {
     return this.#applied;
   }
 
-  /** Applies the active revision again, after any that is being applied. Does nothing before the first. */
+  /**
+   * Reapplies the active revision, after any revision that is currently being applied. Does nothing if no revision is
+   * active yet.
+   */
   reapply(): Promise<void> {
     return this.#queue.run(this.#reapply());
   }
 
-  /** Drops the revisions that are not active yet. */
+  /** Discards pending revisions that have not been activated yet. */
   close(): void {
     this.#queue.close();
   }

@@ -8,7 +8,10 @@ import type { Log } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { SavedFile } from '../../lib/state-file/saved-file.ts';
 
-/** A longer list is not reported, because a replica would reject the whole hello. */
+/**
+ * Maximum size of the reported list of stops. A longer list is omitted, because a replica would reject the entire hello
+ * message.
+ */
 const MAX_REPORT_BYTES = 2 ** 18;
 
 export class ControlStops {
@@ -35,7 +38,8 @@ export class ControlStops {
   }
 
   /**
-   * Applies and saves a replica's list, if it is newer. Throws a Problem (INVALID) if the text is not a list of stops.
+   * Applies and saves a replica's list of stops, if it is newer.
+   * @throws Problem (INVALID) if the text is not a list of stops.
    */
   take(text: string): void {
     if (this.#apply(text)) this.#file?.keep(text);
@@ -50,7 +54,7 @@ export class ControlStops {
   #apply(text: string): boolean {
     const list = parseStopList(text);
     if (list === undefined) throw new Problem('INVALID', 'it is no list of stops');
-    // The same list may come again with a signature that it lacked, as during an upgrade.
+    // The same list may be resent with an additional signature, for example during an upgrade.
     const hasNewSignature = list.signatures?.some((signature) => !this.#text.includes(signature)) === true;
     if (list.revision < this.#revision || (list.revision === this.#revision && !hasNewSignature))
       return false;

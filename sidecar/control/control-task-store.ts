@@ -80,7 +80,7 @@ export class ControlTaskStore implements TaskStore {
     );
   }
 
-  /** Call it when the streams change. */
+  /** Fails requests on closed streams, and sends queued ones. Call it when the streams change. */
   advance(): void {
     this.#requests.advance();
   }

@@ -31,7 +31,7 @@ const REPEAT_MS = 10_000;
  */
 const DECISIONS_TIMES_MS = 150_000;
 
-/** Reports nothing before `start`, and nothing to replicas of earlier versions. */
+/** Sends periodic usage reports once `start` is called. Skips replicas whose version does not support them. */
 export class UsageReporter {
   readonly #streams: () => readonly ReportStream[];
   readonly #clock: Clock;
@@ -122,7 +122,8 @@ export class UsageReporter {
 }
 
 /**
- * Holds the one usage report that is in flight. Until it is stored, later usage stays in its source, which is bounded.
+ * Keeps the single usage report that is in flight. Until a replica has stored it, newer usage accumulates in the
+ * source, whose size is bounded.
  */
 export class UsageOutbox {
   readonly #take: () => readonly HourSum[];
@@ -131,12 +132,15 @@ export class UsageOutbox {
   /** The remaining steps of the report that is being built. */
   #making: Steps | undefined;
 
-  /** `take` returns each sum once. */
+  /** `take` must return each hourly sum only once. */
   constructor(take: () => readonly HourSum[]) {
     this.#take = take;
   }
 
-  /** The report to send. It stays the same until it is stored. Undefined if there is no new usage. */
+  /**
+   * Returns the report to send, or undefined if there is no new usage. The same report is returned until a replica has
+   * stored it.
+   */
   next(wallMs: number): UsageMessage | undefined {
     return atOnce(this.nextInSteps(wallMs));
   }

@@ -12,7 +12,7 @@ const FULL = `This sidecar governs ${MAX_UNLISTED_AGENTS} agents already; list t
 const SHARE_USED =
   'You have used your share of the agent names of this team server: use a name that has called before, or ask the owner to list the names with --agents.';
 
-/** The agents of one sidecar: the listed ones, or else the first ones that call. */
+/** The agents that one sidecar accepts: those in its list or, without a list, the first ones to call. */
 export class AgentRoster {
   readonly #listed: ReadonlySet<string> | undefined;
   readonly #taken = new Set<string>();

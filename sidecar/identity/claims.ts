@@ -7,7 +7,10 @@ import { isMap, mapOf } from '../../core/common/plain-value.ts';
 /** The payload of a verified token. */
 export type Claims = Readonly<Record<string, unknown>>;
 
-/** `members` are sorted and without duplicates. A claim that is missing, null or empty has no members and no gap. */
+/**
+ * The values of a claim. `members` are sorted and deduplicated. A claim that is missing, null or empty has no members
+ * and no `gap`.
+ */
 export type ClaimValue = { readonly members: readonly string[]; readonly gap: ClaimGap | undefined };
 
 /**
@@ -27,7 +30,7 @@ export function readClaim(claims: Claims, name: string): ClaimValue {
 
 /** The raw value of the claim; undefined if it is missing. See `readClaim` for `name`. */
 export function findClaim(claims: Claims, name: string): unknown {
-  // Names contain dots too, as in `kubernetes.io.namespace`. The longest name that leads to a value is used.
+  // Claim names may contain dots too, as in `kubernetes.io.namespace`. Use the longest prefix that resolves to a value.
   for (let end = name.length; end > 0; end = name.lastIndexOf('.', end - 1)) {
     const head = name.slice(0, end);
     if (!Object.hasOwn(claims, head)) continue;

@@ -7,21 +7,25 @@ import { ALPHABET } from '../../core/common/base32.ts';
 
 export const CODE_HEADER = 'flyball-code';
 
-/** 50 bits cannot be guessed, so wrong codes cause no lockout. An agent could abuse a lockout against the person. */
+/**
+ * A 50-bit code cannot be guessed, so wrong attempts cause no lockout. An agent could use a lockout to lock out the
+ * user.
+ */
 const CODE_LENGTH = 10;
 
 /**
- * - `code`: this process created the code.
+ * How the confirmation code is checked.
+ * - `code`: this process generated the code.
  * - `hash`: the user chose the code. `sha256` is its hash, in lower-case hexadecimal.
- * - `unseen`: there was no terminal to show a code on, so every code is wrong.
- * - `none`: no code is needed.
+ * - `unseen`: there was no terminal to display a code on, so every code is rejected.
+ * - `none`: no code is required.
  */
 export type Confirmation =
   | { readonly kind: 'code'; readonly code: string }
   | { readonly kind: 'hash'; readonly sha256: string }
   | { readonly kind: 'unseen' | 'none' };
 
-/** A new code, as it is shown: `7K3QM-X92PD`. */
+/** Generates a code in its display format, such as `7K3QM-X92PD`. */
 export function createCode(): string {
   const characters = Array.from({ length: CODE_LENGTH }, () => ALPHABET[randomInt(ALPHABET.length)]);
   return characters.toSpliced(CODE_LENGTH / 2, 0, '-').join('');

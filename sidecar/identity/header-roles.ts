@@ -56,7 +56,7 @@ export type HeaderRoles = (name: string) => Role | undefined;
 /** The fixed roles, plus those of the headers that clients of these services send. */
 export function createHeaderRoles(services: readonly Service[]): HeaderRoles {
   const roles = new Map(FIXED_ROLES);
-  // Hundreds of providers share a few lists.
+  // Deduplicate first, because hundreds of providers share a few header lists.
   const namesIn = (listOf: (service: Service) => readonly string[] | string | undefined): string[] =>
     [...new Set(services.map(listOf))].flatMap((list) => list ?? []);
   const identifying = [...namesIn((each) => each.sessionNames), ...namesIn((each) => each.keyHeaders)];

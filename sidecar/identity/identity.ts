@@ -6,7 +6,7 @@ import { type Call, MAX_ID_LENGTH, UNKNOWN } from '../../core/call/call.ts';
 export type Workload = {
   readonly tenant: string;
   readonly agent: string;
-  /** See `Call.agentAlias`. It applies only to `agent`. */
+  /** An alternative name for `agent`; it does not apply to other agents. See `Call.agentAlias`. */
   readonly agentAlias?: string | undefined;
   /**
    * The agent names that a base URL may contain. If undefined, any name is allowed, up to a maximum count
@@ -14,8 +14,8 @@ export type Workload = {
    */
   readonly agents: ReadonlySet<string> | undefined;
   /**
-   * Treats every accepted agent name as listed, as `flyball run` treats its own. A listed and an unlisted name have
-   * different buckets, so processes that share budgets must agree on this.
+   * Whether to treat every accepted agent name as listed, as `flyball run` does for its own agent. Listed and unlisted
+   * names have separate buckets, so processes that share budgets must use the same setting.
    */
   readonly listsAllAgents?: boolean;
   /** The default user for calls that specify none. If undefined, the user is `unknown`. */
@@ -24,7 +24,8 @@ export type Workload = {
 };
 
 /**
- * The agent that a base URL names, or else the process's agent. Names that are not allowed must already be rejected.
+ * Returns the agent named in the base URL, or else the process's agent. The caller must already have rejected names
+ * that are not allowed.
  */
 export function agentOf(
   workload: Workload,

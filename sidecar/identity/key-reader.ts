@@ -8,7 +8,7 @@ import { matchesValue } from '../../core/policy/value/glob.ts';
 import { type Claims, readClaim } from './claims.ts';
 import { cleanId } from './identity.ts';
 
-/** The header `flyball-tag-NAME` has the value of `tag:NAME`. */
+/** The header prefix for tags: `flyball-tag-NAME` sets `tag:NAME`. */
 export const TAG_HEADER = 'flyball-tag-';
 
 type TextsByName = Readonly<Record<string, string>>;
@@ -34,7 +34,7 @@ export type ClaimListener = (part: CustomPart, problem: ClaimGap | 'missing') =>
 
 export type KeyContext = {
   readonly labels: Selectable | undefined;
-  /** The active limits. Records show only those members of a list that one of them selects. */
+  /** The active limits. For a list claim, only the members that some limit selects are recorded. */
   readonly rules: readonly LimitRule[];
   readonly onClaimProblem: ClaimListener;
 };

@@ -1,5 +1,5 @@
-// Access control for the web UI of `run` and `serve`: anyone on this machine may read, and only a person who has the
-// confirmation code may make changes.
+// Access control for the web UI of `flyball run` and `flyball serve`: any local user may read, and changes require the
+// confirmation code.
 
 import type { IncomingMessage } from 'node:http';
 import { isLoopback } from '../../lib/runtime/loopback.ts';
@@ -18,7 +18,7 @@ const DENIALS = {
   wrong: { status: 401, detail: 'That is not the confirmation code.' },
 } as const satisfies Record<string, AccessDenial>;
 
-/** `name` is recorded as the person who has the code. */
+/** Creates the access check. Changes made with the confirmation code are attributed to `name`. */
 export function createLoopbackAccess(confirmation: Confirmation, name: string): PageAccess {
   const viewer: Viewer = { name, reads: 'all', acts: confirmation.kind === 'unseen' ? new Set() : 'all' };
   const checkCode = (code: string | string[] | undefined): AccessDenial | undefined => {

@@ -11,8 +11,8 @@ const REJECTED = {
 } as const;
 
 /**
- * Reads the key file, or starts fetching keys from a URL. Throws a Problem (INVALID) if the settings or keys are
- * invalid.
+ * Reads the key file, or starts fetching keys from a URL.
+ * @throws Problem (INVALID) if the settings or keys are invalid.
  */
 export async function openUserTokens(
   settings: TokenSettings & { readonly userKeys: string | undefined },

@@ -2,7 +2,7 @@
 
 import type { TokenCheck, UserTokens } from './user-tokens.ts';
 
-/** `unproven`: the request has no token. */
+/** The result of verifying a request's user. `unproven` means that the request has no token. */
 export type UserProof = { readonly kind: 'unproven' } | TokenCheck;
 
 const UNPROVEN: UserProof = { kind: 'unproven' };

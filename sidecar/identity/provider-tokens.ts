@@ -11,7 +11,9 @@ import { parsePublishedKeys } from './user-keys.ts';
 import { createUserTokens, type TokenCheck, type TokenSettings, type UserTokens } from './user-tokens.ts';
 
 const REFRESH_MS = 300_000;
-/** Anybody can send a token with an unknown key, so such tokens cause at most one fetch per cooldown. */
+/**
+ * The minimum interval between key fetches triggered by an unknown key id, because any client can send such a token.
+ */
 const COOLDOWN_MS = 30_000;
 const TIMEOUT_MS = 5_000;
 const MAX_BYTES = 2 ** 20;
@@ -46,7 +48,7 @@ export class ProviderTokens implements UserTokens {
   readonly #url: URL;
   readonly #settings: TokenSettings;
   readonly #context: ProviderContext;
-  /** Replaced as a whole, so that no cached token outlasts its key. */
+  /** The current key set and its verifier. They are replaced together, so that no cached token outlives its key. */
   #current: { readonly text: string; readonly tokens: UserTokens } | undefined;
   #fetching: Promise<void> | undefined;
   #demandedMs = Number.NEGATIVE_INFINITY;
@@ -93,7 +95,7 @@ export class ProviderTokens implements UserTokens {
     return this.#refresh();
   }
 
-  /** Never rejects. */
+  /** Fetches the key set again. Never rejects. */
   #refresh(): Promise<void> {
     this.#fetching ??= this.#fetch()
       .catch((error: Error) => {

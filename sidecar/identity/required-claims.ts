@@ -37,8 +37,8 @@ export function requiredClaims(): SettingParser<RequiredClaims> {
 }
 
 /**
- * Why these claims do not meet the requirements, as a clause after "The user token"; undefined if they do. It never
- * includes claim values, expected or actual. A value that is unreadable or omitted meets no requirement.
+ * Returns why these claims do not meet the requirements, as a clause to follow "The user token", or undefined if they
+ * do. The text never includes claim values, expected or actual. An unreadable or omitted value meets no requirement.
  */
 export function findUnmetClaim(claims: Claims, required: RequiredClaims | undefined): string | undefined {
   for (const [name, globs] of required ?? []) {

@@ -16,7 +16,7 @@ const CLIENTS = [
 /** The names of all these headers. */
 export const SUBAGENT_HEADERS: readonly string[] = CLIENTS.flatMap(({ id, parent }) => [id, parent]);
 
-/** At least this many of the most recent subagents are remembered. */
+/** The minimum number of recent subagents that are remembered. */
 export const REMEMBERED_SUBAGENTS = 5_000;
 
 /** The session and subagent that a call belongs to. */

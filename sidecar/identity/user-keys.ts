@@ -1,7 +1,7 @@
 // Reads the public keys with which user tokens are verified.
 
 import { createPublicKey, type KeyObject } from 'node:crypto';
-// A maintained library, because home-made verifiers often trust what a token says about its own algorithm.
+// Use a maintained library, because hand-written verifiers often trust the algorithm that a token declares.
 import type { JSONWebKeySet, JWK, JWTVerifyGetKey, JWTVerifyOptions, JWTVerifyResult } from 'jose';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
@@ -23,14 +23,17 @@ const ALL_ALGORITHMS: readonly string[] = Object.values(ALGORITHMS).flat();
 const MAX_KEYS = 100;
 const MIN_RSA_BITS = 2_048;
 
-/** Verifies tokens; rejects with the errors of jose. */
+/**
+ * Verifies tokens against a set of public keys.
+ * @throws Error (as a rejection) from `jose` if a token is invalid.
+ */
 export interface UserKeys {
   verify(token: string, options: JWTVerifyOptions): Promise<JWTVerifyResult>;
 }
 
 /**
- * Reads a JSON Web Key Set, or one public key or certificate in PEM. Throws a Problem (INVALID) for a file that cannot
- * be read, and for keys that are not public or too weak.
+ * Reads a JSON Web Key Set, or one public key or certificate in PEM.
+ * @throws Problem (INVALID) if the file cannot be read, or if a key is not public or is too weak.
  */
 export async function readUserKeys(file: string): Promise<UserKeys> {
   const text = await readTextFile(file).catch((error: unknown) => {
@@ -40,9 +43,9 @@ export async function readUserKeys(file: string): Promise<UserKeys> {
 }
 
 /**
- * Parses the URL of an identity provider's keys. `names` are the names of the two settings, for error messages. Throws
- * a Problem (INVALID) if the keys could be tampered with in transit, or if there is no audience, because the provider
- * also signs tokens for other applications.
+ * Parses the URL of an identity provider's keys. `names` are the names of the two settings, for error messages.
+ * @throws Problem (INVALID) if the keys could be tampered with in transit, or if there is no audience, because the
+ * provider also signs tokens for other applications.
  */
 export function toKeysUrl(text: string, audience: string | undefined, names: readonly [string, string]): URL {
   const url = URL.parse(text);
@@ -57,7 +60,10 @@ export function toKeysUrl(text: string, audience: string | undefined, names: rea
   return url;
 }
 
-/** The URL in `--user-keys`; undefined if it names a file. Throws like `toKeysUrl`. */
+/**
+ * Returns the URL in `--user-keys`, or undefined if the flag names a file.
+ * @throws Problem (INVALID) in the same cases as `toKeysUrl`.
+ */
 export function ownKeysUrl(
   settings: Readonly<Record<'userKeys' | 'userAudience', string | undefined>>,
 ): URL | undefined {
@@ -89,8 +95,8 @@ export function parseUserKeys(text: string, file: string): UserKeys {
     ? { set: toKeySet(text, file), algorithms: ALL_ALGORITHMS }
     : toPublicKey(text, file);
   let keys: JWTVerifyGetKey | undefined;
-  // jose is loaded only if there are keys, and right away, because an upgrade may replace its file. `verify` reports a
-  // failure to load.
+  // Load jose only if keys are configured, but do so immediately, because an upgrade may replace its file. `verify`
+  // reports a failure to load.
   const loading = import('jose');
   loading.catch(() => undefined);
   return {
@@ -99,7 +105,7 @@ export function parseUserKeys(text: string, file: string): UserKeys {
       keys ??= 'set' in read ? createLocalJWKSet(read.set) : () => read.key;
       const all = { ...options, algorithms: [...read.algorithms] };
       return jwtVerify(token, keys, all).catch((error: unknown) => {
-        // Without an id, one token could cost a verification with every key of the set.
+        // Require a key id, or one token could force a verification against every key in the set.
         if (
           !(error instanceof errors.JWKSMultipleMatchingKeys) ||
           decodeProtectedHeader(token).kid === undefined
@@ -111,7 +117,10 @@ export function parseUserKeys(text: string, file: string): UserKeys {
   };
 }
 
-/** Tries the keys that share an id, such as those of two issuers. The first with the right signature decides. */
+/**
+ * Tries each of the keys that share an id, such as keys from two issuers. The first key that matches the signature
+ * determines the result.
+ */
 async function verifyWithAny<Key>(
   candidates: AsyncIterable<Key>,
   verify: (key: Key) => Promise<JWTVerifyResult>,
@@ -158,7 +167,7 @@ function toKeySet(text: string, file: string): JSONWebKeySet {
   if (!Array.isArray(keys) || keys.length === 0 || keys.length > MAX_KEYS)
     throw unfit(file, `must have in "keys" a list of 1 to ${MAX_KEYS} keys`);
   for (const [position, key] of keys.entries()) checkWebKey(key, file, position);
-  return { keys }; // Each was read as a public key by Node.
+  return { keys }; // The cast is safe because Node has parsed each entry as a public key.
 }
 
 function checkWebKey(key: unknown, file: string, position: number): void {
@@ -167,7 +176,7 @@ function checkWebKey(key: unknown, file: string, position: number): void {
   if (key.kty === 'oct') throw unfit(file, `has a shared secret ${where}: use keys of kty RSA, EC or OKP`);
   if (key.d !== undefined) throw unfit(file, `${where} ${PRIVATE}`);
   try {
-    checked(createPublicKey({ key: key as JWK, format: 'jwk' }), `${file} ${where}`); // Node checks its fields.
+    checked(createPublicKey({ key: key as JWK, format: 'jwk' }), `${file} ${where}`); // Node validates the JWK.
   } catch (error) {
     throw error instanceof Problem
       ? error

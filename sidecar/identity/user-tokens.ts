@@ -50,13 +50,16 @@ export type TokenSettings = {
 /** The tolerated difference between the issuer's clock and this machine's. */
 const CLOCK_SKEW_MS = 30_000;
 
-/** Fits 200 groups with names of 170 characters, and leaves 16 KiB of a request's head for other headers. */
+/**
+ * The maximum token length. It fits 200 groups with names of 170 characters, and leaves 16 KiB for the request's other
+ * headers.
+ */
 const MAX_TOKEN_LENGTH = 49_152;
 
 /** The size of the cache of verified tokens. The oldest entry is evicted first. */
 const MAX_REMEMBERED = 1_000;
 
-/** A longer token counts as several entries of the cache. */
+/** The number of token characters that count as one cache entry. */
 const CHARACTERS_PER_ENTRY = 4_096;
 
 /** Google documents both as the `iss` of its tokens. */
@@ -145,9 +148,9 @@ class VerifiedTokens implements UserTokens {
     return verified;
   }
 
-  /** Never uses the error's message, which may quote the token. */
+  /** Returns the reason for rejecting a token. Never uses the error's message, which may quote the token. */
   #reasonOf(error: unknown): string {
-    const { code, claim, reason } = error as { code?: unknown; claim?: unknown; reason?: unknown }; // Errors of jose.
+    const { code, claim, reason } = error as { code?: unknown; claim?: unknown; reason?: unknown }; // Set by jose.
     switch (code) {
       case 'ERR_JWT_EXPIRED':
         return 'has expired.';

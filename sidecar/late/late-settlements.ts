@@ -1,8 +1,8 @@
-// Settles calls whose cost is known only after they have ended, exactly once, in whichever process sees their usage.
-// core/late/late-job.ts explains the accounting.
+// Settles calls whose cost is known only after they have ended. Each is settled exactly once, by whichever process sees
+// its usage. core/late/late-job.ts explains the accounting.
 //
-// The process whose claim closes the stored job reports its usage. While the store is unavailable, jobs and usage wait
-// in memory and are retried. Meanwhile the estimate stays charged, so an outage never frees anything.
+// The process whose claim closes the stored job reports its usage. While the store is unavailable, jobs and usage are
+// kept in memory and retried. The estimate stays charged in the meantime, so an outage never frees budget.
 
 import { randomUUID } from 'node:crypto';
 import { decisionOf, type LateJob, MAX_OPEN_JOBS } from '../../core/late/late-job.ts';
@@ -38,7 +38,7 @@ type Ending = {
   readonly claim: string;
   toUsage(job: LateJob): JobUsage;
   live: LiveCall | undefined;
-  /** Set once a claim has been sent, because the store no longer has the job if that claim closed it. */
+  /** The job, cached once a claim has been sent, because a successful claim removes it from the store. */
   job?: LateJob;
 };
 
@@ -67,7 +67,7 @@ export function toLateKey({ origin, paths }: Pick<Upstream, 'origin' | 'paths'>,
   return digestOf([origin, paths.root, id]).slice(0, 32);
 }
 
-/** No method throws or rejects. */
+/** Stores and settles jobs whose usage is reported later. No method throws or rejects. */
 export class LateSettlements {
   readonly #options: LateSettlementsOptions;
   readonly #work = new Set<Work>();
@@ -150,7 +150,10 @@ export class LateSettlements {
     return this.#notes.get(key) ?? this.#lookUp(this.#options.store.recall(key));
   }
 
-  /** Retries all writes for at most `graceMs`. Then reports the jobs that no other process will find. */
+  /**
+   * Retries all pending writes for at most `graceMs`. Then reports the jobs that could not be stored for other
+   * processes.
+   */
   async close(graceMs: number): Promise<void> {
     this.#retryTimer?.cancel();
     await within(graceMs, Promise.all([...this.#work].map((work) => this.#attempt(work))));
@@ -254,7 +257,7 @@ export class LateSettlements {
     else reportJob(observer, job, usage, clock.wallMs());
   }
 
-  /** Ends a live call after a failure, because its concurrency slot must not wait for the store. */
+  /** Ends a live call after a store failure, so that its concurrency slot is not held until the store recovers. */
   #continueWithout(work: Work): void {
     const { ending, unsaved } = work;
     const isOnlyHere = unsaved !== undefined && !work.mayBeSaved;
@@ -262,7 +265,7 @@ export class LateSettlements {
       this.#remove(work);
       this.#takeLive(ending)?.settle();
     } else if (isOnlyHere && this.#unsavedJobs > 2 * MAX_OPEN_JOBS) {
-      // No limit counts these jobs, or `hasRoom` would have denied them.
+      // Drop the job. No limit applies to it, or `hasRoom` would have denied it.
       this.#giveUp(work);
     } else if (ending !== undefined) this.#takeLive(ending)?.defer();
   }

@@ -21,7 +21,10 @@ export type LateContext = ProcessContext & {
 
 export type OpenedLate = {
   readonly late: LateSettlements;
-  /** The open jobs of the state folder. Under a control plane there are none. Throws a Problem. */
+  /**
+   * Returns the open jobs in the state folder. With a control plane there are none.
+   * @throws Problem if the jobs cannot be read.
+   */
   openJobs(): readonly OpenJob[];
 };
 

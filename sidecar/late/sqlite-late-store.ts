@@ -44,7 +44,10 @@ const OF_RULES = 'rule_id IN (SELECT value FROM json_each(?))';
 
 type Row = Record<string, SQLOutputValue>;
 
-/** The synchronous methods throw a Problem (UNAVAILABLE) if the file cannot be used. */
+/**
+ * A `LateStore` backed by SQLite.
+ * @throws Problem (UNAVAILABLE) from the synchronous methods if the file cannot be used.
+ */
 export class SqliteLateStore implements LateStore {
   readonly #file: string | undefined;
   readonly #clock: Pick<Clock, 'wallMs'>;
@@ -175,7 +178,7 @@ export class SqliteLateStore implements LateStore {
     }
   }
 
-  /** Returns no rows while no process has created the database. */
+  /** Runs a statement. Returns no rows if no process has created the database yet. */
   #run(statement: string, ...values: SQLInputValue[]): Row[] {
     if (this.#database === undefined && (this.#file === undefined || !existsSync(this.#file))) return [];
     return this.#guarded(() =>
@@ -205,12 +208,18 @@ export class SqliteLateStore implements LateStore {
   }
 }
 
-/** The open jobs in a state folder. Throws a Problem if its file cannot be used. */
+/**
+ * Returns the open jobs in a state folder.
+ * @throws Problem if the folder's database cannot be used.
+ */
 export function listOpenJobs(folder: string): OpenJob[] {
   return readFolder(folder, (store) => toOpenJobs(store.list()));
 }
 
-/** The corrections in a state folder that no process has applied yet. Throws as `listOpenJobs` does. */
+/**
+ * Returns the corrections in a state folder that no process has applied yet.
+ * @throws Problem if the folder's database cannot be used.
+ */
 export function listCorrections(folder: string): Correction[] {
   return readFolder(folder, (store) => store.queuedCorrections());
 }
@@ -230,7 +239,8 @@ function toCorrections(rows: readonly Row[]): Correction[] {
 
 function openDatabase(file: string | undefined): DatabaseSync {
   if (file !== undefined) makeFolderSync(dirname(file));
-  // Jobs contain user names. SQLite gives its write-ahead log the mode of this file.
+  // Create the file with private permissions, because jobs contain user names. SQLite gives its write-ahead log the
+  // same mode.
   if (file !== undefined && !existsSync(file)) appendFileSync(file, '', { mode: 0o600 });
   const { DatabaseSync } = process.getBuiltinModule('node:sqlite');
   const database = new DatabaseSync(file ?? ':memory:', { timeout: LOCK_WAIT_MS });

@@ -34,7 +34,7 @@ export type ReadMcp =
   /** A body that a server might parse differently from the sidecar. */
   | { readonly kind: 'unreadable' };
 
-/** Each message in a batch costs a decision, and may get a reply of several kilobytes. */
+/** The maximum batch size. Each message in a batch needs a decision, and may get a reply of several kilobytes. */
 export const MAX_BATCH = 100;
 
 const MESSAGE_KEYS: ReadonlySet<string> = new Set(['jsonrpc', 'method', 'params']);
@@ -54,7 +54,7 @@ const CALL_METHOD = new RegExp(
   }).join(''),
   'i',
 );
-/** The length of that string if every character is escaped. */
+/** The length of `"tools/call"` if every character is escaped. */
 const MAX_CALL_METHOD_LENGTH = 6 * '"tools/call"'.length;
 
 /**
@@ -182,7 +182,10 @@ function differs(inHeader: string | undefined, inBody: unknown): boolean {
 
 export type JsonMap = Record<string, unknown>;
 
-/** Ids and amounts may have more digits than a double. Node has these functions; the types of ES2023 do not. */
+/**
+ * JSON functions that preserve numbers, because ids and amounts may have more digits than a double. Node provides them,
+ * but the ES2023 types do not.
+ */
 const ExactJson = JSON as unknown as {
   parse(text: string, revive: (key: string, value: unknown, context: { source: string }) => unknown): unknown;
   isRawJSON(value: unknown): boolean;

@@ -1,6 +1,6 @@
-// The responses that the sidecar writes to MCP clients, and its edits of their servers' lists. Those clients throw on
-// any status but 2xx, and show only results to the model.
-// The `resources` capability is never added to a server: the sidecar would have to implement all of its methods.
+// The responses that the sidecar generates for MCP clients, and its edits to their servers' lists. MCP clients throw on
+// any non-2xx status, and show only results to the model. The `resources` capability is never added to a server,
+// because the sidecar would have to implement all of its methods.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import { toBackpressure } from '../../core/denial/backpressure.ts';
@@ -91,7 +91,7 @@ export function toErrorResult(text: string): object {
   return { resultType: 'complete', isError: true, content: [{ type: 'text', text }] };
 }
 
-/** The entry in `resources/list`. */
+/** The limits resource, as it appears in `resources/list`. */
 const LIMITS_RESOURCE = {
   uri: 'flyball://limits',
   name: 'flyball-limits',
@@ -99,7 +99,7 @@ const LIMITS_RESOURCE = {
   mimeType: 'application/json',
 } as const;
 
-/** The response to a request that reads the resource; undefined for any other request. */
+/** Returns the response to a request that reads the limits resource, or undefined for any other request. */
 export function toLimitsResponse(
   { isBatch, messages: [first] }: McpBody,
   limits: () => unknown,
@@ -133,7 +133,7 @@ type Item = {
 /** A JSON array. `end` is the offset of its closing bracket. */
 type List = { readonly items: readonly Item[]; readonly end: number };
 
-/** Whether only an MCP server would send this. False for a service that echoes a request. */
+/** Whether this response can only come from an MCP server. False for a service that merely echoes the request. */
 export function isMcpResult(bytes: Buffer): boolean {
   const messages = [parseJson(bytes)].flat();
   return (

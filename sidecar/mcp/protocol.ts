@@ -94,7 +94,7 @@ function expectsMcp(head: ToolHead): boolean {
   return isEndpoint(head) || USUAL_PATH.test(head.target.path);
 }
 
-/** The path of a POST could be another spelling of an endpoint. */
+/** Whether the request may be MCP. A POST may reach an MCP endpoint through a different spelling of its path. */
 function mayBeMcp(head: ToolHead): boolean {
   const { upstream, target, request } = head;
   if (expectsMcp(head) || hasMcpHeader(request.fields)) return true;
@@ -177,7 +177,7 @@ function toMessage({ request: { method, fields } }: ToolHead, mcp: McpBody): Too
   const { isBatch, messages } = mcp;
   const only = messages.length === 1 ? messages[0] : undefined;
   const session = fieldValue(fields, 'mcp-session-id');
-  // Requests cannot be identified outside a session, because all clients use the same ids.
+  // Requests can be identified only within a session, because different clients use the same ids.
   const nameOf = (id: RpcId | undefined): string | undefined =>
     id === undefined || session === undefined ? undefined : `${exactKeyOf(id)} ${session}`;
   return {
@@ -222,7 +222,7 @@ function unconfirmedCallsOf(head: ToolHead, mcp: McpBody, calls: CallFacts[], bo
   const isRefunded = (): boolean => isEndpoint(head);
   if (callsTool(mcp))
     return isUsual ? calls : [...calls, { ...head.toPlain(body), isRefunded, whyAlsoPlain: CONNECT_AGAIN }];
-  // A list of allowed tools names the server's tools, not its path.
+  // A tool allowlist names the server's tools and not its path, so do not match the path against it.
   const first = isUsual && head.isRestricted(head.plain) ? NO_FACTS : head.toPlain(body);
   return calls.length === 0 ? [{ ...first, isRefunded }] : [first, ...calls.slice(1)];
 }
@@ -234,7 +234,10 @@ function isUsualRequest({ request: { method, fields }, target }: ToolHead, body?
   return method === 'POST' && isOnlyRpc(body.json?.value);
 }
 
-/** Whether a listen-only request would, as a plain call, be denied or block its session's calls while it is open. */
+/**
+ * Whether a listen-only request, if treated as a plain call, would be denied or would block its session's calls while
+ * it is open.
+ */
 function mustListenLater(head: ToolHead): boolean {
   if (!hasMcpHeader(head.request.fields)) return false;
   const rules = head.chainOf(head.identify(head.plain))?.rules ?? [];

@@ -1,6 +1,6 @@
-// In a task Flyball is the MCP server's client, and handles its event stream as a client must (Streamable HTTP,
-// revision 2025-11-25). It resumes a stream that ends before the result, replies to the server's requests, and closes a
-// stream that stays open. Only the response to the call is kept.
+// For a task, Flyball acts as the MCP server's client, and handles the event stream as the specification requires
+// (Streamable HTTP, revision 2025-11-25). It resumes a stream that ends before the result, replies to the server's
+// requests, and closes a stream that stays open. Only the response to the call is kept.
 
 import { decodeAnswer, toCoding } from '../protocol/content-encoding.ts';
 import { eventEnds } from '../protocol/event-ends.ts';
@@ -142,7 +142,7 @@ export class EventCursor {
   hasResult = false;
   readonly #callId: RpcId;
   readonly #asked: (id: RpcId, method: string) => void;
-  /** Where the next event begins, and how far its end has been searched for. */
+  /** The offset of the next event, and the offset up to which its end has been searched for. */
   #from = 0;
   #searched = 0;
 
@@ -201,10 +201,10 @@ function readMessages(
   messages.flush();
 }
 
-/** After these statuses a client renews its token, its scopes or its session, and sends the call again. */
+/** The statuses after which a client renews its token, scopes or session, and then resends the call. */
 const DENYING = [401, 403, 404];
 
-/** The outcome of a task, from the response of its server. Never throws. */
+/** Derives a task's outcome from the MCP server's response. Never throws. */
 export function toOutcome(id: RpcId, { status, fields, body }: WholeResponse): TaskOutcome {
   const decisionId = fieldValue(fields, 'flyball-decision') ?? '';
   const kept = ['content-type', 'application/json', 'flyball-decision', decisionId];
@@ -224,7 +224,7 @@ function ofMessage(message: JsonMap, response: WholeResponse): TaskOutcome {
   const result = mapAt(message, 'result');
   if (readJson(response.body) === undefined)
     return { state: 'failed', executed: true, reason: 'RESULT_TOO_LARGE' };
-  // The client must send the call again with that input, under the same idempotency key.
+  // The server needs more input. The client must resend the call with that input, under the same idempotency key.
   if (result?.resultType === 'input_required')
     return { state: 'failed', executed: false, reason: 'INPUT_REQUIRED' };
   return {

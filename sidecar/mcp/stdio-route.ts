@@ -1,11 +1,11 @@
-// The routes for `flyball mcp`, which wraps a stdio server and has its messages decided here. The messages are handled
-// like MCP over HTTP, with a stand-in upstream for the server.
+// The routes for `flyball mcp`, which wraps a stdio server and submits its messages here for a decision. The messages
+// are handled like MCP over HTTP, with a stub upstream in place of the server.
 //
 // - POST /v1/mcp/NAME/request accepts a client message. 202 allows it, and its calls run until the wrapper closes the
 //   response. Any other response is the reply for the client.
-// - POST /v1/mcp/NAME/response accepts a server message, and returns it as the client should get it.
-// - POST /v1/mcp/NAME/response/ID accepts the errors of calls that did not run, and ends the 202 that has this
-//   `reservation-id` with them.
+// - POST /v1/mcp/NAME/response accepts a server message, and returns the version to send to the client.
+// - POST /v1/mcp/NAME/response/ID accepts the errors of calls that did not run, and uses them to end the 202 response
+//   that has this `reservation-id`.
 
 import { NAME } from '../../lib/runtime/name-parsers.ts';
 import { NO_BYTES } from '../transport/http1/body-piece.ts';
@@ -30,7 +30,9 @@ function keepOpen(): Dispatcher {
   return createStandIn(open, () => OPEN.delete(id));
 }
 
-/** The message also ends the 202 with this id, if there is one. */
+/**
+ * Returns a stub upstream that echoes the message. It also ends the open 202 response with this id, if there is one.
+ */
 function echo(id: string): Dispatcher {
   return createStandIn((handler, body) => {
     const isRead = Buffer.isBuffer(body);

@@ -38,13 +38,16 @@ import { ResumableResponse, toOutcome } from './resumable-response.ts';
 
 type McpRequest = McpMessage & { readonly id: RpcId; readonly body: Buffer };
 
-/** A body without any of these is not parsed here. */
+/** Only a body that contains one of these strings is parsed for task requests. */
 const WORDS = ['task', 'initialize', 'discover', '/list'];
 
-/** Clients give up after a minute. */
+/** The longest that a call waits for its result before it becomes a task. MCP clients time out after a minute. */
 const MAX_WAIT_MS = 30_000;
 
-/** A request with an MCP header is never passed to `others`. `initialize` has no such header yet. */
+/**
+ * Adds MCP task requests to `others`. A request with an MCP header is never passed on to `others`; note that
+ * `initialize` has no such header.
+ */
 export function withMcpTasks(others: TaskProtocol): TaskProtocol {
   return (call) => {
     const { method, fields, framing } = call.messages.request;
@@ -102,7 +105,8 @@ function toQueryIntent(context: MethodContext, request: McpRequest, revision = '
     return toQuery(isOffered || context.dialect === 'core' ? 200 : 404, (caller) =>
       callMethod(context, method, { caller, id: taskId }),
     );
-  // Only the server knows whether it has tasks of its own. Revision 2026-07-28 returns 404 for an unknown method.
+  // Forward the request, because only the server knows whether it has tasks of its own. Revision 2026-07-28 returns 404
+  // for an unknown method.
   return isOffered && revision >= CORE_REVISION
     ? { kind: 'edit', edit: toUnknownTask, mends: 404 }
     : undefined;
@@ -183,7 +187,7 @@ function toCreated(context: MethodContext, task: Task): JsonRpcReply {
   return { result: { task: view, _meta: { 'io.modelcontextprotocol/model-immediate-response': text } } };
 }
 
-/** Rejects with a Problem for the caller. */
+/** Executes a `tasks/...` method. Rejects with a Problem that is reported to the caller. */
 async function callMethod(context: MethodContext, method: string, key: TaskKey): Promise<JsonRpcReply> {
   const { tasks, dialect, connection } = context;
   switch (`${dialect} ${method}`) {
@@ -207,7 +211,7 @@ async function callMethod(context: MethodContext, method: string, key: TaskKey):
       await tasks.cancel(key);
       return { result: COMPLETE };
     case 'extension tasks/update':
-      // Flyball never requests input, and unrequested input is to be ignored.
+      // Flyball never requests input, so any input is unrequested and must be ignored.
       await tasks.get(key);
       return { result: COMPLETE };
     default:
@@ -267,7 +271,7 @@ function statusOf({ state }: Task, reply: JsonRpcReply | undefined): string {
   return 'result' in reply ? 'completed' : 'failed';
 }
 
-/** core: the tasks of revision 2025-11-25. extension: those of later revisions. */
+/** The task API variant: `core` for MCP revision 2025-11-25, and `extension` for later revisions. */
 type TaskDialect = 'core' | 'extension';
 
 const CORE_REVISION = '2025-11-25';
@@ -288,7 +292,7 @@ const NOT_DECLARED = {
   },
 };
 
-/** The dialect for the header MCP-Protocol-Version. Revisions are dates. */
+/** Returns the dialect for an MCP-Protocol-Version header. Revisions are dates, so they compare as strings. */
 function dialectOf(revision = ''): TaskDialect {
   return revision > CORE_REVISION ? 'extension' : 'core';
 }
@@ -297,7 +301,7 @@ function asksForTask({ params }: McpMessage, dialect: TaskDialect): boolean {
   return mapAt(params, ...(dialect === 'core' ? ['task'] : [...CLIENT_EXTENSIONS, EXTENSION])) !== undefined;
 }
 
-/** Whether the request needs the extension, and does not declare it. */
+/** Whether the request needs the tasks extension but does not declare support for it. */
 function lacksExtension(request: McpMessage): boolean {
   const { method, params } = request;
   const listens =

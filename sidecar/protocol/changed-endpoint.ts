@@ -1,4 +1,4 @@
-// Adapts an endpoint to a host that serves the same API with other rules.
+// Adapts an endpoint to a host that serves the same API with different behavior.
 
 import type { Endpoint, ParsedRequest, RequestFacts, Route } from './protocol.ts';
 
@@ -23,7 +23,10 @@ export function changeFacts(endpoint: Endpoint, change: (facts: RequestFacts) =>
   };
 }
 
-/** `toModel` maps the model in the body ('' if absent) to the name that limits and prices use. */
+/**
+ * Wraps an endpoint to rename the model. `toModel` maps the model in the body ('' if absent) to the name that limits
+ * and prices use.
+ */
 export function changeModel(endpoint: Endpoint, toModel: (written: string) => string): Endpoint {
   return changeFacts(endpoint, (facts) => ({
     ...facts,

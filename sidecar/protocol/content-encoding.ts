@@ -95,7 +95,7 @@ export function maxDecodedBytes(sentBytes: number, maxBytes: number): number {
   return Math.min(maxBytes, Math.max(SMALL_REQUEST_BYTES, MAX_RATIO * sentBytes));
 }
 
-/** Options to decode a truncated body. They are functions because constants would load zlib in every process. */
+/** Options for decoding a truncated body. They are functions, because constants would load zlib in every process. */
 const cutZlib = (): ZlibOptions => ({ finishFlush: constants.Z_SYNC_FLUSH });
 const cutBrotli = (): BrotliOptions => ({ finishFlush: constants.BROTLI_OPERATION_FLUSH });
 const cutZstd = (): ZstdOptions => ({ finishFlush: constants.ZSTD_e_flush });
@@ -111,7 +111,8 @@ export function decodeAnswer(
   { isLarge = false } = {},
 ): Buffer | undefined {
   const maxOutputLength = Math.min(maxBytes, maxAnswerBytes(body.length));
-  // Joining small chunks doubles the memory, whereas the unused end of one large chunk takes none.
+  // Decode a large body into one chunk. Joining small chunks doubles the memory usage, whereas the unused end of a
+  // large chunk is never allocated.
   const bounds = { maxOutputLength, chunkSize: constants.Z_DEFAULT_CHUNK + (isLarge ? maxOutputLength : 0) };
   try {
     switch (coding) {
@@ -168,7 +169,10 @@ export function maxAnswerBytes(encodedBytes: number): number {
   return Math.max(SMALL_ANSWER_BYTES, MAX_RATIO * encodedBytes);
 }
 
-/** `deflate` means the zlib format, but bare deflate data is sent under this name too. RFC 1950, section 2.2. */
+/**
+ * Whether the body has a zlib header (RFC 1950, section 2.2). `deflate` means the zlib format, but raw deflate data is
+ * sent under that name too.
+ */
 function isZlib(body: Buffer): boolean {
   const [method = 0, flags = 0] = body;
   return (method & 0x0f) === 8 && ((method << 8) | flags) % 31 === 0;

@@ -71,7 +71,7 @@ function withText(body: DialectBody, { firstWords, maxLength }: DenialForm, deni
   return {
     ...body,
     error: typeof error === 'object' ? { ...error, message: rewrite(error.message) } : `${rewrite(error)}`,
-    // OpenClaw does not look for the text in Ollama's `error`.
+    // Also set `message`, because OpenClaw does not read the text in Ollama's `error` field.
     message: rewrite(message ?? (maxLength && error)),
   };
 }

@@ -4,7 +4,9 @@
 const LINE_FEED = 0x0a;
 const EMPTY_LINE = /(?<=\n)\n|(?<=[\r\n])\r\n?/g;
 
-/** The tail of a stream at its start, or between events. A tail is the last three bytes at most. */
+/**
+ * The tail of a stream at its start, or between events. A tail is at most the last three bytes of the stream so far.
+ */
 export const BETWEEN_EVENTS = '\n\n';
 
 /**
@@ -18,7 +20,8 @@ export function eventEnds(chunk: string, tail: string): number[] {
     while (EMPTY_LINE.test(text)) ends.push(EMPTY_LINE.lastIndex - tail.length);
     return ends.filter((end) => end >= 0);
   }
-  // Most streams have only LF. Searching them in place is far faster than the pattern, and an event may have 60 KB.
+  // Fast path: most streams use only LF. A direct search is far faster than the regular expression, and an event may be
+  // 60 KB.
   if (tail.endsWith('\n\n')) ends.push(0);
   if (chunk[0] === '\n' && tail.endsWith('\n')) ends.push(1);
   for (let at = chunk.indexOf('\n\n'); at >= 0; at = chunk.indexOf('\n\n', at + 1)) ends.push(at + 2);
@@ -26,8 +29,8 @@ export function eventEnds(chunk: string, tail: string): number[] {
 }
 
 /**
- * Like `eventEnds`, for a caller that inserts events. A final CR after a CRLF is not an end yet, because its LF is about
- * to follow, and some clients split only at two equal line ends.
+ * Like `eventEnds`, for a caller that inserts events. A final CR after a CRLF does not count as an end yet, because its
+ * LF is about to follow, and some clients split only at two identical line endings.
  */
 export function insertionPoints(chunk: string, tail: string): number[] {
   const ends = eventEnds(chunk, tail);
@@ -35,7 +38,7 @@ export function insertionPoints(chunk: string, tail: string): number[] {
   return ends;
 }
 
-/** The tail of the stream once `chunk` has followed `tail`. */
+/** Returns the new tail of the stream after `chunk` is appended to `tail`. */
 export function tailAfter(tail: string, chunk: Buffer | string): string {
   const { length } = chunk;
   if (length < 3) return (tail + chunk.toString('latin1')).slice(-3);

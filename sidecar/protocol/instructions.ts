@@ -2,14 +2,14 @@
 
 import { CLIENTS, type Client } from '../../lib/agent-env/clients.ts';
 
-/** For `itemBounds`, see `RequestFacts`. */
+/** A request body with the offsets of its conversation items. For `itemBounds`, see `RequestFacts`. */
 export type OutlinedBody = { readonly body: Buffer | undefined; readonly itemBounds?: readonly number[] };
 
 const INSTRUCTED = CLIENTS.filter(({ instructions }) => instructions !== undefined);
 
 /**
- * The parts of a body that may have the instructions: those outside the conversation, and its first two items. Some
- * APIs have the system prompt as the first item, and OpenClaw moves a part of it to the second.
+ * Returns the parts of a body that may contain the instructions: everything outside the conversation, and its first two
+ * items. Some APIs put the system prompt in the first item, and OpenClaw moves part of it to the second.
  */
 export function instructionsOf({
   body,

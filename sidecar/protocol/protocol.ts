@@ -61,12 +61,13 @@ export type CallFacts = {
   readonly tools: readonly string[];
   readonly pathTool?: Call['pathTool'];
   /**
-   * Called when the call ends. True if the response showed that this was not a call of this tool, so it costs nothing.
+   * Called when the call ends. Returns true if the response showed that the request was not a call of this tool, in
+   * which case nothing is charged.
    */
   readonly isRefunded?: (() => boolean) | undefined;
   /**
-   * Called when the call ends, with the status of its response. True if its server says that it did not run the tool, so
-   * it costs only a request.
+   * Called when the call ends, with the status of its response. Returns true if the server reports that it did not run
+   * the tool, in which case only the request is charged.
    */
   readonly isUnrun?: ((status: number) => boolean) | undefined;
   /**
@@ -129,7 +130,10 @@ export type RequestFacts = {
   readonly itemBounds?: readonly number[];
   /** The edit that makes the body ask for usage in its stream; absent if the provider reports usage anyway. */
   readonly usageSplice?: Splice | undefined;
-  /** Whether the request has something that another model may not accept, such as content that the provider stores. */
+  /**
+   * Whether the request contains something that a different model may not accept, such as content stored at the
+   * provider.
+   */
   readonly isTiedToModel?: boolean;
   /** Whether the request keeps the call in one region, at a surcharge. Absent if the upstream decides that. */
   readonly isRegional?: boolean;
@@ -161,7 +165,7 @@ export type JobState = {
  * How a response has ended, according to its content.
  * - open: it has not ended yet.
  * - whole: its final event has arrived. A client that disconnects now has the complete response.
- * - failed: it has an error despite a success status, or it stopped in the middle. Nothing more was generated than what
+ * - failed: it contains an error despite a success status, or it was truncated. Nothing was generated beyond what
  *   arrived.
  */
 export type AnswerEnd = 'open' | 'whole' | 'failed';
@@ -222,11 +226,13 @@ export type DenialContext = {
   readonly decisionId: string;
   /** The wall clock, used only to display times in rate limit headers. */
   readonly wallClockMs: number;
-  /** X-Stainless-Retry-Count + 1, or 1. */
+  /** The attempt number: X-Stainless-Retry-Count + 1, or 1 without that header. */
   readonly attempt: number;
   /** The path of the request at its upstream, for a server with several APIs; absent if it is not known. */
   readonly path?: string;
-  /** The changes that this client needs to display the text; absent for the standard format. */
+  /**
+   * The format changes that this client needs in order to display the denial message; absent for the standard format.
+   */
   readonly form?: DenialForm | undefined;
 };
 
@@ -242,8 +248,8 @@ export interface Endpoint {
   /** Parses a request body. Never throws. */
   parseRequest(body: Buffer): ParsedRequest;
   /**
-   * Like `parseRequest`, but in steps, so that a large body does not block. Takes a fresh scan. Absent if bodies are
-   * not JSON.
+   * Like `parseRequest`, but in steps, so that a large body does not block the event loop. `scan` must not have been
+   * read yet. Absent if bodies are not JSON.
    */
   parseInSteps?(scan: JsonScan): Steps<ParsedRequest>;
   /** Replaces both methods above if the body may be a form, which depends on the content type. */
@@ -302,10 +308,12 @@ export type Seller = {
   /** The name of its price list. In a price file, `NAME/MODEL` is the price of a model at this seller. */
   readonly name: string;
   /**
-   * - list: by its price list.
-   * - reported: responses report their cost. The list is for the estimate.
+   * How calls are billed.
+   * - list: by the seller's price list.
+   * - reported: responses report their cost. The price list is used for the estimate.
    * - deployment: requests name a deployment, and only responses name the model.
-   * - time: it runs on the user's machines. Calls cost ComputeSeconds, and no dollars unless a price file says so.
+   * - time: the model runs on the user's machines. Calls cost ComputeSeconds, and no dollars unless a price file sets a
+   *   price.
    */
   readonly billing: 'list' | 'reported' | 'deployment' | 'time';
   /** With `time` billing, the models that the server forwards to a paid service. */
@@ -326,7 +334,7 @@ export type Service = {
   readonly freePosts: readonly RegExp[];
   /** Set if its batches are metered. `batchRouteOf` then takes precedence over the protocol's routes. */
   readonly batchApi?: BatchApiName;
-  /** Paths that have another format if the version is omitted. Such a POST is paid, and is not read. */
+  /** Paths that use a different format if the version is omitted. A POST to one is paid, and is not parsed. */
   readonly nativePosts?: RegExp;
   /** Headers that name a session, in order of precedence. `IN_BODY` stands for the session field of the body. */
   readonly sessionNames: readonly string[];

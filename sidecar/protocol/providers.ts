@@ -66,9 +66,9 @@ const STAINLESS = {
 const CLAUDE_CODE = 'x-claude-code-session-id';
 const MCP = 'mcp-session-id';
 /**
- * The first one that is present wins. In order: two Codex headers, the parent session of an opencode subagent, the
- * header that many clients use, and Flyball's own. The parent comes first, so that a subagent counts in its parent's
- * session.
+ * The headers that name a session, in order of precedence: two Codex headers, the parent session of an opencode
+ * subagent, the header that many clients use, and Flyball's own. The parent comes first, so that a subagent counts
+ * towards its parent's session.
  */
 const SESSION_HEADERS = [
   'session-id',
@@ -151,7 +151,7 @@ export const BUILT_IN_PROVIDERS: readonly Provider[] = [
     baseUrlVariables: ['GOOGLE_GEMINI_BASE_URL'],
     keyVariable: 'GEMINI_API_KEY',
     isVersionInBaseUrl: false,
-    // Clients choose among several versions.
+    // No fixed version, because clients choose among several.
     version: '',
     // Users configured this host as a named upstream before Flyball supported its API.
     isKnownByHost: true,

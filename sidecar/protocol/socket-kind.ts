@@ -5,9 +5,10 @@ import { OTHER_SERVICE } from './providers.ts';
 import { routeOf } from './route.ts';
 
 /**
- * - responses: each `response.create` is the call that a POST to the same path makes.
- * - realtime: each response of the model is a call.
- * - unread: the whole session is one call on a paid route whose cost cannot be read.
+ * How the calls on a WebSocket are counted.
+ * - responses: each `response.create` is equivalent to a POST to the same path.
+ * - realtime: each model response is a call.
+ * - unread: the entire session is one paid call that cannot be metered.
  */
 export type SocketKind = 'responses' | 'realtime' | 'unread';
 

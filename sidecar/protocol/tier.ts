@@ -1,9 +1,15 @@
 // The names of service tiers. Providers spell the same tier in several ways; price lists have one name for it.
 
-/** Prepaid capacity (`scale`, `reserved`, `provisioned_throughput`) keeps its name, so that a price file can price it. */
+/**
+ * The names of the standard tier. Prepaid capacity (`scale`, `reserved`, `provisioned_throughput`) is not included, so
+ * that a price file can price it.
+ */
 const STANDARD: ReadonlySet<string> = new Set(['default', 'standard', 'auto', 'on_demand', 'unspecified']);
 
-/** Google writes `SERVICE_TIER_FLEX` or `ON_DEMAND_FLEX`. Callers choose the text, so it is bounded. */
+/**
+ * Matches a tier name, without Google's prefixes as in `SERVICE_TIER_FLEX` or `ON_DEMAND_FLEX`. The length is bounded,
+ * because callers choose the name.
+ */
 const NAME = /^(?:service_tier_|traffic_type_|on_demand_)?([\w-]{1,64})$/;
 
 /** The name of a tier in price lists, in lower case. Undefined for the standard tier, and for an invalid name. */

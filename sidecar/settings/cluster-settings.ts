@@ -55,8 +55,8 @@ type ClusterSettings = SettingsOf<typeof TEXT_SETTINGS> & {
 };
 
 /**
- * Parses a JSON object of strings; '' means no settings. Names that this version does not know are ignored. Throws a
- * Problem (INVALID) that names the chart value.
+ * Parses a JSON object of strings; '' means no settings. Unknown names are ignored.
+ * @throws Problem (INVALID) if a setting is invalid. The message names the chart value.
  */
 export function parseClusterSettings(json: string): ClusterSettings {
   const given = toTexts(json);

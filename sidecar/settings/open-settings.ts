@@ -13,7 +13,10 @@ type SentByControl = {
   readonly prices: { onChange(activate: (update: PriceUpdate) => void): void };
 };
 
-/** Throws a Problem (INVALID) if a local setting is invalid. */
+/**
+ * Loads the prices and user keys.
+ * @throws Problem (INVALID) if a local setting is invalid.
+ */
 export async function openSettings(
   own: SidecarSettings,
   parts: PriceParts,

@@ -20,7 +20,10 @@ export class SentSettings {
         : new SavedFile(join(folder, 'control-settings.json'), 'settings', log);
   }
 
-  /** `activate` is called with each change; '' means no settings. It throws if it cannot use the text. */
+  /**
+   * Registers `activate`, which is called with each change; '' means no settings. `activate` must throw if it cannot
+   * use the text.
+   */
   onChange(activate: (text: string) => void): void {
     this.#activate = activate;
   }

@@ -1,4 +1,4 @@
-// Memory bounds of one sidecar for the things that callers can create in any number.
+// Limits on the state that callers can create in one sidecar, which bound its memory usage.
 
 /** docs/reference/control-plane.md#bounds-on-keys-and-buffers lists the total memory that these bounds allow. */
 export const DECIDER_BOUNDS = {

@@ -101,7 +101,7 @@ async function openControl(
   const { control, state } = settings;
   if (control === undefined) return undefined;
   if (state !== undefined) lifecycle.onStop('state lock', lockState(state), 0);
-  // The gRPC library takes memory, so it is loaded only when needed.
+  // Load the gRPC library only when needed, to save memory.
   const { ControlPlane } = await import('../control/control-plane.ts');
   const plane = new ControlPlane({ control, settings, workload, version, clock, log, ...callbacks });
   lifecycle.onStop('control plane', () => plane.close(), CLOSE_GRACE_MS);

@@ -49,7 +49,7 @@ export async function serveCalls(
   return { port, captured };
 }
 
-/** Serves the gRPC API if a port or socket is set. The gRPC library takes memory, so it is loaded only then. */
+/** Serves the gRPC API if a port or socket is set. To save memory, the gRPC library is loaded only in that case. */
 export async function serveGrpc(
   { grpcPort, grpcSocket, grace }: Pick<SidecarSettings, 'grpcPort' | 'grpcSocket' | 'grace'>,
   lifecycle: Lifecycle,
@@ -113,8 +113,8 @@ export async function serveHealth(
     host: settings.healthHost,
     port: settings.healthPort,
     clock,
-    // A pod that is not ready is removed from its Services, which also cuts off agent routes that call no model. So the
-    // sidecar is ready once it has policies. All other checks are only reported.
+    // The sidecar is ready once it has policies; all other checks are informational. An unready pod is removed from its
+    // Services, which would also cut off agent routes that call no model.
     readiness: () => [
       proxy.isTakingCalls
         ? { name: 'calls', ok: true, detail: 'Calls are taken.' }

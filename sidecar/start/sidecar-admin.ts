@@ -28,7 +28,10 @@ export type SidecarAdminParts = {
   openJobs(): readonly OpenJob[];
 };
 
-/** `history` is undefined under a control plane. Methods reject with a Problem or the system's error. */
+/**
+ * Creates the admin actions. `history` is undefined when using a control plane.
+ * @throws Problem or a system error (as a rejection) from the returned methods.
+ */
 export function createSidecarAdmin(
   { stops, keeper, budgets, openJobs }: SidecarAdminParts,
   history: HistoryReader | undefined,
@@ -52,7 +55,7 @@ export function createSidecarAdmin(
   };
 }
 
-/** The routes for the person at the terminal. A sidecar without a `confirmation`, as in a pod, has none. */
+/** Returns the admin routes for the user at the terminal. A sidecar without a `confirmation`, as in a pod, has none. */
 export function toPersonRoutes(
   stores: SidecarAdminParts,
   history: HistoryReader | undefined,

@@ -57,8 +57,8 @@ export type Sidecar = {
   /** One of the last 10,000 decisions, and how its call ended. */
   decision(id: string): LogEntry | undefined;
   /**
-   * Serves the web UI until the sidecar closes, and resolves to its port. Rejects with a Problem on failure, and always
-   * when using a control plane.
+   * Serves the web UI until the sidecar closes, and resolves to its port.
+   * @throws Problem (as a rejection) on failure, and always when using a control plane.
    */
   servePage(options: OwnPageOptions): Promise<number>;
   /** Reopens the decision log by path after a rotation. No line is lost. Never throws. */
@@ -174,7 +174,7 @@ async function start(
   governor.active.onChange(() => proxy.interruptStopped());
   const activity = () => records.activity(proxy.openByAgent());
   control?.usage.start({ sums: records.sums, activity });
-  // Started first and so stopped last: while calls drain, probes and scrapes are still answered.
+  // Start the health server first so that it stops last, and still serves probes and scrapes while calls drain.
   const watched = { ...governorParts, proxy, saved, telemetry, userTokens };
   const healthPort = await serveHealth(settings, parts, { clock, lifecycle }, watched);
   await bypass?.start({ upstreams, control, ownPort: healthPort, hasCalled: () => activity().length > 0 });

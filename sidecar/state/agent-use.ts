@@ -5,10 +5,16 @@ import type { UseRecord } from '../../core/key/durable-use.ts';
 import { OF_BUCKET, toRecord, toRow, UPSERT } from './use-database.ts';
 import { inOneStep, listUse } from './use-list.ts';
 
-/** In the format of key-name.ts, a key begins with its trust level and its verified user. */
+/**
+ * The index of the first key value. In the format of key-name.ts, a key begins with its trust level and its verified
+ * user.
+ */
 const FIRST_VALUE = 2;
 
-/** The saved records whose key has this agent. Throws as `listUse` does. */
+/**
+ * Returns the saved records whose key contains this agent.
+ * @throws Problem in the same cases as `listUse`.
+ */
 export function listAgentUse(directory: string, agent: string): UseRecord[] {
   return listUse(directory).filter((record) => record.key[agentAt(record)] === agent);
 }

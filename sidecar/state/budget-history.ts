@@ -7,14 +7,20 @@ import { appendLinesSync, parseJsonLines } from '../../lib/state-file/json-lines
 
 const FILE = 'budgets.jsonl';
 
-/** Appends to the history in `folder`, the user's state folder. Throws on file system errors. */
+/**
+ * Appends to the history in `folder`, the user's state folder.
+ * @throws Error from the file system if the write fails.
+ */
 export function appendBudgetHistory(folder: string, records: readonly BudgetRecord[]): void {
   // A crash may have left an unterminated line.
   const lines = records.map((record) => `\n${JSON.stringify(record)}`).join('');
   appendLinesSync(join(folder, FILE), lines, { flush: true });
 }
 
-/** Returns all records, oldest first, skipping corrupt lines. Throws on file system errors. */
+/**
+ * Returns all records, oldest first, skipping corrupt lines.
+ * @throws Error from the file system if the history cannot be read.
+ */
 export function readBudgetHistory(folder: string): BudgetRecord[] {
   const path = join(folder, FILE);
   const text = existsSync(path) ? readFileSync(path, 'utf8') : '';

@@ -46,7 +46,7 @@ export function writeLearned(directory: string, answers: readonly LearnedAnswers
     writeFileSync(written, JSON.stringify({ format: FORMAT, answers: kept }), { mode: 0o600 });
     renameSync(written, file);
   } catch {
-    // The next process learns the lengths again.
+    // Ignore the error, because the next process can learn the lengths again.
   }
 }
 

@@ -28,7 +28,7 @@ export class OwnBudgets {
     this.#options = options;
   }
 
-  /** See `Governor.changeBudget`. */
+  /** Applies a top-up, a reset or an undo. See `Governor.changeBudget`. */
   act(action: BudgetAction): BudgetResult {
     const { governor, metrics, log, recordFolder } = this.#options;
     const result = governor.changeBudget(action);
@@ -43,7 +43,10 @@ export class OwnBudgets {
     return result;
   }
 
-  /** Every recorded change of this user's budgets. Throws on file system errors. */
+  /**
+   * Returns every recorded change to this user's budgets.
+   * @throws Error from the file system if the history cannot be read.
+   */
   history(): readonly HistoryRecord[] {
     const { recordFolder } = this.#options;
     return recordFolder === undefined ? [] : readBudgetHistory(recordFolder);

@@ -1,4 +1,4 @@
-// Sets up the usage that persists across restarts. With its own directory, a process saves budgets and slow limits.
+// Sets up the usage that persists across restarts. A process with its own folder saves budgets and slow limits there.
 // Otherwise it shares budgets with the user's other runs. Learned response lengths are saved in the same folder.
 
 import { resolve } from 'node:path';
@@ -33,8 +33,8 @@ export type PersistentUsage = {
   /** Includes what earlier processes learned, once a state folder is open. */
   readonly estimator: Estimator;
   /**
-   * Call this before the rules are enforced. If they are the first rules, it throws a Problem for an unreadable budget
-   * file.
+   * Prepares storage for these rules. Call it before they are enforced.
+   * @throws Problem if these are the first rules and the budget file cannot be read.
    */
   prepare(rules: readonly LimitRule[], isFirst: boolean): void;
   /** The absolute path of the folder in which usage is currently saved. */
@@ -56,8 +56,8 @@ const UNSAVED = 'usage cannot be saved, so budgets deny calls until it can';
 const ALONE = 'PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;';
 
 /**
- * `place` is the process's own directory or the user's folder. Throws a Problem if the process's own directory cannot
- * be used.
+ * Opens persistent usage. `place` is either a folder exclusive to this process, or the user's shared folder.
+ * @throws Problem if the exclusive folder cannot be used.
  */
 export function openPersistentUsage(
   place: string | BudgetFolder | undefined,
@@ -144,7 +144,10 @@ function stateCheck({ isFailing }: Pick<UseSaver, 'isFailing'>): ReadinessCheck 
 
 // The SQLite usage store of a single process. Each write is one transaction that is on disk before it returns.
 
-/** Opens the store in a directory. Throws the Problems of `openUseDatabase`. */
+/**
+ * Opens the usage store in a folder.
+ * @throws Problem in the same cases as `openUseDatabase`.
+ */
 export function openSqliteUseStore(directory: string): UseStore {
   const { database, file, checkPlace } = openUseDatabase(directory, ALONE);
   const upsert = database.prepare(UPSERT);

@@ -31,8 +31,8 @@ export class SharedBudgets implements SharedSpending {
   }
 
   /**
-   * Opens the budgets in this folder. Throws like `openUseDatabase`, except for a full disk: in that case each step
-   * fails until space is freed.
+   * Opens the budgets in this folder. On a full disk it does not throw, but each step fails until space is freed.
+   * @throws Problem in the other cases listed for `openUseDatabase`.
    */
   open(directory: string): void {
     try {
@@ -70,7 +70,7 @@ export class SharedBudgets implements SharedSpending {
       this.#store?.end(due);
       return true;
     });
-    // A step that writes nothing succeeds on a full disk too.
+    // Only a successful write proves recovery, because a step that writes nothing also succeeds on a full disk.
     if (isSaved && due !== undefined && this.#isFailing) {
       this.#isFailing = false;
       this.#observer.recovered();

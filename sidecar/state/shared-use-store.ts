@@ -24,7 +24,10 @@ import {
   type UseDatabase,
 } from './use-database.ts';
 
-/** A commit survives the crash of any process. A power failure may lose the latest commits. */
+/**
+ * The pragmas for a shared database. A commit survives the crash of any process, but a power failure may lose the
+ * latest commits.
+ */
 const TOGETHER = 'PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;';
 
 /**
@@ -51,7 +54,10 @@ const KEPT_MS = 86_400_000;
  */
 const FEW_ROWS = 1_000;
 
-/** A store that several processes share. All methods throw a Problem if the file cannot be used. */
+/**
+ * A usage store that several processes share.
+ * @throws Problem from any method if the file cannot be used.
+ */
 export class SharedUseStore {
   readonly #clock: Clock;
   readonly #opened: UseDatabase;
@@ -62,7 +68,10 @@ export class SharedUseStore {
   #checkedMs = 0;
   #seenMs = 0;
 
-  /** Throws the Problems of `openUseDatabase`. */
+  /**
+   * Opens the store in this folder.
+   * @throws Problem in the same cases as `openUseDatabase`.
+   */
   constructor(directory: string, clock: Clock) {
     this.#clock = clock;
     this.#opened = openUseDatabase(directory, TOGETHER);
@@ -75,8 +84,9 @@ export class SharedUseStore {
   }
 
   /**
-   * Locks out other processes until `end`, and calls `look`. `isChanged`: other processes have written since the last
-   * step, or may be gone. If this throws, no step has begun.
+   * Locks out other processes until `end`, and calls `look`. `isChanged` is true if other processes have written since
+   * the last step, or may have exited.
+   * @throws Problem if the file cannot be used. No step has begun in that case.
    */
   begin(look: (isChanged: boolean) => void): void {
     this.#opened.checkPlace();
@@ -186,7 +196,8 @@ function prepare(database: DatabaseSync, wallMs: number) {
           AND used <= most_allowed + iif(json_valid(extras), ifnull(extras ->> '$.extras.units', 0), 0)))`,
     )
     .run(wallMs);
-  // Runs may be too short to sweep idle buckets, or have other policies. No idle timeout is this long.
+  // Delete long-idle buckets here, because runs may be too short to sweep them, or may have other policies. The age
+  // exceeds every idle timeout.
   database
     .prepare('DELETE FROM bucket_use WHERE idle_end IS NOT NULL AND wall_ms < ?')
     .run(wallMs - 2 * MOST_IDLE_MS);

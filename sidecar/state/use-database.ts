@@ -16,7 +16,7 @@ import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { FullDisk, hasNoRoom, isOutOfSpace } from '../../lib/state-file/full-disk.ts';
 
-/** "Flyb": marks a file as ours. */
+/** The SQLite application id, "Flyb" in ASCII, which marks a file as Flyball's. */
 const APPLICATION_ID = 0x46_6c_79_62;
 /** The schema version. A file of another version is rejected. */
 const VERSION = 1;
@@ -85,15 +85,17 @@ export type UseDatabase = {
   /** The path of the file. */
   readonly file: string;
   /**
-   * Throws a Problem (UNAVAILABLE) if the file was moved or deleted, because no later run would find further writes.
+   * Checks that the file is still at its path. Otherwise no later run would find further writes.
+   * @throws Problem (UNAVAILABLE) if the file was moved or deleted.
    */
   checkPlace(): void;
 };
 
 /**
- * Opens the state file, and creates its directory if needed. Only its owner can read it. `locking` is the SQL that runs
- * first. Throws a Problem that names the fix:
- * - INVALID if the file is corrupt, not Flyball's or of another version.
+ * Opens the state file, and creates its folder if needed. Only the file's owner can read it. `locking` is the SQL that
+ * runs first.
+ * @throws Problem whose message includes the fix:
+ * - INVALID if the file is corrupt, not Flyball's, or of another version.
  * - CONFLICT while another process has locked it.
  * - UNAVAILABLE if it cannot be opened at all.
  */
@@ -139,8 +141,8 @@ function prepare(database: DatabaseSync, file: string, locking: string): void {
 }
 
 /**
- * Whether the schema exists; false for an empty file. Throws a Problem (INVALID) if the file is not Flyball's, or of
- * another version.
+ * Whether the schema exists; false for an empty file.
+ * @throws Problem (INVALID) if the file is not Flyball's, or is of another version.
  */
 export function hasSchema(database: DatabaseSync, file: string): boolean {
   const applicationId = pragma(database, 'application_id');
@@ -180,7 +182,10 @@ export function toRow(record: UseRecord): (string | number | null)[] {
   return [...name, used, savedMs, mostAllowed, periodEndMs, extras, idleEnd, setBack];
 }
 
-/** Converts a row to a record. Throws a Problem (INVALID) if the row is invalid. */
+/**
+ * Converts a row to a record.
+ * @throws Problem (INVALID) if the row is invalid.
+ */
 export function toRecord(row: Readonly<Record<string, unknown>>, file: string): UseRecord {
   const record = readRecord(row);
   if (record === undefined) throw invalidFile(file, 'has an invalid row', MOVE_AWAY);
@@ -199,7 +204,7 @@ function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefin
   const setBack = parseSetBack(row.set_back, wallMs);
   return {
     ruleId: String(row.rule_id),
-    kind: row.kind as BucketName['kind'], // The table checks it.
+    kind: row.kind as BucketName['kind'], // The table enforces this.
     key,
     payer: String(row.payer),
     used,
@@ -287,6 +292,6 @@ function isFull(error: unknown, file: string): boolean {
 
 /** The primary result code; -1 if the error is not from SQLite. */
 function codeOf(error: unknown): number {
-  const code = (error as { errcode?: unknown } | undefined)?.errcode; // Errors of node:sqlite carry it.
+  const code = (error as { errcode?: unknown } | undefined)?.errcode; // Set by node:sqlite.
   return typeof code === 'number' ? code & 0xff : -1;
 }

@@ -19,12 +19,13 @@ import {
   type UseDatabase,
 } from './use-database.ts';
 
-/** A process that opens or closes the file locks it briefly. */
+/** Read-only options, with a short timeout because a process that opens or closes the file locks it briefly. */
 const READ_ONLY = { readOnly: true, timeout: 100 };
 
 /**
- * All saved records; none if the folder has no state file. Throws the Problems of `openUseDatabase`, including CONFLICT
- * while one process has an exclusive lock on the folder.
+ * Returns all saved records, or none if the folder has no state file.
+ * @throws Problem in the same cases as `openUseDatabase`, including CONFLICT while a process has an exclusive lock on
+ * the folder.
  */
 export function listUse(directory: string): UseRecord[] {
   if (!existsSync(join(directory, 'use.db'))) return [];
@@ -46,7 +47,10 @@ export function readUse(directory: string): UseRecord[] {
   }
 }
 
-/** Deletes the records that `isOver` selects, in one transaction. Throws as `listUse` does. */
+/**
+ * Deletes the records that `isOver` selects, in one transaction.
+ * @throws Problem in the same cases as `listUse`.
+ */
 export function deleteSavedUse(directory: string, isOver: (record: UseRecord) => boolean): void {
   if (!existsSync(join(directory, 'use.db'))) return;
   inOneStep(directory, (opened) => {
@@ -67,7 +71,10 @@ export function isRunning({ periodEndMs, idleEnd }: UseRecord, wallMs: number): 
   return (idleEnd?.atMs ?? periodEndMs) > wallMs;
 }
 
-/** Applies these actions to the saved budgets in one transaction. Throws as `listUse` does. */
+/**
+ * Applies these actions to the saved budgets in one transaction.
+ * @throws Problem in the same cases as `listUse`.
+ */
 export function changeSavedUse(
   directory: string,
   actions: readonly BudgetAction[],
@@ -92,7 +99,10 @@ function change({ database, file }: UseDatabase, action: BudgetAction, wallMs: n
   return result;
 }
 
-/** Runs `step` in one transaction. Throws as `listUse` does. */
+/**
+ * Runs `step` in one transaction.
+ * @throws Problem in the same cases as `listUse`.
+ */
 export function inOneStep<T>(directory: string, step: (opened: UseDatabase) => T): T {
   const opened = openUseDatabase(directory, '');
   try {

@@ -5,7 +5,7 @@ import type { UseStore } from './use-store.ts';
 
 /** Notified when saving fails and when it recovers. */
 export type SaverObserver = {
-  /** A write failed. `isFirst`: it is the first failure since the last success. */
+  /** Called when a write fails. `isFirst` is true for the first failure since the last success. */
   failed(error: unknown, isFirst: boolean): void;
   recovered(): void;
 };
@@ -17,7 +17,10 @@ export class UseSaver implements Saving {
   readonly #observer: SaverObserver;
   #isFailing = false;
 
-  /** Throws a Problem if the store cannot be read. */
+  /**
+   * Loads the saved usage from the store.
+   * @throws Problem if the store cannot be read.
+   */
   constructor(store: UseStore, observer: SaverObserver) {
     this.#store = store;
     this.#observer = observer;

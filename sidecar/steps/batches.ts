@@ -33,7 +33,10 @@ export function unreadBatchStep(governor: Governor, path: string): AdmissionStep
   return createStep(governor, OTHER_PROVIDER);
 }
 
-/** `toolProblem` says why tool rules cannot be applied to the batch. It is undefined if they need not be. */
+/**
+ * Creates the step. `toolProblem` explains why tool rules cannot be applied to the batch, or is undefined if they do
+ * not need to be.
+ */
 function createStep(governor: Governor, toolProblem: string | undefined): AdmissionStep {
   const judge = (calls: readonly PendingCall[]): DenyObjection | undefined => {
     const { enforcesToolCallsInAnswers, readsToolCallsInAnswers, policies } = governor.active;
@@ -58,7 +61,10 @@ function toolProblemOf(input: InputSummary): string | undefined {
   return input.offersTools ? OFFERS_TOOLS : undefined;
 }
 
-/** Without this check, one model's call would wait forever for a refund from another call in the batch. */
+/**
+ * Denies a batch whose models exceed a limit in total. Without this check, one model's call would wait forever for a
+ * refund from another call in the batch.
+ */
 function denyTogether(governor: Governor, calls: readonly PendingCall[]): DenyObjection | undefined {
   if (calls.some(({ reservations }) => reservations.length > 0)) return undefined;
   for (const { rule, call, preview } of previewJointly(governor, calls)) {

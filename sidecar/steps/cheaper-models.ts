@@ -23,7 +23,7 @@ import type {
 import type { CallRequest } from '../call/call-request.ts';
 import type { Governor } from '../call/governor.ts';
 
-/** The call for a cheaper model that a budget offers. */
+/** A variant of the call for a cheaper model that a budget offers. */
 type Offered = ModelVariant & { readonly offer: ModelOffer };
 
 export function cheaperModels(governor: Governor): AdmissionStep {
@@ -113,7 +113,9 @@ class ModelChoice {
     return this.#take(this.#find(offersInsteadOf(denial, this.#offers)));
   }
 
-  /** Checks the offers again: with a grant, owners report the spend of budgets that this sidecar did not know. */
+  /**
+   * Checks the offers again after a grant, because owners report budget spending that this sidecar did not know about.
+   */
   afterGrant(): Objection | undefined {
     const [own] = this.call.reservations;
     if (own === undefined || this.#offers.every(({ spentPercent }) => spentPercent !== undefined))

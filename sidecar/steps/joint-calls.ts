@@ -38,7 +38,8 @@ const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls', 'Concurrenc
 const ONE_AT_A_TIME = 'The request makes several calls at once: send them one at a time.';
 
 export function callsFitTogether(governor: Governor): AdmissionStep {
-  // A WeakSet, because the calls refer to a body that must not stay in memory while its response streams.
+  // The call lists that were already planned. It is a WeakSet, because the calls reference a body that must not stay in
+  // memory while its response streams.
   const planned = new WeakSet<readonly PendingCall[]>();
   const judge = ({ calls, content }: OpenAdmission): Objection | undefined => {
     if (calls.length < 2 || planned.has(calls)) return undefined;
@@ -57,8 +58,8 @@ export function callsFitTogether(governor: Governor): AdmissionStep {
 }
 
 /**
- * Charges nothing. A forbidden call is denied first, which gives the better reason and avoids a needless approval
- * request.
+ * Checks that the calls fit their limits together, without charging anything. A forbidden call is denied first, which
+ * gives a more useful reason and avoids a needless approval request.
  */
 function plan(governor: Governor, calls: readonly PendingCall[], isBatch: boolean): Objection | undefined {
   const demands = new Map<string, JointDemand>();
@@ -158,7 +159,10 @@ function bucketsOf(call: Call, rules: readonly LimitRule[]): Bucket[] {
     .map((rule) => ({ id: `${rule.id}\n${keyText(keyOf(rule, call))}`, rule }));
 }
 
-/** The request with a cost of 0 in each unit whose buckets are all charged by earlier calls of the request. */
+/**
+ * Returns the request with a cost of 0 for each unit whose buckets were all charged by earlier calls of the same
+ * request.
+ */
 function withoutCharged(
   request: CallRequest,
   buckets: readonly Bucket[],

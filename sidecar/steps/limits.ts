@@ -1,5 +1,5 @@
-// The steps that reserve each call's cost: under the agent's own limits, and then under those of each agent that called
-// it and pays. A call keeps its reservations while the next one waits for a limit.
+// The steps that reserve each call's cost: first under the agent's own limits, and then under those of each payer (an
+// agent that delegated work to it). A call keeps its reservations while the next call waits for a limit.
 
 import { UNIT_INDEX } from '../../core/call/unit.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
@@ -39,7 +39,7 @@ export function payerLimits(governor: Governor): AdmissionStep {
   };
 }
 
-/** Makes one reservation after the other, until a call is held or denied. */
+/** Makes reservations one at a time, until a call is held or denied. */
 abstract class Reserving implements StepRun {
   protected readonly governor: Governor;
   protected readonly admission: OpenAdmission;
@@ -123,7 +123,10 @@ abstract class Reserving implements StepRun {
   }
 }
 
-/** A tool call that was counted in a model's response is not counted again when the agent makes it. */
+/**
+ * Reserves under the agent's own limits. A tool call that was counted in a model's response is not counted again when
+ * the agent makes it.
+ */
 class OwnReserving extends Reserving {
   /** For each call that matches a counted one, the function that restores the match. Most requests have none. */
   #matches: Map<PendingCall, UndoMatch> | undefined;
@@ -132,7 +135,7 @@ class OwnReserving extends Reserving {
     const { request } = call;
     const ofGroup = request.otherModels && nextGroupRequest(this.governor, call);
     if (ofGroup !== undefined || call.reservations.length > 0) return ofGroup;
-    // A call that was denied or held before may still have its match.
+    // A call that was denied or held earlier may still hold its match to a counted call, so release that first.
     this.#removeMatch(call)?.();
     const match = this.governor.countedCalls.take(request.call);
     if (match === undefined) return request;
@@ -141,7 +144,7 @@ class OwnReserving extends Reserving {
     return { ...request, countedBy: match.rules };
   }
 
-  /** Also releases the payers' reservations. */
+  /** Releases the calls' reservations, including those of payers. */
   release(kept: Kept): void {
     if (kept === 'reservations') return;
     for (const call of this.admission.calls) {

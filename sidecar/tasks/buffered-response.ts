@@ -12,7 +12,7 @@ export const MAX_RESULT_BYTES = 8 * 2 ** 20;
  */
 const MIN_ROOM_BYTES = 32 * 1_024;
 
-/** The callbacks of the code that makes the call. */
+/** The callbacks through which a buffered response reports to its owner. */
 export type ResponseListener = {
   /**
    * Called if the response is too large to buffer. Returns a writer that receives the entire response instead, or
@@ -98,7 +98,7 @@ export class BufferedResponse implements ResponseWriter {
     this.#end('broken');
   }
 
-  /** Notifies the writer immediately that the response is no longer read. */
+  /** Immediately notifies the writer that the response is no longer being read. */
   close(): void {
     const listener = this.#listeners.get('close');
     this.#listeners.clear();
@@ -111,7 +111,7 @@ export class BufferedResponse implements ResponseWriter {
     response.end(this.body, this.#trailers);
   }
 
-  /** Returns its bytes to the budget. Call it once, after the response has ended. */
+  /** Returns the buffered bytes to the memory budget. Call it once, after the response has ended. */
   release(): void {
     this.#budget.take(-this.#buffer.length);
   }

@@ -20,11 +20,12 @@ export type OpenedTasks = {
 
 /** Time allowed for final writes and webhooks at shutdown. */
 
-/** Bounded because the URL is stored with each task. */
+/** Maximum length of a webhook URL, which is stored with each task. */
 const MAX_URL_LENGTH = 512;
 
 /**
- * `shared` is the control plane's storage, if there is one. Throws a Problem (INVALID) for invalid webhook settings.
+ * Sets up tasks. `shared` is the control plane's storage, if there is one.
+ * @throws Problem (INVALID) if the webhook settings are invalid.
  */
 export function openTasks(
   { state, namespace, taskWebhooks = [], taskWebhookKeys: keys }: SidecarSettings,

@@ -64,7 +64,7 @@ export class RunningTask {
     return this.#outcome.executed === true && this.#outcome.response !== undefined ? 'answered' : 'ended';
   }
 
-  /** Makes the call. To be called once. */
+  /** Starts the call. Call this once. */
   start({ response, connection }: Pick<Messages, 'response' | 'connection'>): void {
     const { waitMs, idempotency } = this.#context.request;
     if (!connection.isOpen) {
@@ -93,7 +93,7 @@ export class RunningTask {
     if (this.#call.isInterrupted(denialOf)) void this.abort({ state: 'failed', reason: 'INTERRUPTED' });
   }
 
-  /** See `TaskCall.drain`. */
+  /** Prevents further attempts during shutdown. See `TaskCall.drain`. */
   drain(): void {
     this.#call.drain();
   }
@@ -122,7 +122,10 @@ export class RunningTask {
     sendResponse(caller, this.#context.request.toAccepted(this.task));
   }
 
-  /** Cancels the call, unless the caller has an idempotency key and so may come back for the task. */
+  /**
+   * Cancels the call when the caller disconnects, unless the caller sent an idempotency key and may therefore retrieve
+   * the task later.
+   */
   #callerLeft(): void {
     if (this.#takeCaller() !== undefined && this.#context.request.idempotency === undefined)
       this.#call.abort({ state: 'cancelled' });
@@ -167,7 +170,7 @@ export class RunningTask {
     if (stored !== undefined && isOpen(stored.task)) return;
     this.#isDone = true;
     clearInterval(this.#saver);
-    // Another sidecar may have ended it.
+    // Respond to the caller if it is still waiting, because another sidecar may have ended the task.
     this.#acknowledge();
     this.#call.abort({ state: 'cancelled' });
     this.#call.release();

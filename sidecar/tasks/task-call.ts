@@ -24,10 +24,11 @@ export type CallListener = Pick<ResponseListener, 'overflowed'> & {
   /** The call was denied, and will be retried after this time. */
   queued(waitMs: number): void;
   /**
-   * Whether the task's lease is valid. Without it, another sidecar may have declared that the task never runs again.
+   * Whether the task's lease is valid. If not, another sidecar may already have marked the task as one that will never
+   * run again.
    */
   hasLease(): boolean;
-  /** Called once. `whole` is the response that a caller without a task would have got. */
+  /** Called once. `whole` is the response that the caller would have received without a task. */
   ended(outcome: TaskOutcome, whole?: BufferedResponse): void;
 };
 

@@ -3,7 +3,9 @@
 import { hash } from 'node:crypto';
 import type { Call } from '../../core/call/call.ts';
 
-/** The `caller` of a `TaskKey`. An unverified user is a different caller from a verified user of the same name. */
+/**
+ * Returns the `caller` of a `TaskKey`. An unverified user and a verified user with the same name are different callers.
+ */
 export function taskCallerOf({
   tenant,
   agent,

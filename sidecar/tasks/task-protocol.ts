@@ -19,15 +19,19 @@ export type IncomingCall = {
 };
 
 /**
- * `submit`: a call that may become a task. `query`: a request about one of our tasks. Methods throw Problems for the
- * caller.
+ * A request that the sidecar serves itself. `submit` is a call that may become a task, and `query` is a request about a
+ * Flyball task.
+ * @throws Problem from its methods, whose message can be shown to the caller.
  */
 export type ServedIntent = { toProblemAnswer(problem: Problem): HttpResponse } & (
   | { readonly kind: 'submit'; toRequest(): TaskRequest }
   | { readonly kind: 'query'; answer(caller: string): Promise<HttpResponse> }
 );
 
-/** `edit`: an ordinary call whose response must show support for tasks. For `mends`, see `EditedResponse`. */
+/**
+ * What a request asks for. `edit` is an ordinary call whose response must advertise task support. For `mends`, see
+ * `EditedResponse`.
+ */
 export type TaskIntent =
   | ServedIntent
   | { readonly kind: 'edit'; readonly edit: MessageEdit; readonly mends?: number };
@@ -47,7 +51,10 @@ const KEY = /^[\x20-\x7e]{1,255}$/;
 /** Redirect statuses that resend the same request elsewhere (RFC 9110, 15.4.8 and 15.4.9). */
 const REDIRECTING = [307, 308];
 
-/** Throws a Problem (INVALID) for a malformed key. */
+/**
+ * Parses the idempotency key of a request.
+ * @throws Problem (INVALID) if the key is malformed.
+ */
 export function toIdempotency(
   key: unknown,
   { below, pathAndQuery }: UpstreamTarget,
@@ -59,7 +66,7 @@ export function toIdempotency(
       'INVALID',
       'an idempotency key must be 1 to 255 printable ASCII characters, such as a UUID',
     );
-  // A client that follows a redirect sends its key again, with another request.
+  // Scope the key to the path, because a client that follows a redirect resends its key with a different request.
   return { key: below === 'origin' ? `${key}\n${pathAndQuery}` : key, content: toContent() };
 }
 

@@ -31,7 +31,7 @@ export type TaskRequest = Pick<TaskPlan, 'tool' | 'ttlMs'> & {
   readonly body: Buffer;
   /** How long the caller waits for the tool's own response. `never`: the caller accepts only a task. */
   readonly waitMs: number | 'never';
-  /** `content` is the same for each retry of the call. */
+  /** The idempotency key, if any. `content` is the same for each retry of the call. */
   readonly idempotency: { readonly key: string; readonly content: string } | undefined;
   /** The body of a request that cancels the call, if closing its connection does not. */
   readonly cancellation?: Buffer | undefined;

@@ -66,7 +66,7 @@ export class TaskRouter {
         });
         startCall({ ...messages, request: toCallHead(messages.request), response });
       } else {
-        // The call of a task has a body of its own.
+        // Release the request body's memory, because the task's call has its own copy.
         messages.body.gate?.release();
         this.#serve(intent, messages, target, startCall).catch((error: unknown) =>
           this.#fail(messages, error, intent),
@@ -98,7 +98,7 @@ export class TaskRouter {
     });
   }
 
-  /** If no task can be stored, a call that only prefers a task is made without one. */
+  /** Submits a task. If it cannot be stored and the call only prefers a task, the call is made without one. */
   async #submit(submission: Submission): Promise<void> {
     const { request, callback, messages, startCall } = submission;
     try {

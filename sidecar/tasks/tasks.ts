@@ -58,7 +58,11 @@ const UNSTORED_TEXTS: Readonly<Record<UnstoredEnd, string>> = {
   ended: 'The call has ended, but that is not stored yet. The task says how when the store of tasks is back.',
 };
 
-/** Methods reject with a Problem that can be shown to the caller. */
+/**
+ * The tasks of one sidecar.
+ * @throws Problem (as a rejection) from any async method unless stated otherwise. Its message can be shown to the
+ * caller.
+ */
 export class Tasks {
   readonly records: TaskRecords;
   readonly clock: Clock;
@@ -84,7 +88,7 @@ export class Tasks {
     return this.#open.used;
   }
 
-  /** The `member` of this user's tasks. */
+  /** Returns the team member that this user's tasks are attributed to. */
   memberOf(user: string): string | undefined {
     return this.#isTeam ? hash('sha256', user).slice(0, 32) : undefined;
   }
@@ -214,7 +218,7 @@ export class Tasks {
       if (stored === undefined) release();
     }
     if (stored === undefined) return false;
-    // Negative, because real connections have positive ids.
+    // The id is negative, because real connections have positive ids.
     const connection = { id: -++this.#started, isOpen: true };
     const done = (): void => {
       this.#running.delete(plan.id);

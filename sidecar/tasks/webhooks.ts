@@ -12,13 +12,13 @@ import type { Tasks } from './tasks.ts';
 export type WebhookOptions = TaskRecordsContext & {
   /** The allowlist of webhook URLs. */
   readonly callbacks: readonly string[];
-  /** Each key adds a signature, so that keys can be rotated. */
+  /** The signing keys. Each key adds a signature, so that keys can be rotated. */
   readonly keys: Secret<readonly Buffer[]>;
   readonly namespace: string;
   readonly egress: Egress;
 };
 
-/** An attempt times out before the next one may begin. */
+/** The timeout of one attempt. It expires before the next attempt may begin. */
 const TIMEOUT_MS = MIN_NOTIFY_GAP_MS - 5_000;
 
 const MAX_SENDING = 64;
@@ -40,7 +40,10 @@ export class Webhooks {
     tasks.records.events.on('ended', (stored) => this.#notify(stored));
   }
 
-  /** Retries failed webhooks and those left by dead workers. Rejects if the store fails. */
+  /**
+   * Retries failed webhooks, and those left by dead workers.
+   * @throws Problem (as a rejection) if the store fails.
+   */
   async sweep(): Promise<void> {
     const { store, worker } = this.#tasks.records.storage;
     const due = await store.due({ worker, callbacks: this.#options.callbacks });
@@ -111,7 +114,7 @@ export class Webhooks {
 function toEvent({ id, state, executed, reason, createdMs, updatedMs }: Task, namespace: string) {
   return {
     specversion: '1.0',
-    // An idempotency key may be used again after its task has expired.
+    // Include the creation time, because an idempotency key may be reused after its task has expired.
     id: `${id}_${createdMs}`,
     source: `urn:flyball:${namespace}`,
     type: 'dev.flyball.task.ended.v1',

@@ -1,17 +1,17 @@
-// Some SDKs read the base URL of another provider, which the sidecar has set. Their calls arrive at that provider's
-// address, but their prompts and keys are meant for another host.
-// - `AzureOpenAI` of the JavaScript SDK prefers OPENAI_BASE_URL to AZURE_OPENAI_ENDPOINT.
-// - Google's Python SDK reads GOOGLE_GEMINI_BASE_URL if only a variable selects Vertex AI.
+// Reroutes calls from SDKs that read another provider's base URL variable, which the sidecar has set. Their calls
+// arrive at that provider's address, but their prompts and keys are meant for a different host.
+// - `AzureOpenAI` in the JavaScript SDK prefers OPENAI_BASE_URL to AZURE_OPENAI_ENDPOINT.
+// - Google's Python SDK reads GOOGLE_GEMINI_BASE_URL if Vertex AI is selected only by an environment variable.
 
 import { GOOGLE_ENDING, providerOf } from '../../lib/agent-env/base-urls.ts';
 import type { Provider } from '../protocol/providers.ts';
 import type { RequestTarget, UpstreamTarget } from './target.ts';
 import type { Upstream } from './upstream.ts';
 
-/** Only Azure has this query parameter, and that client always sends it. */
+/** Identifies a call from `AzureOpenAI`, which always sends this query parameter. Only Azure uses it. */
 const API_VERSION = /[?&]api-version=/;
 
-/** The Gemini API has neither projects nor publishers. */
+/** Identifies a Vertex AI path. The Gemini API has neither projects nor publishers. */
 const OF_VERTEX = /^\/v1\w*\/(?:projects|publishers)\//;
 
 const AMBIGUOUS = 'This call is for Azure, of which the pod has several: give AzureOpenAI a baseURL.';

@@ -1,4 +1,4 @@
-// Sends a request in a second form if the upstream rejects the first one. The handler sees only one response.
+// Resends a request in an alternative form if the upstream rejects the original. The handler sees only one response.
 
 import type {
   Dispatcher,

@@ -1,10 +1,10 @@
-// Keeps a sidecar from forwarding calls to itself, which would count one call again and again.
+// Prevents a sidecar from forwarding calls to itself, which would count the same call repeatedly.
 
 import { providerOf } from '../../lib/agent-env/base-urls.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { UpstreamTable } from './upstream-table.ts';
 
-/** A sidecar rejects a request with any other Host header. */
+/** The host names of a local sidecar, which rejects requests with any other Host header. */
 const OWN_HOSTS = ['127.0.0.1', 'localhost', '[::1]'];
 
 /** Whether the URL points to the local sidecar on this port. */
@@ -12,7 +12,10 @@ export function isSidecarAt(url: URL | null, port: number): boolean {
   return url?.protocol === 'http:' && OWN_HOSTS.includes(url.hostname) && Number(url.port || 80) === port;
 }
 
-/** Throws a Problem (INVALID) if an upstream is the sidecar at `port`. */
+/**
+ * Checks that no upstream is the sidecar at `port`.
+ * @throws Problem (INVALID) if one is.
+ */
 export function checkNoLoop({ upstreams, providers }: UpstreamTable, port: number): void {
   for (const [name, { origin }] of upstreams) {
     if (!isSidecarAt(URL.parse(origin), port)) continue;

@@ -21,7 +21,7 @@ type KeyPlaces = Pick<Service, 'keyHeaders' | 'keyParameter'>;
 /** The optional authentication scheme before a key in a header. */
 const SCHEME = /^(?:[Bb]earer +)?$/;
 
-/** A request without the placeholder passes unchanged. */
+/** Replaces the placeholder with the stored API key. A request without the placeholder is forwarded unchanged. */
 export class KeyedDispatcher implements Dispatcher {
   readonly #inner: Dispatcher;
   readonly #places: KeyPlaces;
@@ -95,7 +95,10 @@ export function failSoon(handler: ResponseHandler, error: Error): Transfer {
   return { pause: () => undefined, resume: () => undefined, abort: () => clearImmediate(failing) };
 }
 
-/** A shorter key, such as `anything`, may be a word that a model writes. It is masked only in errors. */
+/**
+ * The minimum length of a key that is masked in every response. A shorter key, such as `anything`, may be a word that a
+ * model writes, so it is masked only in errors.
+ */
 export const MIN_UNIQUE_LENGTH = 16;
 
 // Masks the API key in a response. Providers and gateways quote a key that they reject.
@@ -110,7 +113,7 @@ export class MaskedResponse implements ResponseHandler {
   #treatment: 'mask' | 'pass' | 'drop' = 'mask';
   #held: Buffer = NO_BYTES;
 
-  /** `key`: ASCII, not empty. */
+  /** `key` must be non-empty ASCII. */
   constructor(handler: ResponseHandler, key: string) {
     this.#handler = handler;
     this.#key = key;

@@ -61,7 +61,8 @@ function statOf(path: string): Stats | undefined {
 }
 
 /**
- * Changes whenever the path does. Kubelet updates a volume by swapping a link, which changes the folder and every file.
+ * Returns a value that changes whenever the file or folder changes. Kubelet updates a volume by swapping a link, which
+ * changes the folder and every file.
  */
 function versionOf(path: string): string {
   const stats = statOf(path);
@@ -75,7 +76,7 @@ function filesAt(path: string): string[] {
 
 function certificatesIn(file: string): string[] {
   const stats = statOf(file);
-  // Reading a pipe would block every call.
+  // Read only regular files, because reading a pipe would block every call.
   if (stats?.isFile() !== true || stats.size > MAX_FILE_BYTES) return [];
   return attempt(() => readTextFileSync(file).match(CERTIFICATE) ?? fromKeyStore(readFileSync(file))) ?? [];
 }

@@ -11,7 +11,11 @@ import type { PoolOptions } from '../transport/http1/connection-pool.ts';
 import type { Dispatcher } from '../transport/http1/dispatcher.ts';
 import { UndiciTransfer } from './undici-transfer.ts';
 
-/** Throws a Problem (INVALID) if a proxy is not a URL. The value is not quoted, because it may contain a password. */
+/**
+ * Creates a dispatcher that connects through the proxy.
+ * @throws Problem (INVALID) if a proxy is not a URL. The message does not quote the value, which may contain a
+ * password.
+ */
 export function createProxyDispatcher(
   { origin, hostname }: URL,
   given: ProxySettings,
@@ -22,10 +26,10 @@ export function createProxyDispatcher(
     httpsProxy: toProxyUrl(given.httpsProxy),
     noProxy: isInNetworks(hostname, given.noProxy) ? '*' : given.noProxy,
   };
-  // Given `ca`, each new connection would parse all certificates.
+  // Pass a prebuilt context, because with `ca` each new connection would parse all certificates again.
   const tls = ca === undefined ? {} : { secureContext: secureContextOf(ca) };
   const settings = { pipelining: 1, connect: { timeout: connectMs, ...tls } };
-  // With these options undici would speak TLS to a SOCKS proxy too.
+  // Set `proxyTls` only for an HTTPS proxy, because it would also make undici use TLS with a SOCKS proxy.
   const atProxy = [proxy.httpProxy, proxy.httpsProxy].some((url) => /^https:/i.test(url)) && {
     proxyTls: tls,
   };

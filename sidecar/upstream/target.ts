@@ -160,7 +160,7 @@ function providerLocation(
   const hasVersion = below === version || below.startsWith(`${version}/`);
   if (isVersionInBaseUrl && hasVersion)
     return { upstream, address, path: below, below: 'base', sent: below.slice(version.length) };
-  // Such as `HEAD /api/hello`, or `GET /health` of a local server.
+  // Reads need no version, for example `HEAD /api/hello`, or `GET /health` at a local server.
   if (hasVersion || isRead)
     return {
       upstream,

@@ -40,7 +40,8 @@ export type UpstreamTable = {
 
 /**
  * Opens every upstream. For the same name, the settings override `builtIn`, which overrides the providers' default
- * URLs. Throws a Problem (INVALID) if a provider is given a name under which its calls would not be parsed, or if the
+ * URLs.
+ * @throws Problem (INVALID) if a provider is given a name under which its calls would not be parsed, or if the
  * certificates or a proxy URL cannot be read.
  */
 export function openUpstreams(
@@ -99,7 +100,10 @@ export function withHeldKeys(
   return { ...table, upstreams, heldKeys };
 }
 
-/** Throws a Problem (INVALID) if the certificates cannot be read. */
+/**
+ * Returns the options for connecting to upstreams.
+ * @throws Problem (INVALID) if the certificates cannot be read.
+ */
 export function toUpstreamOptions(settings: SidecarSettings, log: Pick<Log, 'warn'>): UpstreamOptions {
   const egress = toEgress(settings, log);
   // Node ignores a file without certificates. This is only a warning, because older versions accepted such files.
@@ -117,7 +121,10 @@ export function toUpstreamOptions(settings: SidecarSettings, log: Pick<Log, 'war
   };
 }
 
-/** Returns the CAs and the proxy of a sidecar. Throws a Problem (INVALID) if the certificates cannot be read. */
+/**
+ * Returns the CAs and the proxy of a sidecar.
+ * @throws Problem (INVALID) if the certificates cannot be read.
+ */
 export function toEgress(settings: SidecarSettings, log: Pick<Log, 'warn'>): Egress {
   return {
     cas: readUpstreamCas(settings),
@@ -127,8 +134,8 @@ export function toEgress(settings: SidecarSettings, log: Pick<Log, 'warn'>): Egr
 }
 
 /**
- * A server with `nativePosts` serves OpenAI's paths without `/v1` too, but in another format. So the version is added
- * where the sidecar removes it from the client's path.
+ * Appends the API version to the URL if the sidecar removes it from the client's path. A server with `nativePosts` also
+ * serves OpenAI's paths without `/v1`, but in a different format.
  */
 function withVersion(url: URL, { nativePosts, version }: Service, address: Provider | undefined): URL {
   const base = url.href.replace(/\/+$/, '');
@@ -145,8 +152,9 @@ function findingVersion(upstream: Upstream): Upstream {
 }
 
 /**
- * Reads the file of `--upstream-ca`, or throws a Problem (INVALID). Call it at startup: hosts and regions are opened
- * during calls, when the file may be gone.
+ * Reads the `--upstream-ca` file. Call it at startup, because hosts and regions are opened during calls, when the file
+ * may no longer exist.
+ * @throws Problem (INVALID) if the file cannot be read.
  */
 export function readUpstreamCas({ upstreamCa: caFile }: Pick<SidecarSettings, 'upstreamCa'>): string[] {
   try {
@@ -156,7 +164,9 @@ export function readUpstreamCas({ upstreamCa: caFile }: Pick<SidecarSettings, 'u
   }
 }
 
-/** `providers` are the entries of `known` whose names no other upstream has taken. */
+/**
+ * Returns the service of an upstream. `providers` are the entries of `known` whose names no other upstream has taken.
+ */
 function serviceOf(
   { known, providers }: Readonly<Record<'known' | 'providers', readonly Provider[]>>,
   name: string,

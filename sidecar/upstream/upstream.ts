@@ -21,7 +21,7 @@ import { UnsentError } from './upstream-error.ts';
 export type Upstream = {
   readonly name: string;
   readonly service: Service;
-  /** Scheme, host and port. */
+  /** The scheme, host and port. */
   readonly origin: string;
   /** The path of its URL, exactly as configured. */
   readonly path: string;
@@ -75,7 +75,7 @@ export type UpstreamOptions = Egress & {
   readonly dispatcher?: Dispatcher | undefined;
 };
 
-/** After a DNS change, new calls may go to the old address for this long. */
+/** The maximum connection age. After a DNS change, new calls may go to the old address for this long. */
 const MAX_CONNECTION_AGE_MS = 60_000;
 
 /** Creates an upstream. `url` must be http or https, without credentials, query or fragment. */
@@ -98,7 +98,10 @@ export function createUpstream(name: string, url: URL, service: Service, options
   };
 }
 
-/** OpenAI's and Anthropic's SDKs are often pointed at another provider, whose prices then apply. */
+/**
+ * Returns the catalog seller at this URL. OpenAI's and Anthropic's SDKs are often pointed at another provider, whose
+ * prices then apply.
+ */
 function catalogSellerAt(url: URL, service: Service): Seller | undefined {
   if (service === OTHER_SERVICE) return undefined;
   const name = closestApi(catalogApisAt(url.hostname), url.pathname)?.provider.name;
@@ -178,7 +181,7 @@ class TrustingDispatcher implements Dispatcher {
   #trusted: readonly string[] = [];
   #current: Dispatcher;
 
-  /** The constructor calls `open` once. Only that call may throw. */
+  /** Calls `open` for the current certificates. Only this first call of `open` may throw. */
   constructor(cas: PodCas, open: (certificates: readonly string[]) => Dispatcher) {
     this.#cas = cas;
     this.#open = open;

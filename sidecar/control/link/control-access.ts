@@ -18,8 +18,9 @@ export type StreamAccess = {
 type AccessFiles = Pick<SidecarSettings, 'controlCa' | 'controlCert' | 'controlKey' | 'controlToken'>;
 
 /**
- * Reads the files named in the settings. Call it for each stream, because certificates and tokens are rotated.
- * `address` is HOST:PORT. Throws a Problem: INVALID for an unusable file, FORBIDDEN for plain text to another machine.
+ * Reads the credential files named in the settings. Call it for each stream, because certificates and tokens are
+ * rotated. `address` is HOST:PORT.
+ * @throws Problem (INVALID) if a file is unusable, or (FORBIDDEN) for an unencrypted connection to another machine.
  */
 export async function readAccess(
   files: AccessFiles,

@@ -24,14 +24,20 @@ import type { ControlMessage, Hello, ReplicaStream } from './replica-stream.ts';
 
 /** Receives the messages of the control plane. */
 export type ControlListener = {
-  /** `lineage` identifies the registry that the policies come from. Rejecting ends the stream. */
+  /**
+   * Receives new policies. `lineage` identifies the registry that they come from. If the promise rejects, the stream is
+   * closed.
+   */
   policies(received: PolicyRevision, lineage: string): Promise<AppliedPolicies>;
-  /** `list` is `Stops.list` of control_service.proto. Throwing a Problem ends the stream. */
+  /**
+   * Receives `Stops.list` (see control_service.proto).
+   * @throws Problem to close the stream.
+   */
   stops(list: string): void;
   reply(reply: OwnerReply): void;
   taskReply(reply: TaskStoreReply): void;
   lateReply(reply: LateStoreReply): void;
-  /** Rejecting ends the stream. */
+  /** Receives the pod and namespace labels. If the promise rejects, the stream is closed. */
   labels?(received: Labels): Promise<AppliedLabels>;
   prices?(compressed: Uint8Array): void;
   approvalReply?(reply: ApprovalReply): void;
@@ -45,20 +51,25 @@ export type ControlListener = {
 export type ControlLinkOptions = {
   /** Replica addresses, as HOST:PORT. */
   readonly addresses: readonly string[];
-  /** The credentials for a stream to this address. Rejects with a Problem if no stream may be opened. */
+  /**
+   * Returns the credentials for a stream to this address.
+   * @throws Problem (as a rejection) if no stream may be opened.
+   */
   readonly access: (address: string) => Promise<StreamAccess>;
   /** The hello message without the lineage, which the link adds. */
   readonly hello: () => Hello;
   /** The lineage of the registry that an earlier process used; '' for none. */
   readonly lineage: string;
-  /** The file that binds the next process to the same registry; undefined if it will accept any. */
+  /**
+   * The file that pins the next process to the same registry; undefined if the next process will accept any registry.
+   */
   readonly keptIn: string | undefined;
   readonly listener: ControlListener;
   readonly clock: Clock;
   readonly log: Log;
 };
 
-/** The number of replicas in each state. A `foreign` replica uses another registry. */
+/** The number of replicas in each state. A `foreign` replica uses a different registry. */
 export type ReplicaCounts = { readonly connected: number; readonly lost: number; readonly foreign: number };
 
 /** The replicas and shard owners, as last announced. */
@@ -70,14 +81,14 @@ type OwnerTable = {
   readonly shards: ReadonlyMap<number, string>;
 };
 
-/** Many sidecars learn of a new replica at once. They spread their connections over this time. */
+/** The window over which connections to a new replica are spread, because many sidecars discover it simultaneously. */
 const SPREAD_MS = 1_000;
 
 const FOREIGN = 'control replica uses another registry and is ignored: restart this sidecar to switch to it';
 const FOREIGN_TO_KEPT =
   'control replica uses another registry and is ignored: to switch to it, delete the file of kept policies and restart this sidecar, or replace its pod';
 
-/** Starts connecting when it is constructed. */
+/** Maintains a stream to each replica. The constructor starts connecting. */
 export class ControlLink {
   readonly #options: ControlLinkOptions;
   readonly #context: LinkContext;
@@ -85,7 +96,7 @@ export class ControlLink {
   #owners: OwnerTable = { revision: -1n, replicas: new Map(), shards: new Map() };
   /** The last logged problem of each link, by address. */
   readonly #troubles = new Map<string, 'lost' | 'foreign'>();
-  /** The lineage of the registry in use; '' before the first welcome. */
+  /** The lineage of the registry in use; empty until the first welcome message. */
   #lineage: string;
 
   constructor(options: ControlLinkOptions) {
@@ -120,7 +131,7 @@ export class ControlLink {
     return [...this.#links.values()].flatMap(({ connection }) => connection?.stream ?? []);
   }
 
-  /** A stream to any replica that is not backed up; undefined while there is none. */
+  /** A stream to any replica that is not under backpressure; undefined if there is none. */
   get anyStream(): ReplicaStream | undefined {
     return [...this.#links.values()].find(({ connection }) => connection?.stream.isFull === false)?.connection
       ?.stream;
@@ -261,7 +272,10 @@ export class ControlLink {
   }
 }
 
-/** For a network problem the message is enough. The stack trace of a stream adds nothing. */
+/**
+ * Returns the log fields for a problem. Network problems are logged without a stack trace, which would add no
+ * information.
+ */
 function toFields(problem: Problem | undefined): LogFields {
   return problem?.cause === undefined ? { problem: problem?.message ?? '' } : { error: problem };
 }

@@ -1,5 +1,5 @@
-// Proves that every earlier sidecar of the same name is dead. The sidecar holds an abstract socket (unix(7)). Linux
-// grants it to only one process per machine or pod, and frees it when the process dies.
+// A lock that proves that every earlier sidecar of the same name has exited. It is an abstract socket (unix(7)), which
+// Linux grants to only one process per machine or pod, and frees when that process exits.
 
 import { hash } from 'node:crypto';
 import { appendFile, readFile, readlink, stat, writeFile } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import { join } from 'node:path';
 
 const FILE = 'control-place';
 
-/** A name that only this process holds on its machine or pod, until `close`. */
+/** An exclusive lock on a name within this machine or pod. `close` releases it. */
 export type InstanceLock = {
   /** Identifies the machine or pod. '' if another process holds the name, or if the lock is not available. */
   readonly id: string;
@@ -52,7 +52,7 @@ async function keepId(id: string, path: string): Promise<string> {
   return id;
 }
 
-/** Hashes the name, because socket names must be short. */
+/** Binds the abstract socket for `name`. The name is hashed, because socket names must be short. */
 function hold(server: Server, name: string): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);

@@ -43,7 +43,7 @@ export type ReplicaConnection = { readonly stream: ReplicaStream; readonly repli
 /** A stream that lasted this long was healthy, so its end resets the backoff. */
 const STEADY_MS = 10_000;
 
-/** A replica of another registry is retried with the longest backoff. */
+/** The failure count assumed for a replica of a different registry, so that it is retried with the longest backoff. */
 const FOREIGN_FAILURES = 10;
 
 const FIRST_MS = 1_000;
@@ -53,9 +53,9 @@ const FIRST_MS = 1_000;
  */
 const LONGEST_MS = { known: 5_000, unknown: 15_000 };
 
-/** Tries to keep one stream open. */
+/** Keeps one stream to an address open, reconnecting when it ends. */
 export class ReplicaLink {
-  /** HOST:PORT. */
+  /** The replica's address, as HOST:PORT. */
   readonly address: string;
   readonly #context: LinkContext;
   #state: LinkState = { kind: 'resting', replica: undefined };
@@ -79,7 +79,9 @@ export class ReplicaLink {
     return this.#state.kind === 'waiting' && this.#state.isForeign;
   }
 
-  /** The replica's name if this link is idle because another one leads to it. Otherwise undefined. */
+  /**
+   * The replica's name if this link is idle because another link is connected to the same replica; otherwise undefined.
+   */
   get spareFor(): string | undefined {
     return this.#state.kind === 'resting' ? this.#state.replica : undefined;
   }
@@ -158,9 +160,10 @@ export class ReplicaLink {
 }
 
 /**
- * The milliseconds before the next attempt after `failures` in a row. `chance` is random in [0, 1), so that thousands
- * of sidecars do not reconnect together. The first waits are uniform up to a growing bound ("full jitter", Brooker
- * 2015). After that the sidecars are spread out, and a fixed interval keeps them so.
+ * Returns the delay in milliseconds before the next attempt, after `failures` consecutive failures. `chance` is random
+ * in [0, 1), so that thousands of sidecars do not reconnect simultaneously. The first delays are uniform up to a
+ * growing bound ("full jitter", Brooker 2015). By then the sidecars are spread out, and a fixed interval preserves
+ * that.
  */
 export function backoffMs(failures: number, chance: number, replica: keyof typeof LONGEST_MS): number {
   const boundMs = FIRST_MS * 2 ** (failures - 1);

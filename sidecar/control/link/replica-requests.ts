@@ -18,7 +18,7 @@ type Request<Operation, Reply> = { readonly operation: Operation; settle(reply: 
 const MAX_SENT = 8;
 const MAX_WAITING = 4_096;
 
-/** Longer than a replica's timeout for etcd. */
+/** The request timeout. It must be longer than a replica's timeout for etcd. */
 const TIMEOUT_MS = 5_000;
 
 export class ReplicaRequests<Operation, Reply> {
@@ -27,14 +27,17 @@ export class ReplicaRequests<Operation, Reply> {
   readonly #waiting = new Map<number, Request<Operation, Reply>>();
   readonly #sent = new Map<number, Request<Operation, Reply> & { readonly stream: ReplicaStream }>();
   #number = 0;
-  /** Selects the stream to use. A failure moves it to the next one. */
+  /** Selects the stream to use. It advances to the next stream after a failure. */
   #choice = Math.floor(Math.random() * 1_000);
 
   constructor(options: ReplicaRequestsOptions<Operation>) {
     this.#options = options;
   }
 
-  /** Rejects with a Problem: UNAVAILABLE, or the one that was passed to `receive`. */
+  /**
+   * Sends a request and resolves to its reply.
+   * @throws Problem (as a rejection): UNAVAILABLE, or the Problem that was passed to `receive`.
+   */
   async request(operation: Operation): Promise<Reply> {
     const { noReply } = this.#options;
     if (this.#waiting.size >= MAX_WAITING) throw new Problem('UNAVAILABLE', noReply);

@@ -1,4 +1,4 @@
-// One stream to one control replica, from the attempt to connect to its end.
+// One stream to one control plane replica, from the connection attempt until it closes.
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { Client, type ClientDuplexStream, type StatusObject } from '@grpc/grpc-js';
@@ -25,7 +25,10 @@ export type ControlMessage = Exclude<ConnectResponse['message'], { case: 'welcom
 export type ReplicaStreamListener = {
   /** Called once, before any message. */
   welcomed(welcome: Welcome): void;
-  /** Throwing a Problem ends the stream. */
+  /**
+   * Called for each message after the welcome.
+   * @throws Problem to close the stream.
+   */
   received(message: ControlMessage): void;
   /** Called when the stream is writable again: see `isFull`. */
   drained(): void;
@@ -33,15 +36,15 @@ export type ReplicaStreamListener = {
   ended(problem: Problem): void;
 };
 
-/** The timeout from the attempt to connect until the welcome. */
+/** The timeout for connecting and receiving the welcome message. */
 const WELCOME_TIMEOUT_MS = 5_000;
 
-/** The timeout from `close` until the stream has ended. */
+/** How long `close` waits for the stream to end. */
 const CLOSE_TIMEOUT_MS = 1_000;
 
 const CONNECT = toDefinition(ControlService.method.connect);
 
-/** Connects and sends the hello when it is constructed. */
+/** A gRPC stream to one replica. The constructor connects and sends the hello message. */
 export class ReplicaStream {
   /** These fields come from the replica's welcome. */
   storesTasks = false;
@@ -87,7 +90,7 @@ export class ReplicaStream {
     return this.#call.writableNeedDrain;
   }
 
-  /** Sends a message; does nothing once the stream is over. */
+  /** Sends a message. Does nothing once the stream has ended. */
   send(request: MessageInitShape<typeof ConnectRequestSchema>): void {
     if (this.#call.writable) this.#call.write({ message: create(ConnectRequestSchema, request) });
   }
@@ -151,7 +154,10 @@ const NOT_HTTP2 = 'Protocol error';
 const WRONG_PORT =
   "what answers there does not speak gRPC: give --control the address of a replica's --listen (port 15590 by default), not that of its --health";
 
-/** The details come from the gRPC library or the replica. They contain nothing from the calls of agents. */
+/**
+ * Converts a gRPC status to a Problem. Its details come from the gRPC library or the replica, and contain no data from
+ * agents' calls.
+ */
 function toProblemOf({ code, details }: StatusObject): Problem {
   const reason = toConnectionError(details);
   if (reason === NOT_HTTP2) return new Problem('UNAVAILABLE', WRONG_PORT);

@@ -31,10 +31,10 @@ export type OwnerClientOptions = {
 /** How often waiting calls are checked for a timeout. */
 const CHECK_MS = 100;
 
-/** A timer that is this late means that the whole process was frozen. */
+/** If a timer fires this late, the process is assumed to have been frozen. */
 const STANDSTILL_MS = 1_000;
 
-/** Has a `ShardClient` for each shard that this process has limits in. */
+/** The client for all owners. It keeps a `ShardClient` for each shard in which this process has limits. */
 export class OwnerClient implements SharedLimits {
   readonly #options: OwnerClientOptions;
   readonly #shardClients = new Map<number, ShardClient>();
@@ -112,7 +112,8 @@ export class OwnerClient implements SharedLimits {
       notified.add(stream);
     }
     const shardClients = [...this.#shardClients.values()];
-    // Once any replica is notified, all owners give the allowances to others. Otherwise the next start can resume them.
+    // Once any replica is notified, all owners reassign this sidecar's fallback allowances. If none is connected, keep
+    // the allowances for the next start.
     if (shardClients.some(({ isConnected }) => isConnected))
       for (const shardClient of shardClients) shardClient.leave(this.#options.clock.nowMs());
     this.#send();

@@ -43,10 +43,10 @@ type ShardRequest = ShardRules & {
   shadow?: Denial | undefined;
 };
 
-/** Sends the requests when it is constructed. */
+/** The reserve requests of one call. The constructor sends them. */
 export class ReservingCall implements SharedGrant {
   readonly #clock: Clock;
-  /** Dropped once the call is granted: its request holds a body, and the call may run for hours. */
+  /** Cleared once the call is granted, because the request references a body and the call may run for hours. */
   #undecided: ReservingCallOptions | undefined;
   readonly #sinceMs: number;
   readonly #holdMs: number;
@@ -54,7 +54,7 @@ export class ReservingCall implements SharedGrant {
   readonly #remaining = new Map<string, number>();
   /** The lowest output cap that any owner has set. */
   #outputCap = Number.POSITIVE_INFINITY;
-  /** The longest hold of any owner. */
+  /** The longest time for which any owner held the call. */
   #heldMs = 0;
   #isOver = false;
 
@@ -87,7 +87,7 @@ export class ReservingCall implements SharedGrant {
       if (state === 'granted') shardClient.topUp(id, usedSoFar, held);
   }
 
-  /** Abandons the requests because the caller is gone. */
+  /** Cancels the reserve requests because the caller has disconnected. */
   giveUp(): void {
     if (!this.#isOver) this.#end('abandoned');
   }

@@ -24,7 +24,7 @@ export class ShardClient {
   readonly #notify: () => void;
   readonly #waiting = new Map<number, (answer: ReserveReply) => void>();
   #stream: OwnerStream | undefined;
-  /** Since when there has been no stream to the owner; undefined while connected. */
+  /** The time at which the stream to the owner was lost; undefined while connected. */
   #missingSinceMs: number | undefined;
   /** Whether a request has timed out on the current stream. */
   #hasTimedOut = false;
@@ -66,7 +66,10 @@ export class ShardClient {
     return this.#heldUntilMs;
   }
 
-  /** See `ShareHolder.localAtMs`. An owner that replied recently is available, even if it leaves a call waiting. */
+  /**
+   * When the call may be decided locally (see `ShareHolder.localAtMs`). Returns Infinity if the owner replied recently,
+   * because it is then available even if it keeps a call waiting.
+   */
   localAtMs(rule: LimitRule, request: DecideRequest, nowMs: number): number {
     if (this.shares === undefined || nowMs < this.#lastSeenMs + OWNER_TIMEOUT_MS / 2)
       return Number.POSITIVE_INFINITY;
@@ -86,7 +89,7 @@ export class ShardClient {
     return id;
   }
 
-  /** See `ReserveClient.end`. */
+  /** Ends a reserve request and reports its usage. See `ReserveClient.end`. */
   end(id: number, used: CostVector | undefined): void {
     this.#waiting.delete(id);
     this.#client.end(id, used);

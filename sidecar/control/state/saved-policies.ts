@@ -66,7 +66,7 @@ function format({ lineage, revision, documents }: SavedRevision): string {
   return [JSON.stringify(head), ...documents, ''].join('\n');
 }
 
-/** Throws a Problem (INVALID) for anything that `format` did not write. */
+/** Parses the saved policies. Throws a Problem (INVALID) if the text was not written by `format`. */
 function parse(text: string): SavedRevision {
   const [first = '', ...documents] = text.split('\n');
   const head = parseHead(first);

@@ -39,7 +39,8 @@ export class SavedShareFile {
   }
 
   /**
-   * Saves a shard's state synchronously. Only spending from a budget is flushed to disk: rates refill during a reboot.
+   * Saves a shard's state synchronously. Only budget spending is flushed to disk, because rates refill during a reboot
+   * anyway.
    */
   write(shard: number, saved: SavedShares): void {
     const flush = hasLessOfBudget(this.#shards.get(shard), saved);
@@ -55,12 +56,12 @@ export class SavedShareFile {
       if (flush) flushFolder(this.#folder);
     } catch (error) {
       this.#remove(path);
-      // Only a debug message: saving the policies in the same folder fails too, and logs a warning.
+      // Log at debug level, because saving the policies to the same folder also fails and already logs a warning.
       this.#log.debug('shares and allowances cannot be kept for the next start', { file: path, error });
     }
   }
 
-  /** Removes an outdated file, because other sidecars may have its units by now. */
+  /** Removes an outdated file, because the units that it records may have been leased to other sidecars since. */
   #remove(path: string): void {
     try {
       rmSync(path, { force: true });

@@ -1,7 +1,7 @@
 // Locks a state folder for one sidecar. Two sidecars that started from the same saved allowances would both use them.
 //
-// Node has no file locks, so SQLite takes one. The system releases it however the process ends, and it works across
-// containers that share the folder.
+// Node has no file locking API, so this uses an SQLite lock. The operating system releases it when the process exits
+// for any reason, and it works across containers that share the folder.
 
 import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
@@ -10,15 +10,16 @@ import { Problem } from '../../../lib/runtime/problem.ts';
 import { LOCK_WAIT_MS, toStateProblem } from '../../state/use-database.ts';
 
 /**
- * Locks the folder and returns the function that unlocks it. Throws a Problem (CONFLICT) if another sidecar has it. A
- * folder that cannot be written is not locked: nothing is saved there, and the log shows that.
+ * Locks the folder and returns a function that unlocks it. An unwritable folder is not locked, because nothing is saved
+ * there, as the log reports.
+ * @throws Problem (CONFLICT) if another sidecar holds the lock.
  */
 export function lockState(folder: string): () => void {
   const file = join(folder, 'control.lock');
   let lock: DatabaseSync | undefined;
   try {
     makeFolderSync(folder);
-    // Loaded on demand, because the module takes memory.
+    // Loaded on demand to save memory.
     const sqlite = process.getBuiltinModule('node:sqlite');
     lock = new sqlite.DatabaseSync(file, { timeout: LOCK_WAIT_MS });
     // The file stays empty, so this works on a full disk.

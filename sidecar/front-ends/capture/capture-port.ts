@@ -43,7 +43,8 @@ export type CapturePortOptions = {
   readonly requests: Readonly<Record<'http' | 'https', CapturedRequests>>;
   readonly others: Others;
   /**
-   * Tunnels a gRPC client to `HOST:PORT`. Undefined if tunnels are governed, because none may then bypass the limits.
+   * Tunnels a gRPC client to `HOST:PORT`. Undefined if tunnels are subject to limits, because this tunnel would bypass
+   * them.
    */
   readonly passGrpc: ((socket: Socket, target: string, hello: Buffer) => void) | undefined;
   /** Whether this Host header names the sidecar itself, whose port is captured if it is the agent's proxy. */
@@ -58,7 +59,9 @@ const HTTP2_PREFACE = 'PRI * HTTP/2.0';
 /** Proxies accept Kerberos tickets of up to 48 KiB in a header. */
 const MAX_OPENING_BYTES = 64 * 1_024;
 
-/** A client may connect long before it has anything to send. */
+/**
+ * The timeout for a connection's first bytes. It is long because a client may connect well before it sends anything.
+ */
 const OPENING_MS = 65_000;
 
 const MAX_NAMED_HOSTS = 100;
@@ -157,7 +160,7 @@ export class CapturePort {
     const { certificates, proxy, requests } = this.#options;
     // HTTP/1.1 is preferred: it costs less, and every WebSocket client speaks it.
     const options = { ...toServerOptions(certificates), ALPNProtocols: ['http/1.1', 'h2'] };
-    // An `import` would read all root certificates into the heap.
+    // Load `node:tls` without `import`, which would read all root certificates into the heap.
     return process
       .getBuiltinModule('node:tls')
       .createServer(options, (secure) =>
@@ -176,7 +179,10 @@ export class CapturePort {
   }
 }
 
-/** Keeps a connection to a proxy from carrying a further plain request, which might be for a captured host. */
+/**
+ * Adds `Connection: close` to a plain HTTP proxy request. A second request on the same connection might be for a
+ * captured host.
+ */
 function closingAfterOne(opening: Opening): Opening {
   const { bytes, request, rest } = opening;
   if (

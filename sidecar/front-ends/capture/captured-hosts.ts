@@ -43,7 +43,7 @@ export type UpstreamPlace = { readonly upstream: Upstream; readonly rest: string
  */
 export type UncountedPlace = { readonly upstream: Upstream; readonly unknownAt?: CatalogProvider };
 
-/** One scheme, host and port. */
+/** A captured origin (scheme, host and port), and the upstreams that it serves. */
 export class CapturedHost {
   /** An upstream for the entire host, used for requests that are forwarded without being counted. */
   readonly whole: Upstream;
@@ -53,7 +53,7 @@ export class CapturedHost {
   readonly #otherPaths: RegExp | undefined;
   /** Like `whole`, but adds the API keys that the sidecar stores for the host's provider. */
   readonly #keyedWhole: Upstream;
-  /** The catalog's providers at this host. They get only the requests that none of `#upstreams` matches. */
+  /** The catalog's providers at this host. They receive only the requests that match none of `#upstreams`. */
   readonly #catalogApis: readonly (CatalogApi & { readonly upstream: Upstream })[];
   readonly #options: HostSources['options'];
   #http2: Upstream['dispatcher'] | undefined;
@@ -89,8 +89,8 @@ export class CapturedHost {
       if (provider === undefined) return [];
       // If the user has given the provider's name to another service, policies on that name must not match these calls.
       const name = providers.includes(provider) ? provider.name : url.hostname;
-      // The default upstream is in the table only to carry a stored API key. A user-defined upstream handles all its
-      // paths.
+      // A catalog provider's default upstream is in the table only to carry a stored API key. A user-defined upstream
+      // handles all of its own paths.
       const own = here.find(
         (each) =>
           each.name === name &&
@@ -133,7 +133,10 @@ export class CapturedHost {
     return { upstream: provider.isShared ? this.whole : { ...this.whole, dispatcher: upstream.dispatcher } };
   }
 
-  /** Whether a request with an ambiguous path is for another API of a shared host, however the server reads the path. */
+  /**
+   * Whether a request with an ambiguous path targets an unrelated API on a shared host, under every interpretation of
+   * the path.
+   */
   isUnrelated(request: CapturedRequest): boolean {
     return (
       this.#isShared && readingsOf(request.path).every((path) => !('rest' in this.find({ ...request, path })))
@@ -152,7 +155,7 @@ export class CapturedHost {
     // Every API has file endpoints, so only a batch path identifies the API.
     const isOfBatch = ({ upstream, rest }: UpstreamPlace): boolean =>
       rest.includes('/batches') && batchRouteOf(upstream, method, rest) !== undefined;
-    // One server may speak several APIs below one URL.
+    // One server may serve several APIs under the same base URL.
     return (
       places.find(
         (place) => place.upstream.service !== OTHER_SERVICE && /^(?:metered|late)$/.test(kindAt(place)),
@@ -187,7 +190,7 @@ export class CapturedHosts {
   readonly #providers: GovernedHosts;
   /** The DNS names that are captured at port 443. */
   #atUsualPort: readonly string[];
-  /** Each `SCHEME//HOST:PORT` of an upstream or of the local Ollama. */
+  /** The `SCHEME//HOST:PORT` of each upstream, and of the local Ollama server. */
   #ownKeys: readonly string[];
   readonly #hosts = new BoundedMap<CapturedHost>(MAX_HOSTS);
 
@@ -253,7 +256,10 @@ function isOwnHost({ hosts }: BuiltInSite, host: string): boolean {
   return hosts.includes(host) || hosts.includes(host.slice(host.indexOf('.') + 1));
 }
 
-/** The ways in which a server may read a path: with its escapes decoded, and then with its dot segments resolved. */
+/**
+ * Returns the ways in which a server may interpret a path: with its escapes decoded, and then also with its dot
+ * segments resolved.
+ */
 function readingsOf(path: string): readonly string[] {
   const decoded = path
     .replaceAll(/%(?:[2-7][\da-f])/gi, (code) => (/%(?:23|3f)/i.test(code) ? code : decodeURIComponent(code)))
@@ -263,13 +269,16 @@ function readingsOf(path: string): readonly string[] {
   return [decoded, new URL(`http://host/${decoded}`).pathname.replace(/^\/+/, '/')];
 }
 
-/** The certificate covers only DNS names. */
+/** Whether calls to this URL can be captured. The certificate covers only DNS names. */
 function isCapturable(url: URL): boolean {
   const host = hostOf(url);
   return url.protocol === 'http:' || (isIP(host) === 0 && /^[a-z\d.-]+$/.test(host));
 }
 
-/** Clients reach a plain server on this machine under any of its names. */
+/**
+ * Returns the lookup keys for a URL. A local plain HTTP server has one for each name of this machine, because clients
+ * may use any of them.
+ */
 function keysOf(url: URL): readonly string[] {
   const host = hostOf(url);
   const hosts = url.protocol === 'http:' && OWN_MACHINE.includes(host) ? OWN_MACHINE : [host];

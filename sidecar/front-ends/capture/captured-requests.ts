@@ -13,7 +13,7 @@ import type { CapturedHosts, UncountedPlace } from './captured-hosts.ts';
 import type { HostObserver } from './host-sighting.ts';
 import { type PassingPort, passOn } from './passed-request.ts';
 
-/** The handler for captured requests that are governed calls. */
+/** The handler for captured requests that are subject to policies. */
 export type CapturedCalls = PassingPort & Pick<ForwardPort, 'serve'>;
 
 /** Called for each request at a provider that is forwarded uncounted although it might call a model. */
@@ -97,7 +97,10 @@ export class CapturedRequests implements ForwardFrontEnd {
     return true;
   }
 
-  /** The observer sees each POST, because a model may be served at a path that no upstream covers. */
+  /**
+   * Reports an uncounted request. Every POST is reported, because a model may be served at a path that no upstream
+   * covers.
+   */
   #report({ upstream, unknownAt }: UncountedPlace, method: string, path: string): void {
     const { onUnknown, observer } = this.#listeners;
     const url = new URL(upstream.origin);
@@ -105,7 +108,7 @@ export class CapturedRequests implements ForwardFrontEnd {
     if (unknownAt !== undefined) {
       onUnknown(upstream.name, path);
       const warning = `requests to an unknown endpoint were not counted: govern them with --upstream ${unknownAt.name}=${unknownAt.name}+${url.origin}`;
-      // An agent's own service has many endpoints that call no model, so its host is only listed.
+      // An agent vendor's service has many endpoints that call no model, so list its host without a bypass warning.
       observer?.seen(unknownAt.isMixed ? place : { ...place, bypass: { upstream: unknownAt.name, warning } });
     }
     const posted = method === 'POST' && !AMBIGUOUS.test(path) ? URL.parse(url.origin + path) : null;
@@ -119,7 +122,7 @@ function toOriginForm(messages: Messages, ofConnection: Scheme): readonly [Schem
   const forProxy = parseProxyTarget(request.target);
   if (forProxy === undefined) return [ofConnection, fieldValue(request.fields, 'host') ?? '', messages];
   const [scheme, authority, rest] = forProxy;
-  // The next request to the proxy may be for any host.
+  // Close the connection afterwards, because the client's next proxy request may be for a different host.
   response.keepsAlive = false;
   return [scheme, authority, { ...messages, request: { ...request, target: rest || '/' } }];
 }

@@ -31,6 +31,6 @@ export type Captured = {
   readonly names: readonly string[];
   /** Each `HOST:PORT` whose connections are redirected to `port`. */
   readonly addresses: readonly string[];
-  /** Whether the upstream `gemini` is at Google's own host. */
+  /** Whether the `gemini` upstream points to Google's default host. */
   readonly isGeminiUsual: boolean;
 };

@@ -6,10 +6,10 @@ import type { Service } from '../../protocol/protocol.ts';
 import { routeOf } from '../../protocol/route.ts';
 
 /**
+ * The kind of a request to a host in the catalog.
  * - governed: it calls a model, or probably does.
- * - other: it is read-only, or belongs to another service of the host.
- * - unknown: it writes to an endpoint that Flyball does not know, or opens a WebSocket there. It is forwarded, and
- *   reported.
+ * - other: it is read-only, or belongs to another service on the host.
+ * - unknown: it writes to an unknown endpoint, or opens a WebSocket there. It is forwarded and reported.
  */
 export type RequestKind = 'governed' | 'other' | 'unknown';
 

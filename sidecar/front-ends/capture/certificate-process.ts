@@ -4,5 +4,5 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createCertificates } from './certificates.ts';
 
-const names = JSON.parse(readFileSync(0, 'utf8')) as readonly string[]; // certifier.ts has written them.
+const names = JSON.parse(readFileSync(0, 'utf8')) as readonly string[]; // Written by certifier.ts.
 writeFileSync(1, JSON.stringify(createCertificates(names, Date.now())));

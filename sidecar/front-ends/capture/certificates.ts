@@ -1,5 +1,5 @@
-// A CA and the server certificates that it signs. They are written in DER here, because a library for X.509 would
-// add 300 ms and 24 MiB to each run. The profile is what Python, Go, rustls, Java, Node and curl all accept.
+// Generates a CA and the server certificates that it signs. They are DER-encoded by hand, because an X.509 library
+// would add 300 ms and 24 MiB to each run. Python, Go, rustls, Java, Node and curl all accept this certificate profile.
 
 import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
 import type { CaptureCertificates } from './captured.ts';
@@ -38,7 +38,7 @@ const OIDS = {
 export function createCertificates(names: readonly string[], wallMs: number): CaptureCertificates {
   const [ca, server] = [createParty('Flyball CA'), createParty('Flyball sidecar')];
   const permitted = names.map((name) => sequence(dnsName(name.replace(/^\*\./, ''))));
-  // An address and its mask, both all zeros, in IPv4 and in IPv6.
+  // The ranges that cover all IPv4 and IPv6 addresses: an all-zero address followed by an all-zero mask.
   const everyAddress = [8, 32].map((bytes) => sequence(der(0x87, Buffer.alloc(bytes))));
   const groups = Array.from({ length: Math.ceil(names.length / NAMES_PER_CERTIFICATE) }, (_, at) =>
     names.slice(at * NAMES_PER_CERTIFICATE, (at + 1) * NAMES_PER_CERTIFICATE),
@@ -71,12 +71,12 @@ function createParty(title: string): Party {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const spki = publicKey.export({ type: 'spki', format: 'der' });
   const id = createHash('sha256').update(spki).digest().subarray(0, 20);
-  // OpenSSL finds an issuer by its name, so the CAs of two runs in one bundle must not share one.
+  // OpenSSL looks up an issuer by name, so each run's CA needs a unique name in case two end up in one bundle.
   const text = der(0x0c, Buffer.from(`${title} ${id.toString('hex', 0, 6)}`));
   return { name: sequence(der(0x31, sequence(oid('commonName'), text))), spki, id, key: privateKey };
 }
 
-/** RFC 5280, 4.1. */
+/** Builds and signs a certificate (RFC 5280, 4.1). */
 function issue(subject: Party, issuer: Party, wallMs: number, extensions: readonly Buffer[]): string {
   const algorithm = sequence(oid('ecdsaWithSha256'));
   const body = sequence(
@@ -94,7 +94,7 @@ function issue(subject: Party, issuer: Party, wallMs: number, extensions: readon
   return `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`;
 }
 
-/** UTCTime until 2049, and GeneralizedTime after it. */
+/** Encodes a time as UTCTime through 2049, and as GeneralizedTime after that. */
 function time(wallMs: number): Buffer {
   const digits = `${new Date(wallMs).toISOString().replaceAll(/\D/g, '').slice(0, 14)}Z`;
   return digits < '2050' ? der(0x17, Buffer.from(digits.slice(2))) : der(0x18, Buffer.from(digits));
@@ -120,7 +120,7 @@ function sequence(...parts: readonly Bytes[]): Buffer {
   return der(0x30, ...parts);
 }
 
-/** One value: its tag, its length and its content (X.690, 8.1). */
+/** Encodes one DER value as tag, length and content (X.690, 8.1). */
 function der(tag: number, ...parts: readonly Bytes[]): Buffer {
   const content = Buffer.concat(
     parts.map((part) => (part instanceof Uint8Array ? part : Uint8Array.from(part))),

@@ -12,7 +12,7 @@ const PROGRAM = join(import.meta.dirname, 'certificate-process.js');
 /** Timeout after which the child process is considered stuck. */
 const MAX_MS = 60_000;
 
-/** `certify` may be called once. Otherwise call `cancel` to terminate the child process. */
+/** Generates certificates in a child process. Either call `certify` once, or call `cancel` to terminate the process. */
 export type Certifier = Pick<CaptureWish, 'certify'> & { cancel(): void };
 
 /**

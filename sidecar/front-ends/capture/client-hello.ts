@@ -1,7 +1,7 @@
 // Reads the first record of a TLS connection (RFC 8446, 4.1.2), to tell a gRPC client from others.
 
 const RECORD_HEADER_BYTES = 5;
-/** The session id follows the header of the handshake, the version and the random value. */
+/** The offset of the session id, which follows the handshake header, the version and the random value. */
 const SESSION_ID_AT = RECORD_HEADER_BYTES + 4 + 2 + 32;
 const ALPN = 16;
 
@@ -20,7 +20,7 @@ export function offersOnlyHttp2(hello: Buffer): boolean {
     const protocols = hello.subarray(at + 6, at + 4 + hello.readUInt16BE(at + 2));
     return protocols.includes('\x02h2') && !protocols.includes('\x08http/1.1');
   } catch {
-    // A read went past the end: there is no such extension.
+    // A read went past the end of the record, so the extension is absent.
     return false;
   }
 }

@@ -14,7 +14,9 @@ import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import type { HostSources } from '../forward-proxy/host-table.ts';
 import type { HostObserver } from './host-sighting.ts';
 
-/** The scan interval. A model response takes longer, and most clients keep the connection open afterwards. */
+/**
+ * The scan interval. It is shorter than a typical model response, and most clients keep the connection open afterwards.
+ */
 const PAUSE_MS = 250;
 
 /** With many processes or sockets, the scan interval grows to this multiple of the scan duration. */

@@ -15,15 +15,19 @@ const HOOKS = ['preload.cjs', 'flyball_capture.py', 'sitecustomize.py'];
 export type TrustedRoots = ReadonlyMap<TrustVariable | 'java', readonly string[]>;
 
 type HookOptions = {
-  /** Whether a test runner may skip the proxy, because the user has not configured one or requested ours. */
+  /**
+   * Whether test runners may bypass the proxy. True if the user has neither configured a proxy nor explicitly requested
+   * capture.
+   */
   readonly isProxyOptional?: boolean;
-  /** Where the hooks report the hosts that they do not capture, and the pattern of the paths that they report. */
+  /** The folder to which hooks report uncaptured hosts, and the pattern for the request paths to report. */
   readonly reports?: { readonly folder: string; readonly modelPath: string };
 };
 
 /**
  * Writes the hooks, their settings and the trusted certificates, and returns the paths. Each file is replaced
- * atomically. Throws file system errors.
+ * atomically.
+ * @throws Error from the file system if a file cannot be written.
  */
 export function writeHookFolder(
   folder: string,

@@ -5,17 +5,17 @@ export type HostSighting = {
   /** A name or an IP address. */
   readonly host: string;
   readonly port: number;
-  /** The name of the process, if the socket watch saw it. */
+  /** The name of the process, if the connection was found by scanning sockets. */
   readonly program?: string;
-  /** Set if it is known to bypass an upstream. `warning` gives the cause and the fix. */
+  /** Set if the traffic is known to bypass an upstream. `warning` gives the cause and the fix. */
   readonly bypass?: { readonly upstream?: string; readonly warning: string };
-  /** The URL of a POST request, if that could be seen. */
+  /** The URL of the request, if it is a POST and its URL was visible. */
   readonly posted?: URL | undefined;
   /** True if the host is captured, and the request was forwarded without a decision. */
   readonly isCaptured?: true;
 };
 
-/** Neither method may throw. */
+/** Receives the connections and requests that the sidecar does not govern. Neither method may throw. */
 export interface HostObserver {
   seen(sighting: HostSighting): void;
   /** Whether the hooks of this process have already reported the IP address, under its host name. */

@@ -41,7 +41,7 @@ type JoinedSidecarAddress = {
 
 type JoinedContext = Pick<CaptureContext, 'clock' | 'log'> & { readonly settings: SidecarSettings };
 
-/** The joined sidecar has shorter timeouts. */
+/** Generous request limits, because the joined sidecar enforces shorter timeouts. */
 const BOUNDS = { maxHeadBytes: MAX_HEAD_BYTES, headMs: 60_000, requestMs: 3_600_000, idleMs: 65_000 };
 
 const MAX_NAMED_HOSTS = 100;
@@ -51,7 +51,10 @@ const NOT_SERVED =
 const SIGNED =
   "signed calls to this host are not governed, because a joined sidecar cannot keep their signature: set the agent's endpoint variable, as in docs/guides/agents-and-providers.md#amazon-bedrock";
 
-/** Like `openCapture`. Throws a Problem (INVALID) if the URL of the user's proxy is invalid. */
+/**
+ * Like `openCapture`, but forwards the captured calls to a joined sidecar.
+ * @throws Problem (INVALID) if the URL of the user's proxy is invalid.
+ */
 export async function openJoinedCapture(
   wish: CaptureWish,
   joined: JoinedSidecarAddress,

@@ -42,7 +42,8 @@ export async function openCapture(
   portInPod?: number,
 ): Promise<Captured & { close(): Promise<void> }> {
   const options = { ...table.options, proxy: table.options.proxy ?? findAllProxy(process.env) };
-  // The rules of a forward proxy decide which hosts an agent may reach, and capture would exempt a host from them.
+  // In forward proxy mode, do not capture catalog hosts. The proxy's rules decide which hosts an agent may reach, and
+  // captured hosts would bypass them.
   const hosts = new CapturedHosts(
     { ...table, options },
     process.env,
@@ -99,13 +100,13 @@ export async function openCapture(
   };
 }
 
-/** Only catalog hosts are tracked, so the set is bounded. */
+/** Returns a listener that warns once per host. Only catalog hosts are tracked, so memory usage is bounded. */
 function warnOncePerHost(log: CaptureContext['log']): UnknownRequestListener {
   const reported = new Set<string>();
   return (host, path) => {
     if (reported.has(host)) return;
     reported.add(host);
-    // Later segments may identify a user or a resource.
+    // Log only the start of the path, because later segments may identify a user or a resource.
     log.warn(UNKNOWN_ENDPOINT, { address: host + path.split('/', 3).join('/') });
   };
 }

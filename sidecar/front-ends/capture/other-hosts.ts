@@ -18,7 +18,7 @@ import type { HostObserver } from './host-sighting.ts';
 
 const BAD_GATEWAY = 'HTTP/1.1 502 Bad Gateway\r\ncontent-length: 0\r\nconnection: close\r\n\r\n';
 
-/** Reports the host that each connection asks for, and then passes the connection on. */
+/** Wraps a connection handler so that each connection's target host is first reported to the observer. */
 export function observed(others: Others, observer: HostObserver | undefined): Others {
   if (observer === undefined) return others;
   return (near, opening) => {
@@ -40,8 +40,8 @@ export function toOwnProxy(hop: URL | undefined): Others {
 }
 
 /**
- * Opens each tunnel as the client would have: directly, or through the user's proxy. For a plain request to an
- * `https` URL, it also makes the TLS connection. All else goes to `otherwise`.
+ * Opens each tunnel as the client would have: directly, or through the user's proxy. For a plain request to an `https`
+ * URL, it also makes the TLS connection. All other connections are passed to `otherwise`.
  */
 export function toTunnels(options: UpstreamOptions, otherwise: Others): Others {
   return (near, opening) => {
@@ -69,7 +69,10 @@ export function toTunnels(options: UpstreamOptions, otherwise: Others): Others {
   };
 }
 
-/** Continues a tunnel that was accepted already, and whose first bytes were read. */
+/**
+ * Returns a function that connects a tunnel whose CONNECT was already accepted, and whose first bytes were already
+ * read.
+ */
 export function toAcceptedTunnels(options: UpstreamOptions): NonNullable<CapturePortOptions['passGrpc']> {
   return (near, target, first) => {
     const destination = parseTunnelTarget(target);

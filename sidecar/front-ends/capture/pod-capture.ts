@@ -46,13 +46,17 @@ const LEAST_VALID_MS = 30 * 86_400_000;
 /** How often the pod's CAs are checked for a change. */
 const CHECK_MS = 1_000;
 
-/** Resolves once agents may start. Rejects with a Problem or a system error if capture cannot be set up. */
+/**
+ * Starts capture in a pod, and resolves once agents may start.
+ * @throws Problem or a system error (as a rejection) if capture cannot be set up.
+ */
 export async function openPodCapture(
   { mode, stateFolder, port = CAPTURE_PORT, hookFolder = POD_HOOK_FOLDER }: PodCapture,
   context: CaptureContext,
 ): ReturnType<typeof openCapture> {
   const { table, clock, log } = context;
-  // A container that was copied from an injected pod has this proxy. Each tunnel would loop forever.
+  // A container spec copied from an injected pod has the sidecar itself as its proxy, which would make every tunnel
+  // loop forever.
   if (table.options.proxy?.httpsProxy === tunnelVariables(port).HTTPS_PROXY)
     throw new Problem('INVALID', 'HTTPS_PROXY of a container names this sidecar: remove it from the pod');
   const file = join(stateFolder, FILE);

@@ -4,7 +4,7 @@ import type { SecureContext, TlsOptions } from 'node:tls';
 import { coversHost } from '../../../core/providers/hosts.ts';
 import type { CaptureCertificates, ServerCertificate } from './captured.ts';
 
-/** The options of a TLS server. A client that names no certified host gets the first certificate. */
+/** Returns the options for a TLS server. If no certificate matches the client's SNI name, the first one is used. */
 export function toServerOptions({ servers, key }: CaptureCertificates): TlsOptions {
   const contexts = new Map<ServerCertificate, SecureContext>();
   const contextOf = (server: ServerCertificate): SecureContext => {

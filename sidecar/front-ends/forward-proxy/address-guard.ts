@@ -1,5 +1,5 @@
-// The addresses to which the forward proxy never connects: this machine, with the sidecar's own routes, and the
-// metadata services of clouds, which hand out credentials.
+// The addresses to which the forward proxy never connects: the local machine, which serves the sidecar's own routes,
+// and cloud metadata services, which expose credentials.
 
 import { lookup } from 'node:dns';
 import { BlockList, isIP, type LookupFunction } from 'node:net';

@@ -1,5 +1,6 @@
-// The forward proxy (docs/guides/tools-and-approvals.md#forward-proxy): the requests on the HTTP port that name another host. Plain HTTP becomes
-// an ordinary exchange with that host as its upstream. All else is a tunnel.
+// The forward proxy (docs/guides/tools-and-approvals.md#forward-proxy). It handles requests on the HTTP port that are
+// addressed to another host. Plain HTTP becomes an ordinary exchange with that host as its upstream. Everything else is
+// tunnelled.
 
 import type { Denial } from '../../../core/denial/denial.ts';
 import { isLoopback } from '../../../lib/runtime/loopback.ts';
@@ -54,7 +55,10 @@ export class ForwardProxy implements ForwardFrontEnd {
     this.#hosts = new HostTable(this.#sources);
   }
 
-  /** Throws a Problem (INVALID) if the next hop is the port of this sidecar: each request would loop forever. */
+  /**
+   * Checks that the next hop is not this sidecar's own port, which would make every request loop forever.
+   * @throws Problem (INVALID) if it is.
+   */
   checkNextHop(ownPort: number): void {
     const { httpProxy = '', httpsProxy = '' } = this.#sources.options.proxy ?? {};
     const hops = [httpProxy, httpsProxy].filter(Boolean).map((text) => new URL(toProxyUrl(text)));
@@ -172,7 +176,10 @@ export class ForwardProxy implements ForwardFrontEnd {
   }
 }
 
-/** Public URLs have all sorts of paths. An ambiguous one is denied only if the tool or the upstream depends on it. */
+/**
+ * Public URLs often have unusual paths, so an ambiguous path is denied only if the choice of tool or upstream depends
+ * on it.
+ */
 function ambiguityOf(host: ProxiedHost, { context }: ForwardPort, path: string): Denial | undefined {
   if (!host.hasNamed && !context.governor.active.hasEnforcedToolRules) return undefined;
   const target = parseTarget([], 'GET', `/upstream/host${path}`);

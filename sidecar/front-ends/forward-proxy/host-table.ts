@@ -28,7 +28,7 @@ const PROVIDER_HOST = denial(
   'This host serves models, and the forward proxy cannot count its tokens: call the base URL that Flyball sets (give --upstream NAME=API+URL if it has set none), or add the host to NO_PROXY.',
 );
 
-/** One scheme, host and port. */
+/** An origin (scheme, host and port) that is requested through the forward proxy. */
 export class ProxiedHost {
   /** The upstream name for calls to this host. */
   readonly name: string;
@@ -103,13 +103,13 @@ export class ProxiedHost {
       // If undici interpreted NO_PROXY differently, it might connect directly, without the guard.
       proxy: hasHop && proxy ? { ...proxy, noProxy: '' } : undefined,
     });
-    // The client controls this name. If "mcp" in it exempted messages from limits, they could reach a host that a
-    // policy denies.
+    // Clear the description, because the client controls the host name. If "mcp" in that name exempted messages from
+    // limits, they could reach a host that a policy denies.
     this.#upstream = { ...upstream, description: '', whyUnmetered: this.whyUnmetered };
     return this.#upstream;
   }
 
-  /** See `dial`. */
+  /** Opens a connection to this host for a tunnel. See `dial` in next-hop.ts. */
   dial(signal: AbortSignal): Promise<Socket> {
     return dial(this.#destination, this.#options, this.#nextHop(false), signal);
   }

@@ -16,7 +16,10 @@ export function findAllProxy(env: NodeJS.ProcessEnv): ProxySettings | undefined 
   return all ? { httpProxy: all, httpsProxy: all, noProxy: env.no_proxy || env.NO_PROXY || '' } : undefined;
 }
 
-/** Resolves to a connected socket. Rejects with an error for `upstreamFailed`, including when `given` aborts. */
+/**
+ * Connects to the destination, and resolves to the socket.
+ * @throws Error (as a rejection) if connecting fails or `given` is aborted. Pass it to `upstreamFailed`.
+ */
 export async function dial(
   destination: ProxyDestination,
   options: UpstreamOptions,
@@ -24,7 +27,7 @@ export async function dial(
   given: AbortSignal,
 ): Promise<Socket> {
   if (hop?.protocol.startsWith('socks')) throw new UnsentError(NO_SOCKS);
-  // The socket would be destroyed by a signal that aborts after it has connected.
+  // Use a separate signal, because aborting the caller's signal later would destroy the connected socket.
   const dialling = new AbortController();
   const abort = (): void => dialling.abort();
   const timer = setTimeout(abort, options.timeouts.connectMs);

@@ -1,4 +1,4 @@
-// The first bytes in each direction of a CONNECT.
+// The first bytes that each side sends in a CONNECT tunnel.
 
 import { type Fields, toFieldLines } from '../../transport/http1/fields.ts';
 

@@ -39,7 +39,10 @@ export type TunnelRequest = {
   readonly caller: ProxyCaller;
   /** Set for a WebSocket, whose request is passed on. */
   readonly pathAndQuery?: string;
-  /** Gets the client's first bytes. If it returns true, they are served as requests, and the tunnel is refunded. */
+  /**
+   * Receives the client's first bytes. If it returns true, the connection is served as HTTP requests, and the tunnel
+   * call is refunded.
+   */
   isHttp(first: Buffer): boolean;
 };
 
@@ -211,7 +214,7 @@ export class Tunnel implements TrackedRequest {
     onEnd();
   }
 
-  /** Also closes a tunnel that has been idle for too long. */
+  /** Renews the tunnel's reservation, and closes the tunnel if it has been idle for too long. */
   topUp(): void {
     this.#allowed?.renew();
     if (this.#sides === undefined) return;

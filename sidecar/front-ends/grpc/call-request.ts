@@ -27,7 +27,7 @@ import type { FieldProblems } from './field-problems.ts';
 import type { GrpcContext } from './grpc-context.ts';
 import type { ReservedAmounts } from './reservation.ts';
 
-/** A call that can be decided. */
+/** A parsed call that is ready for a decision. */
 export type RequestedCall = Pick<DeclaredCost, 'cost' | 'metering'> & {
   readonly call: Call;
   readonly reserved: ReservedAmounts;

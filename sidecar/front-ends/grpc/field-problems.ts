@@ -1,6 +1,6 @@
 // Validates the fields of a request and collects all problems, each with its path and the fix.
 
-/** An invalid field. `description` says what is wrong and what to send instead. It never quotes the caller's input. */
+/** An invalid field. `description` explains the error and what to send instead. It never quotes the caller's input. */
 export type FieldProblem = { readonly field: string; readonly description: string };
 
 /** Maximum length of a string field, in UTF-16 code units. */

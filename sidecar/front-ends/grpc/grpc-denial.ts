@@ -24,12 +24,12 @@ import { StatusSchema } from '../../../proto/gen/google/rpc/status_pb.ts';
 import { toBackpressureMessage } from './backpressure-message.ts';
 import type { FieldProblem } from './field-problems.ts';
 
-/** The namespace of our reasons in ErrorInfo. */
+/** The `domain` of Flyball's reasons in ErrorInfo. */
 const DOMAIN = 'flyball.dev';
 
 /**
- * The size limit of the details. They travel base64-encoded in a header, and many libraries reject headers larger than
- * 8 KiB.
+ * The size limit of the error details. They are sent base64-encoded in a header, and many libraries reject headers
+ * larger than 8 KiB.
  */
 export const MAX_DETAILS_BYTES = 4_096;
 

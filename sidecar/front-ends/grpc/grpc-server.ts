@@ -1,7 +1,8 @@
-// The gRPC port of the sidecar: the Limits, Envoy rate limit and health services, on loopback and on a Unix socket.
+// The sidecar's gRPC port, which serves the Limits, Envoy rate limit and health services on loopback and on a Unix
+// socket.
 //
-// grpc-js handles the protocol. The sidecar owns the sockets (connections.ts), because a reservation ends with its
-// connection.
+// grpc-js handles the protocol. The sidecar manages the sockets itself (connections.ts), because a reservation ends
+// when its connection closes.
 
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -32,8 +33,8 @@ import { Watchers } from './watchers.ts';
 /** Concurrent streams per connection: the recommended minimum (RFC 9113, 6.5.2). */
 const MAX_STREAMS = 100;
 /**
- * The size limit of a message: 5 KiB for names, the rest for arguments. Unfinished messages are buffered, so all
- * connections together can take 400 MiB.
+ * The size limit of a message: 5 KiB for names, and the rest for arguments. Partial messages are buffered, so all
+ * connections together can use up to 400 MiB.
  */
 export const MAX_MESSAGE_BYTES = 16 * 1_024;
 const MAX_CONNECTIONS = 256;
@@ -48,7 +49,7 @@ const KEEPALIVE_TIMEOUT_MS = 5_000;
 /** The time allowed for sending the final responses at shutdown. */
 const LAST_ANSWERS_MS = 500;
 
-/** Where to listen. An undefined address is not used. */
+/** The addresses to listen on. Undefined addresses are skipped. */
 export type GrpcAddresses = {
   /** The port on 127.0.0.1; 0 picks a free one. */
   readonly port: number | undefined;
@@ -103,8 +104,8 @@ export class GrpcServer {
   }
 
   /**
-   * Starts listening and resolves to the bound port. Rejects with a system error, or with a Problem if the socket path
-   * is unusable.
+   * Starts listening and resolves to the bound port.
+   * @throws Problem (as a rejection) if the socket path is unusable, or a system error if listening fails.
    */
   async listen({ port, socket }: GrpcAddresses): Promise<number | undefined> {
     if (socket !== undefined) await listenOnUnixSocket(this.#createListener(), socket);
@@ -113,7 +114,7 @@ export class GrpcServer {
 
   /**
    * Shuts down gracefully. Denies new and held calls, and waits up to `graceMs` for connected clients to settle their
-   * reservations. The remaining ones are charged as reserved. Resolves when every connection is closed.
+   * reservations. Any that remain are charged their reserved amounts. Resolves when every connection is closed.
    */
   async close(graceMs: number): Promise<void> {
     const closed = this.#listeners.map((listener) => new Promise((resolve) => listener.close(resolve)));
@@ -151,7 +152,10 @@ export class GrpcServer {
   }
 }
 
-/** The handlers for these services and for '', which means all of them. `isServing` is called for every response. */
+/**
+ * Creates the health check handlers for these services, and for the empty name, which means all services. `isServing`
+ * is called for every response.
+ */
 function createHealthService(
   services: readonly string[],
   isServing: () => boolean,

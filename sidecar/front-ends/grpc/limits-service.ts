@@ -222,7 +222,7 @@ function toCheckResponse(preview: Preview, governor: LimitsContext['governor']):
   return response;
 }
 
-/** Stands in for the connection of a caller that has disconnected. */
+/** A placeholder for the connection of a caller that has disconnected. */
 const NO_CONNECTION = { id: 0, isOpen: false };
 
 const VERDICTS: Readonly<Record<Preview['kind'], Verdict>> = {
@@ -261,7 +261,7 @@ function denialOf(read: Exclude<ReadCall, { kind: 'read' }>): Denial {
   return read.kind === 'foreign-agent' ? identityInvalid(read.problem) : WRONG_FIELDS;
 }
 
-/** The error for a rejected request. It has no decision id and is not to be retried. */
+/** The error for a rejected request. It has no decision id, and the client should not retry. */
 function rejected(denial: Denial, problems: readonly FieldProblem[] = []): GrpcDenial {
   return toGrpcDenial(denial, { decisionId: '', attempt: 1, remainingMs: 0 }, problems);
 }
@@ -277,7 +277,6 @@ function tooManyOpen(): GrpcDenial {
   return toGrpcError(status.RESOURCE_EXHAUSTED, text, 'TOO_MANY_RESERVATIONS');
 }
 
-/** The error for an unknown reservation id. */
 function unknownReservation(): GrpcDenial {
   const text = 'No reservation of this id is remembered; nothing was changed.';
   return toGrpcError(status.NOT_FOUND, text, 'RESERVATION_UNKNOWN');

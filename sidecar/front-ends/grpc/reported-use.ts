@@ -24,7 +24,7 @@ export type ReportedUse = {
   readonly usage: Usage | undefined;
   readonly spendMicros: number | undefined;
   readonly isPriceGuessed?: boolean | undefined;
-  /** True if an amount that the client could have reported is charged as reserved. */
+  /** True if the client omitted an amount that it could have reported, so the reserved amount is charged. */
   readonly estimated: boolean;
 };
 
@@ -44,7 +44,7 @@ export function checkUsage(usage: UsageMessage | undefined, problems: FieldProbl
   problems.amount('usage.cost_micros', usage?.costMicros);
 }
 
-/** The charge for a call without a report: everything as reserved. */
+/** The charge for a call whose client sent no report: the reserved amount of every unit. */
 export function asReserved(
   { reserved, allowed }: Pick<Reservation, 'reserved' | 'allowed'>,
   outcome: CallOutcome,

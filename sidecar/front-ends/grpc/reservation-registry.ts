@@ -1,6 +1,6 @@
-// The reservations of gRPC clients. Each ends exactly once. Either its client settles it, or it is charged as reserved
-// when its ttl expires, its connection closes or the sidecar stops. The first ending wins, and later requests get it in
-// their response.
+// The reservations of gRPC clients. Each ends exactly once: either its client settles it, or it is charged the reserved
+// amounts when its TTL expires, its connection closes or the sidecar stops. Later requests for an ended reservation are
+// told how it ended.
 
 import { randomFillSync } from 'node:crypto';
 import { fromBase32, PAIRS } from '../../../core/common/base32.ts';
@@ -12,7 +12,10 @@ import type { GrpcConnection, Reservation } from './reservation.ts';
 export const MAX_OPEN = 16_384;
 export const MAX_OPEN_PER_CONNECTION = 1_024;
 
-/** An ended reservation is remembered until at least MAX_OPEN others have been made. */
+/**
+ * The number of table rows. It ensures that an ended reservation is remembered until at least MAX_OPEN more have been
+ * made.
+ */
 const SLOTS = 2 * MAX_OPEN;
 
 /** Maximum lifetime of a reservation, including one that has no TTL and is bound to its connection. */
@@ -145,7 +148,10 @@ const PAIR_MASK = 1_023;
 // another's id. Ended reservations are kept as numbers in arrays, because an object for each would fill the old
 // generation and slow the garbage collector.
 
-/** Open reservations by row, and how each row's last reservation ended. At most 2^20 rows. */
+/**
+ * A table of open reservations, which also records how each row's last reservation ended. It supports at most 2^20
+ * rows.
+ */
 class ReservationSlots<Reservation, Ending extends number> {
   readonly #open: (Reservation | undefined)[];
   readonly #secrets: Int32Array;
@@ -202,7 +208,7 @@ class ReservationSlots<Reservation, Ending extends number> {
 
   /** How the reservation in this row ended. */
   endingAt(slot: number): Ending {
-    return this.#endings[slot] as Ending; // Written by `end` alone.
+    return this.#endings[slot] as Ending; // The cast is safe because only `end` writes these values.
   }
 
   /** Marks the reservation in this row as ended. `ending` is a number from 1 to 255. */
@@ -227,7 +233,7 @@ class ReservationSlots<Reservation, Ending extends number> {
 }
 
 function pair(bits: number): string {
-  return PAIRS[bits & PAIR_MASK] as string; // There is one for every ten bits.
+  return PAIRS[bits & PAIR_MASK] as string; // The table has an entry for every 10-bit value.
 }
 
 function triple(bits: number): string {

@@ -1,4 +1,4 @@
-// A reservation that a gRPC client holds.
+// A reservation made by a gRPC client.
 
 import type { AllowedCall } from '../../call/allowed-call.ts';
 import type { OpenCall, OpenCalls } from '../../call/open-calls.ts';
@@ -28,8 +28,8 @@ export type Reservation = OpenCall & {
 export type GrpcConnection = {
   readonly id: number;
   isOpen: boolean;
-  /** The number of its open reservations and undecided calls. */
+  /** The number of open reservations and undecided calls on this connection. */
   claims: number;
-  /** The reservations that end when it closes. */
+  /** The reservations that end when this connection closes. */
   readonly bound: OpenCalls<Reservation>;
 };

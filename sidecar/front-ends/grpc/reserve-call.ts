@@ -27,7 +27,7 @@ type ReserveArguments = {
   readonly requested: RequestedCall;
   /** The deadline in wall-clock milliseconds; Infinity if there is none. */
   readonly deadlineMs: number;
-  /** How many times the gRPC library itself has sent this call before. */
+  /** How many times the gRPC library has automatically retried this call. */
   libraryRetries(): number;
   /** Calls `listener` when the caller cancels or disconnects. */
   onCancelled(listener: () => void): void;
@@ -92,7 +92,7 @@ function sendDenial(context: ReserveContext, given: ReserveArguments, recorded: 
   given.reply(toGrpcDenial(recorded.denial, { decisionId: recorded.decisionId, attempt, remainingMs }));
 }
 
-/** The parts of a call by which a retry from the same caller is recognised. */
+/** Returns the attributes by which a retry of this call from the same caller is recognized. */
 export function repeatableOf(
   call: Call,
   connection: CallerConnection,

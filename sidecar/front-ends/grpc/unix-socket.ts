@@ -12,8 +12,9 @@ const OWNER_ONLY = 0o600;
 const NOBODY_ELSE = 0o177;
 
 /**
- * Listens on a path, replacing a stale socket file. A socket that is in use, or a file that is not a socket, is left
- * alone. Throws a Problem that says what to do.
+ * Listens on a path, replacing a stale socket file. Never removes a socket that is in use, or a file that is not a
+ * socket.
+ * @throws Problem if the path cannot be used. The message includes the fix.
  */
 export async function listenOnUnixSocket(server: Server, path: string): Promise<void> {
   const bytes = Buffer.byteLength(path);

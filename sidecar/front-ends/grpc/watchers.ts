@@ -13,7 +13,7 @@ const TICK_MS = 1_000;
 
 type Watcher = { sendChanges(): void; end(): void };
 
-/** All clients that read a stream of states. */
+/** Tracks the clients that are watching a state, and sends them updates. */
 export class Watchers {
   readonly #watchers = new Set<Watcher>();
   #ticker: NodeJS.Timeout | undefined;

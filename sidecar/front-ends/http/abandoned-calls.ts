@@ -26,10 +26,13 @@ type KnownUpstream = Pick<Upstream, 'name' | 'origin' | 'paths' | 'service'>;
 /** Tracks what each upstream does after a disconnect, and bounds the number and duration of drains. */
 export class AbandonedCalls {
   readonly #log: Pick<Log, 'warn'>;
-  /** Upstreams are identified by their `paths`, which the copy for a signed call shares. */
+  /**
+   * Keyed by the upstream's `paths` object, which is shared with the copy of the upstream that is made for a signed
+   * call.
+   */
   readonly #records = new WeakMap<Upstream['paths'], { readonly record: DisconnectRecord | undefined }>();
   readonly #reported = new WeakSet<Upstream['paths']>();
-  /** The timer of each drain, by the function that aborts it. */
+  /** The timer of each drain, keyed by the function that aborts the drain. */
   readonly #drains = new Map<() => void, NodeJS.Timeout>();
   #isClosed = false;
 
@@ -37,7 +40,7 @@ export class AbandonedCalls {
     this.#log = log;
   }
 
-  /** Returns what the upstream does with such a call when its connection closes. */
+  /** Returns whether the upstream stops or continues generating when the connection of a call closes. */
   afterDisconnect(upstream: KnownUpstream, isStreamed: boolean): AfterDisconnect {
     const { record } = this.#records.getOrInsertComputed(upstream.paths, () => ({
       record: disconnectRecordOf(providerOf(upstream) ?? ''),
@@ -45,7 +48,9 @@ export class AbandonedCalls {
     return (isStreamed ? record?.streamed : record?.nonStreamed) ?? 'unknown';
   }
 
-  /** Logs, once for each upstream, that a call was cut off where `afterDisconnect` is unknown. */
+  /**
+   * Logs a warning, once per upstream, that a call ended early and that the upstream may still generate and bill it.
+   */
   reportUnknown({ name, paths }: KnownUpstream): void {
     if (this.#reported.has(paths)) return;
     this.#reported.add(paths);

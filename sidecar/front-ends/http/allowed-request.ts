@@ -1,5 +1,5 @@
-// Prepares an allowed request for forwarding: applies the output cap, requests usage in a stream, and chooses the
-// response reader.
+// Prepares an allowed request for forwarding: applies the output cap, enables usage reporting for streams, and chooses
+// the response reader.
 
 import { METERED_UNITS } from '../../../core/call/unit.ts';
 import type { AllowedCall } from '../../call/allowed-call.ts';
@@ -18,7 +18,7 @@ import type { ProxyContext } from './proxy-context.ts';
 import type { AllowedRequest, MeteredRequest, ReadRequest } from './read-request.ts';
 import { askingForUsage, toUpstreamRequest, withSplices } from './upstream-request.ts';
 
-/** Creates the forwarding of an allowed request. Nothing is sent until its `start` is called. */
+/** Creates the `Forwarding` for an allowed request. Nothing is sent until its `start` method is called. */
 export function createForwarding(
   context: ProxyContext,
   proxied: ProxiedRequest,
@@ -74,7 +74,10 @@ export function createForwarding(
   return new Forwarding(context, forwarded, sending);
 }
 
-/** A separate function, so that the returned closure does not retain the body. */
+/**
+ * Returns the factory for the response's usage reader. It is a separate function, so that the closure does not retain
+ * the body.
+ */
 function toReaderFactory(
   { jobs }: ProxyContext,
   { facts: { stream, answers }, endpoint, job }: ReadRequest,
@@ -87,9 +90,9 @@ function toReaderFactory(
 }
 
 /**
- * Whether to request usage in a stream. True if a limit counts tokens or dollars, or a payer's limit might, or the
- * charge depends on which model ran, or the upstream is a model server that is known to accept the option. An upstream
- * that has rejected the option is not asked again.
+ * Whether to ask the upstream to report usage in its stream. True if a limit of the agent counts tokens or dollars, if
+ * a payer's limit might, if the charge depends on which model ran, or if the upstream is a model server known to accept
+ * the option. Always false once the upstream has rejected the option.
  */
 export function needsUsage(
   context: ProxyContext,

@@ -1,8 +1,9 @@
 // Background responses: calls that keep running at the provider after their HTTP response has ended. Their usage
-// appears in a later response, when some agent polls the provider. sidecar/late/ stores and settles them.
+// appears in a later response, when an agent polls the provider. sidecar/late/ stores and settles them.
 //
-// This process also keeps the call's reservation open while it sees the job running. So the job keeps its concurrency
-// slot, which background calls would otherwise bypass. Polling takes no slot, or it could never get one.
+// This process keeps the call's reservation open while it sees that the job is running. The job therefore keeps its
+// concurrency slot; otherwise background calls would bypass concurrency limits. Polls need no slot, because the job
+// itself may occupy the last one.
 
 import { isPlausible } from '../../../core/call/plausible-usage.ts';
 import type { CostVector } from '../../../core/call/unit.ts';
@@ -56,13 +57,13 @@ type HeldJob = {
   readonly renewedAtMs: number;
 };
 
-/** A later response about a job. */
+/** The response to a request that polls a job. */
 type Poll = { readonly reader: UsageReader; readonly served: ServedByHeaders | undefined };
 
 /**
- * Each reservation ends exactly once. The first response that reports the end of its job settles it. It is charged its
- * estimate if another process has settled the job, if no response is seen for about 15 minutes, if there are too many,
- * or at shutdown.
+ * Keeps the reservations of running background jobs open. Each reservation ends exactly once, normally with the first
+ * response that reports that its job has ended. The estimate is charged instead if another process has settled the job,
+ * if no response is seen for about 15 minutes, if too many jobs are open, or at shutdown.
  */
 export class BackgroundJobs {
   readonly #context: BackgroundContext;
@@ -74,7 +75,7 @@ export class BackgroundJobs {
     this.#context = context;
   }
 
-  /** Whether any process has started this job, and none has settled it. */
+  /** Whether the job is open: some process has started it, and no process has settled it. */
   async isOpen({ upstream, id }: JobKey): Promise<boolean> {
     const key = toLateKey(upstream, id);
     return this.#held.has(key) || (await this.#context.late.stateOf(key)) === 'open';
@@ -88,7 +89,7 @@ export class BackgroundJobs {
     const job = reader?.job;
     if (job === undefined || job.isOver || status >= 400) return false;
     const key = toLateKey(upstream, job.id);
-    // If the provider gave two calls the same id, later responses are about the new one.
+    // If the provider reuses an id, later responses refer to the new call.
     this.#defer(key);
     if (this.#held.size >= MAX_OPEN_JOBS) this.#defer(this.#held.keys().next().value ?? '');
     const progress = call.progressAt(reader?.outputBytes ?? 0);
@@ -141,7 +142,7 @@ export class BackgroundJobs {
     }
     this.#held.delete(key);
     const { call, estimate, status } = held;
-    // The reservation must outlast the request to the store.
+    // Renew the reservation so that it does not expire during the store request.
     call.renew();
     const end = { outcome: 'complete', wasSent: true, isBackground: true, status, reader } as const;
     late.settle(key, toUsage, {

@@ -1,7 +1,7 @@
-// The HTTP side of a request that belongs to a batch: an upload, its creation, a poll, or the download of its results.
-// This file is loaded on first use. open-batches.ts shows how these requests are connected.
+// HTTP handling for batch requests: uploading the input, creating the batch, polling it, and downloading its results.
+// This file is loaded on first use. open-batches.ts shows how these requests relate to each other.
 //
-// Requests are forwarded unchanged. An unreadable one is denied only by a rule that needs its content.
+// Requests are forwarded unchanged. One that cannot be parsed is denied only if a rule needs its content.
 
 import { STRICT } from '../../../core/call/cost.ts';
 import { METERED_UNITS, UNIT_INDEX } from '../../../core/call/unit.ts';
@@ -46,15 +46,15 @@ const NO_STORE = unreadable(
 
 const RULES_CHANGED = unreadable('The policies changed while the batch was held: send it again.');
 
-/** The part of a request's path that comes before the API's own, such as `/@agent/anthropic/v1`. */
+/** Matches the path prefix before the batch API's own path, such as `/@agent/anthropic/v1`. */
 const PATH_PREFIX = /^[\w./@:-]*(?=\/messages\/batches)/;
 
-/** The sidecars that have logged an unmetered batch. */
+/** The sidecars that have already logged a warning about an unmetered batch. */
 const warned = new WeakSet<ProxyContext>();
 
 type BatchHost = Pick<ModelCallHost, 'decide' | 'deny' | 'room'>;
 
-/** A body that has been consumed. `sent` is undefined if it is too large, and is still to be streamed. */
+/** A request body after reading. `sent` is undefined if the body is too large to buffer and must still be streamed. */
 type ConsumedBody = { readonly sent: Buffer | undefined; readonly extras: ReadExtras };
 
 export class BatchRequest {
@@ -172,7 +172,8 @@ export class BatchRequest {
 
   async #poll(id: string): Promise<void> {
     const batch = await this.#batches.find(id);
-    // The results of a settled batch may be read again, by an agent whose only egress is the sidecar.
+    // Rewrite URLs for settled batches too, because an agent whose only egress is the sidecar may read the results
+    // again.
     if (batch !== undefined || this.#isNeeded) this.#rewriteUrls();
     const update = (object: JsonObject): void =>
       batch && this.#batches.update(batch, this.#api.toStatus(object));
@@ -186,7 +187,9 @@ export class BatchRequest {
     this.#pass(this.#isNeeded ? () => new ObjectReader(update) : undefined);
   }
 
-  /** SDKs fetch results from the absolute URL in a status, which would bypass the sidecar. */
+  /**
+   * Rewrites the results URL in a batch status. SDKs fetch that absolute URL, which would otherwise bypass the sidecar.
+   */
   #rewriteUrls(): void {
     const { rewriteUrls } = this.#api;
     const { target, messages } = this.#request;
@@ -206,7 +209,7 @@ export class BatchRequest {
     this.#host.decide({ facts: { ...NOT_READ, body: body?.sent }, batch }, body?.extras);
   }
 
-  /** Parses the body in slices. `done` gets the reason instead of the result if the body is too large. */
+  /** Parses the body in time slices. If the body is too large, `done` receives the reason instead of a result. */
   #readBody<Result>(
     parse: (body: Buffer, contentType: string) => Steps<Result>,
     done: (result: Result | UnreadableInput, body: ConsumedBody) => void,
@@ -268,7 +271,7 @@ function toCreationHooks(batches: OpenBatches, input: BatchInput): BatchHooks {
   };
 }
 
-/** A partial response (206) is not read. */
+/** Creates a reader only for a successful response. A partial response (206) is not read. */
 function ifSuccessful(create: () => UsageReader): BatchHooks['createReader'] {
   return (head) => (head.status >= 200 && head.status <= 202 ? readerFor(head, create(), false) : undefined);
 }

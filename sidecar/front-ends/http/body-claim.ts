@@ -1,8 +1,8 @@
-// One request's share of the body memory budget (body-memory.ts), from before its body is read until its response is
+// One request's claim on the body memory budget (body-memory.ts), from before its body is read until its response is
 // sent.
 //
-// The body's buffer is reused only if each of its writes had completed when the upstream responded, and no follow-up
-// request is under way. A request that ends in any other state leaves its buffer to the garbage collector.
+// The body's buffer is reused only if all writes of it had completed when the upstream responded, and no follow-up
+// request is in progress. Otherwise the buffer is left to the garbage collector.
 
 import type { Call } from '../../../core/call/call.ts';
 import { subjectOf } from '../../../core/call/subject.ts';
@@ -18,8 +18,8 @@ import { tooMuchHeld } from './http-denials.ts';
 import type { ProxyContext } from './proxy-context.ts';
 
 /**
- * While other requests wait for memory, a client gets this many seconds to start, and this many more to send or read
- * all its bytes.
+ * Deadlines that apply while other requests wait for memory: a client has STARTING_SECONDS to start, and
+ * SENDING_SECONDS more to send or read all its bytes.
  */
 const STARTING_SECONDS = 2;
 const SENDING_SECONDS = 10;
@@ -57,9 +57,9 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
   #work: Promise<unknown> | undefined;
   /** Releases the body. Set while the claim is in the `spare` state. */
   #drop: (() => void) | undefined;
-  /** The result of `allocate`, for as long as it may become reusable. */
+  /** The buffer returned by `allocate`. Cleared once it can no longer be reused. */
   #buffer: Buffer<ArrayBuffer> | undefined;
-  /** The capacity of that buffer beyond the body. */
+  /** The capacity of `#buffer` that the body does not use. */
   #unusedBytes = 0;
 
   /** Returns the request's claim. An existing claim is transferred to `host`. */
@@ -106,7 +106,7 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
     return this.#buffer;
   }
 
-  /** Reserves the memory to edit a body of this size. False if there is none now. */
+  /** Reserves the memory needed to edit a body of this size. Returns false if it is not available now. */
   mayCopy(bodyBytes: number): boolean {
     if (bodyBytes <= READ_AHEAD_BYTES) return true;
     const claim = this.#context.bodyMemory.reserve(this, COPIES * bodyBytes, this.#claim);
@@ -129,8 +129,9 @@ export class BodyClaim implements BodyGate, Claimant, AnswerRoom {
   }
 
   /**
-   * Call when the response begins. The body is released, unless it is kept for a follow-up request: then `drop` may be
-   * called later. Set `mayReuse` only if no write of the body is pending, and nothing reads it after its release.
+   * Call when the response begins. Releases the body, unless it is kept for a follow-up request, in which case `drop`
+   * may be called later. Set `mayReuse` only if no write of the body is pending, and nothing reads it after its
+   * release.
    */
   answered(drop: (() => void) | undefined, { mayReuse }: { readonly mayReuse: boolean }): void {
     if (!mayReuse) this.#buffer = undefined;

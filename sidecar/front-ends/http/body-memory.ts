@@ -17,8 +17,8 @@ const MIB = 2 ** 20;
 const PROCESS_BYTES = 128 * MIB;
 
 /**
- * The budget in a process with this memory limit. The rest is for the process itself, its connections, and bodies that
- * are not yet collected. Without a limit, Node reports 0 or a huge number.
+ * Returns the body memory budget for a process with this memory limit. The remainder is for the process itself, its
+ * connections, and bodies that are not yet garbage collected. Without a limit, Node reports 0 or a huge number.
  */
 export function budgetBytesOf(limitBytes: number, maxBodyBytes: number): number {
   if (limitBytes === 0 || limitBytes > 2 ** 50) return Math.max(512 * MIB, 8 * maxBodyBytes);
@@ -31,25 +31,26 @@ export function budgetBytesOf(limitBytes: number, maxBodyBytes: number): number 
  */
 const LARGEST_SHARE = 3 / 4;
 
-/** The total that waiting claims may buffer on top of the budget, as a fraction of it. */
+/** How much waiting claims may buffer in total beyond the budget, as a fraction of the budget. */
 const WAITING_SHARE = 1 / 8;
 
-/** Reading a body with a claim of this size takes about as long as a full garbage collection. */
+/** The claim size at which reading the body takes about as long as a full garbage collection. */
 const HUGE_CLAIM_BYTES = 16 * MIB;
 
 /**
+ * The state of a claim.
  * - busy: the body is being read, decided or sent. It cannot be evicted.
- * - held: its call is held. It can be evicted for a caller that uses less.
- * - spare: it is kept in case it is useful. It can be evicted for any other claim.
+ * - held: the call is held. It can be evicted in favor of a caller that uses less memory.
+ * - spare: the body is kept only in case it is needed again. It can be evicted in favor of any other claim.
  */
 type Use = 'busy' | 'held' | 'spare';
 
 export interface Claimant {
-  /** Called only when memory is short. */
+  /** Identifies the caller, for fair sharing. Called only when memory is scarce. */
   subject(): FairnessSubject;
-  /** Called when the claim is evicted, because its memory is needed or it may not wait. */
+  /** Called when the claim is evicted, either because its memory is needed or because it may not wait. */
   evicted(): void;
-  /** Called every second while claims wait. */
+  /** Called every second while any claim is waiting for memory. */
   pressed?(): void;
 }
 
@@ -113,7 +114,10 @@ export class BodyMemory {
     return this.count(claimant, instead?.use === 'held' ? 'held' : 'busy', bytes);
   }
 
-  /** Like `reserve`, but waits for its turn. It later calls `granted` or is evicted, unless it is released. */
+  /**
+   * Like `reserve`, but waits until the memory is available. Unless the claim is released first, it is either evicted
+   * or `granted` is called.
+   */
   wait(claimant: Claimant, bytes: number, bufferedBytes: number, granted: () => void): Claim {
     const claim: Claim = { claimant, use: 'waiting', bytes: this.#capped(bytes), bufferedBytes, granted };
     this.#waiting.add(claim);
@@ -121,7 +125,9 @@ export class BodyMemory {
     return claim;
   }
 
-  /** Records a response's peak size, so that the largest response stays the largest. The claim is never evicted. */
+  /**
+   * Counts a response at its peak size, so that the largest response keeps its priority. The claim is never evicted.
+   */
   countAnswer(claimant: Claimant, bytes: number, claim = this.count(claimant, 'busy', 0)): Claim {
     this.#answers.add(claim);
     this.#collectBefore(this.#capped(bytes) - claim.bytes);
@@ -150,7 +156,7 @@ export class BodyMemory {
     this.#balanceSoon();
   }
 
-  /** Call this every second. */
+  /** Performs periodic maintenance. Call it every second. */
   tick(): void {
     this.#pool.tick();
     if (this.#isPressed) for (const claimant of claimantsOf(this.#claims)) claimant?.pressed?.();
@@ -167,7 +173,8 @@ export class BodyMemory {
   }
 
   /**
-   * Responses share half of the budget. Above that, only the largest may grow, so that it finishes and frees memory.
+   * Returns the responses that may keep growing. Responses share half of the budget. Above that, only the largest may
+   * grow, so that it finishes and frees memory.
    */
   #growing(): ReadonlySet<Claim> {
     const answers = [...this.#answers];
@@ -181,7 +188,10 @@ export class BodyMemory {
     return Math.min(bytes, Math.floor(LARGEST_SHARE * this.#maxBytes));
   }
 
-  /** Ended claims leave garbage, and V8 does not know how close its buffers bring the process to its memory limit. */
+  /**
+   * Forces a garbage collection if needed. Released claims leave garbage, and V8 does not know how close its buffers
+   * bring the process to the memory limit.
+   */
   #collectBefore(moreBytes: number): void {
     if (moreBytes >= HUGE_CLAIM_BYTES) collectAbove(PROCESS_BYTES + this.#maxBytes - moreBytes);
   }
@@ -238,7 +248,10 @@ export class BodyMemory {
     granted?.();
   }
 
-  /** Evicts spare claims, and then held ones of callers that use more than `next` would. True if it fits. */
+  /**
+   * Evicts spare claims, and then the held claims of callers that use more memory than the caller of `next` would.
+   * Returns true if `next` then fits.
+   */
   #makeRoom(next: Claim | undefined): boolean {
     if (next !== undefined && sumOf(this.#inUse('busy')) + next.bytes > this.#maxBytes) return false;
     while (!this.#evictSpare(next?.bytes ?? 0)) {

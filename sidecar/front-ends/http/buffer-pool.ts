@@ -6,14 +6,14 @@ import { countBuffer, freeBuffer } from '../../../lib/runtime/spent-buffers.ts';
 /** Capacities are multiples of this, so that a buffer fits several turns of a growing conversation. */
 const CAPACITY_STEP_BYTES = 128 * 1_024;
 const MAX_IDLE_BYTES = 16 * 2 ** 20;
-/** Longer than most tool calls between two turns. */
+/** How long an idle buffer is kept. Most tool calls between two turns finish within this time. */
 export const MAX_IDLE_SECONDS = 30;
 
 type IdleBuffer = { readonly memory: ArrayBuffer; idleSeconds: number };
 
-/** Invariant: nothing outside the pool has a view of an idle buffer. */
+/** A pool of reusable body buffers. Invariant: nothing outside the pool has a view of an idle buffer. */
 export class BufferPool {
-  /** Oldest first. */
+  /** The idle buffers, oldest first. */
   readonly #idle: IdleBuffer[] = [];
 
   get idleBytes(): number {
@@ -35,9 +35,9 @@ export class BufferPool {
   }
 
   /**
-   * Returns an acquired buffer to the pool, and detaches all views of it, so that none can show a later body. Native
-   * code does not notice that: no read or write of the buffer may be pending. A buffer that is not returned is
-   * collected.
+   * Returns a buffer to the pool, and detaches all views of it so that they cannot expose a later body. Detaching does
+   * not affect native code, so no read or write of the buffer may be pending. Buffers that are never returned are
+   * garbage collected.
    */
   release({ buffer }: Buffer<ArrayBuffer>): void {
     if (buffer.byteLength > MAX_IDLE_BYTES) freeBuffer(buffer);

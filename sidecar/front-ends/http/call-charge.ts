@@ -9,7 +9,7 @@ import type { CutOff, EstimateError, MeteredModelCall, MeteredUse } from '../../
 import type { UsageReader } from '../../protocol/protocol.ts';
 import type { ServedByHeaders } from '../../protocol/served-usage.ts';
 
-/** Why the upstream failed, and the status that the caller got. */
+/** Why the upstream failed, and the HTTP status that was sent to the caller. */
 export type UpstreamFailure = { readonly reason: Reason; readonly status: number };
 
 /** What is known about a call when it ends. */
@@ -19,7 +19,7 @@ export type EndedCall = {
   readonly wasSent: boolean;
   /** The HTTP status from the upstream; 0 if there was no response. */
   readonly status: number;
-  /** The call's meter; undefined for calls that are only counted. */
+  /** The call's token meter; undefined for calls that are counted only as requests. */
   readonly metered: MeteredModelCall | undefined;
   /** How long the tool ran; undefined if this is not a tool call, or its server did not run it. */
   readonly ranMs: number | undefined;
@@ -59,21 +59,21 @@ const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]
 /**
  * Returns what a call is charged.
  * - Never sent, or redirected: nothing.
- * - A tool call: the call and the time that it ran.
- * - A call that is only counted: the request.
- * - The provider's usage report is complete: the reported usage.
- * - The report is incomplete: the reported input, and the larger of the reported output and the output seen.
+ * - A tool call: the call and its run time.
+ * - A call without a token meter: the request.
+ * - A complete usage report from the provider: the reported usage.
+ * - An incomplete report: the reported input, and the larger of the reported output and the observed output.
  * - An upstream error before any output, a success without a model response, or a connection that broke before the
  *   response: the request, but no tokens.
- * - A successful response that cannot be parsed, or a background call without usage: as reserved.
- * - Anything else: the estimated input and the output seen. This includes a timeout, because the upstream may have been
- *   working all that time.
+ * - A successful response that cannot be parsed, or a background call without usage: the reserved amounts.
+ * - Anything else: the estimated input and the observed output. This includes a timeout, because the upstream may have
+ *   been working all that time.
  *
- * A call that was cut off is also charged for the output that was not seen: see `MeteredModelCall.guessed`. Under a
- * strict limit that includes a connection that broke before the response, and the call keeps its reservation unless its
- * provider is known to stop.
+ * An interrupted call is also charged for the output that was not observed: see `MeteredModelCall.guessed`. Under a
+ * strict limit, a connection that broke before the response also counts as interrupted, and the call is charged its
+ * reservation unless its provider is known to stop generating.
  *
- * An estimate of the output exceeds `mostOutput` only if the response is too long for it.
+ * An output estimate exceeds `mostOutput` only if the observed response is longer than that cap allows.
  */
 export function chargeOf(ended: EndedCall): CallCharge {
   if (ended.wasDrained) return chargeOf({ ...ended, outcome: 'complete', wasDrained: false });
@@ -96,7 +96,8 @@ function guessCharge(
   metered: MeteredModelCall,
   usage: Usage | undefined,
 ): Pick<CallCharge, 'ending' | 'metered' | 'estimated'> {
-  // A response that the upstream ended by itself is complete, but a strict limit cannot rely on that.
+  // A response that the upstream ended normally counts as complete, except under a strict limit, which cannot rely on
+  // that.
   const cutOff = ended.cutOff?.isStrict || wasInterrupted(ended) ? ended.cutOff : undefined;
   const use = metered.guessed(ended.reader?.outputBytes ?? 0, usage, ended.mostOutput, cutOff);
   const keepsReservation = staysAsReserved(ended) || (cutOff?.isStrict && cutOff.mayContinue);

@@ -36,7 +36,7 @@ export const NO_FACTS: CallFacts = {
   features: undefined,
 };
 
-/** The destination of a request, to the extent known. */
+/** The destination of a request, as far as it is known. */
 type CalledTarget = Pick<Call, 'upstream' | 'method' | 'path'> & {
   readonly service: Pick<Service, 'sessionNames'>;
 };
@@ -51,8 +51,8 @@ type RequestContent = {
 };
 
 /**
- * Resolves the delegating agents from a request's baggage. Calls `found` once, synchronously if possible. If it passes
- * a denial, the request must not be forwarded.
+ * Resolves the delegating agents from a request's baggage. Calls `found` once, synchronously if possible. If `found`
+ * receives a denial, the request must not be forwarded.
  */
 export type FindDelegation = (
   baggage: string,
@@ -74,7 +74,7 @@ type CallerContext = Pick<CallContext, 'workload' | 'governor'> & { readonly cal
 /** The agent and run specified in a request's URL. */
 type NamedCaller = { readonly agent?: string | undefined; readonly run?: string | undefined };
 
-/** The caller of one request. Exchanges, sockets and tunnels all begin with its `verify`. */
+/** The caller of one request. Exchanges, WebSockets and tunnels all start by calling `verify`. */
 export class RequestCaller {
   /** The headers as the client sent them. */
   readonly headers: RequestHeaders;
@@ -166,7 +166,8 @@ export class RequestCaller {
       verifiedUser: this.#verified?.user,
       said: headers.get('flyball-user') ?? facts.user,
     });
-    // Use a session distinct from the payer's, whose slots may all be taken by the payer's own messages.
+    // Use a session distinct from the calling agent's, because that agent's own messages may occupy all of its
+    // session's concurrency slots.
     const served = delegation && `${delegation.payers[0].session}/${caller.agent}`;
     const said = sessionOf(service.sessionNames, headers, facts.session);
     const named = cleanId(said ?? served ?? this.openClaw?.session ?? run ?? workload.pod);

@@ -17,7 +17,7 @@ export type CapEdits = {
   /** The call's maximum output tokens; undefined if no cap is known to be enforced. */
   readonly mostTokens: number | undefined;
   readonly splices: readonly Splice[];
-  /** Adds `max_tokens` for a server that may need it or reject it. */
+  /** A speculative edit that adds `max_tokens`, for a server that may either require or reject it. */
   readonly trial: { readonly splice: Splice; readonly onRejected: () => void } | undefined;
 };
 
@@ -51,7 +51,7 @@ export function planCapEdits(
   return { ...unedited, splices, trial: { splice: second, onRejected } };
 }
 
-/** The cap set by the limits or the request, without the edits that enforce it. */
+/** Returns the output cap set by the limits or by the request, before any edits that enforce it. */
 function statedCapOf({ output, calls: [call] }: KnownFacts, allowed: readonly AllowedCall[]): CapEdits {
   const imposed = imposedCapOf(output, allowed);
   const mostTokens = call?.isUnbounded ? undefined : (imposed?.all ?? call?.maxOutputTokens);
@@ -95,8 +95,9 @@ export class RejectedEdits {
   /** Upstreams that reject the option to report usage in a stream. */
   readonly usageOption = new WeakSet<Upstream['paths']>();
   /**
-   * The smallest cap with which each model has rejected a `trial`. A gateway may serve models of both kinds. A smaller
-   * cap is tried again, because the server may have rejected only the size.
+   * For each model, the smallest cap with which it has rejected a `trial`. Tracked per model, because a gateway may
+   * serve models that accept the field and models that reject it. A smaller cap is tried again, because the server may
+   * have rejected only the value.
    */
   readonly #leastTokens = new WeakMap<Upstream['paths'], Map<string, number>>();
 

@@ -5,7 +5,7 @@
 import { isAdded } from '../../../core/adaptive/added-rules.ts';
 import type { Standing } from '../../../core/view/standing.ts';
 
-/** Percentages at which the client shows a notice. The highest one that is reached applies. */
+/** The usage percentages at which the client shows a notice. The highest one reached applies. */
 const THRESHOLDS = [75, 95] as const;
 
 const PREFIX = 'anthropic-ratelimit-';

@@ -8,10 +8,10 @@ import { routeOf } from '../../protocol/route.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 
 /**
- * Returns the function that renders the denial. `url` may be any string. The first match decides the format:
+ * Returns the function that renders the denial. `url` may be any string. The first match determines the format:
  * - the upstream that the path starts with (`/openai/...`, `/@agent/openai/...`, `/upstream/openai/...`)
- * - the API that has a model call at this path (`POST /v1/messages`)
- * - problem details
+ * - the API that has a model endpoint at this path (`POST /v1/messages`)
+ * - otherwise, problem details (`application/problem+json`)
  */
 export function denialFormatOf(
   upstreams: ReadonlyMap<string, Pick<Upstream, 'service'>>,

@@ -23,7 +23,7 @@ type ModelRequest = {
   readonly body: Buffer;
 };
 
-/** A rewritten request. It was parsed again, so its facts describe the bytes that the provider gets. */
+/** A rewritten request. It has been parsed again, so its facts describe the bytes that are sent to the provider. */
 type ChangedRequest = Pick<ModelRequest, 'target' | 'endpoint'> & {
   readonly facts: RequestFacts;
   readonly call: CallFacts;

@@ -57,7 +57,7 @@ export class Exchange implements OpenCall {
   #forwarding: Forwarding | undefined;
   /** Cancellations that arrived while the body of a tool request was being read; undefined at other times. */
   #earlyCancellations: Cancellation[] | undefined;
-  /** The callback of `start`, until the exchange ends. */
+  /** The callback passed to `start`. Cleared when the exchange ends. */
   #onEnd: (() => void) | undefined;
 
   constructor(context: ProxyContext, messages: Messages, target: UpstreamTarget, upstream: Upstream) {
@@ -90,7 +90,6 @@ export class Exchange implements OpenCall {
     return this.#forwarding?.calls.map(({ allowed }) => allowed.call) ?? [];
   }
 
-  /** Whether the exchange has started and has not ended. */
   get #isOpen(): boolean {
     return this.#onEnd !== undefined;
   }
@@ -192,7 +191,8 @@ export class Exchange implements OpenCall {
     void import('./batch-request.ts').then(
       ({ BatchRequest }) =>
         this.#isOpen ? new BatchRequest(this.#context, this.#request, route, host).start() : undefined,
-      // Without the code that reads a batch, neither limits nor tool rules could be applied to it.
+      // If the batch module fails to load, deny creating a batch, because neither limits nor tool rules could be
+      // applied to it.
       () => (route.kind === 'create' ? this.#deny(BATCHES_NOT_LOADED) : this.#decide({ facts: NOT_READ })),
     );
   }
@@ -256,7 +256,8 @@ export class Exchange implements OpenCall {
       begin: (status, fields, reason) => {
         this.#model?.guardAnswer();
         const mayReuse = this.#model !== undefined && this.#forwarding?.isFlushed === true;
-        // A protocol of tool servers keeps what it has parsed until the response ends.
+        // Do not release the body of a tool protocol request, because the protocol keeps the parsed data until the
+        // response ends.
         if (request.toolMessage === undefined) this.#body.answered(this.#model?.dropBody, { mayReuse });
         request.messages.response.begin(status, this.#admission.answered(status, fields), reason);
         return request.messages.response;
@@ -285,12 +286,12 @@ export class Exchange implements OpenCall {
 
   // 5. End
 
-  /** Abandons whatever is still held, and settles what was sent. Only the first call has an effect. */
+  /** Abandons the calls that are still held, and settles those that were sent. Idempotent. */
   #end(outcome: 'client-abort' | 'shutdown'): void {
     const onEnd = this.#onEnd;
     this.#onEnd = undefined;
     if (onEnd === undefined) return;
-    // The body of a drained call may still be on its way to the upstream.
+    // While a call is being drained, its request body may still be uploading to the upstream.
     const isDraining = outcome === 'client-abort' && this.#forwarding?.startDrain() === true;
     if (!isDraining) this.#body.release();
     this.#admission.abandon();
@@ -306,7 +307,7 @@ export class Exchange implements OpenCall {
 
   // External events
 
-  /** See `Forwarding.topUp`. */
+  /** Updates the reservations of running calls. See `Forwarding.topUp`. */
   topUp(): void {
     this.#forwarding?.topUp();
     this.#model?.tick();
@@ -340,7 +341,7 @@ export class Exchange implements OpenCall {
     );
   }
 
-  /** Called at shutdown. Ends a listen-only stream. Other calls may still finish. */
+  /** Called at shutdown. Ends the exchange if it is a listen-only stream, and lets other calls finish. */
   drain(): void {
     if (this.#request.toolMessage?.isListening) this.#endEarly('shutdown');
   }

@@ -1,5 +1,5 @@
-// Tops up and settles one allowed call, from the usage in its response. It keeps no bytes of the request or the
-// response, so it can be kept after its exchange has ended.
+// Tops up and settles one allowed call, based on the usage in its response. It references neither the request body nor
+// the response body, so it can outlive its exchange.
 
 import { actualOf, timedActualOf } from '../../../core/decide/settlement.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
@@ -21,13 +21,13 @@ export type ForwardedEnd = Omit<EndedCall, 'metered' | 'ranMs' | 'outputCap' | '
 
 /** The meters that estimate a call's cost and learn from its real usage. */
 export type CallMeters = {
-  /** The model meter; undefined for calls that are only counted. */
+  /** The model meter; undefined for calls that are counted only as requests. */
   readonly metered: MeteredModelCall | undefined;
   /** The tool meter; undefined if this is not a tool call. */
   readonly tool: MeteredTool | undefined;
   /** The compute time meter; set only for calls to self-hosted models. */
   readonly timed?: MeteredTool | undefined;
-  /** See `CallFacts.isRefunded`. */
+  /** Whether the call is refunded at settlement. See `CallFacts.isRefunded`. */
   readonly isRefunded?: (() => boolean) | undefined;
   readonly isUnrun?: CallFacts['isUnrun'];
   readonly reported?: CallFacts['reported'];
@@ -78,7 +78,7 @@ export class ForwardedCall {
     else this.allowed.topUp(progress.used, progress.held);
   }
 
-  /** The progress of the call after this much output. Undefined if the call is only counted. */
+  /** The progress of the call after `outputBytes` of output. Undefined if the call is counted only as a request. */
   progressAt(outputBytes: number): CallProgress | undefined {
     const { metered } = this.#meters;
     if (metered === undefined) return undefined;
@@ -131,7 +131,7 @@ export class ForwardedCall {
     return { mayContinue: afterDisconnect !== 'stops', isStrict, ranMs };
   }
 
-  /** Tops up a call that was cut off, because its reservation may be up to a second behind its output. */
+  /** Brings the reservation of an interrupted call up to date, because it may lag the output by up to a second. */
   #catchUp({ afterDisconnect, reader }: ForwardedEnd): void {
     if (afterDisconnect !== undefined && reader?.outputBytes) this.topUp(reader.outputBytes);
   }

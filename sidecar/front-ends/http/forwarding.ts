@@ -1,5 +1,5 @@
-// Forwards an allowed request to its upstream and streams the response back. Whatever happens, a forwarding ends
-// exactly once, and then settles its calls. It may outlast its client: see abandoned-calls.ts.
+// Forwards an allowed request to its upstream and streams the response back. A forwarding always ends exactly once, and
+// then settles its calls. It may continue after its client disconnects: see abandoned-calls.ts.
 
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { AfterDisconnect } from '../../../core/providers/disconnects.ts';
@@ -57,7 +57,7 @@ export type ForwardedRequest = Pick<AllowedRequest, 'begin' | 'toDenialResponse'
   readonly upstream: Upstream;
   readonly target: UpstreamTarget;
   readonly relay?: CallRelay | undefined;
-  /** See `ToolMessage.onData`. */
+  /** Receives each chunk of the response body. See `ToolMessage.onData`. */
   readonly onData?: ((data: Buffer) => void) | undefined;
   readonly decisionId: string;
   readonly calls: readonly ForwardedCall[];
@@ -100,8 +100,8 @@ export class Forwarding implements ResponseHandler {
   /** Called when the calls are settled. */
   #onSettled: (() => void) | undefined;
   /**
-   * Whether the sidecar asked for usage. It removes that event from the response, so the upstream's content-length is
-   * wrong.
+   * Whether the sidecar added the usage option to the request. If so, it removes the usage event from the response,
+   * which invalidates the upstream's content-length.
    */
   #asksForUsage: boolean;
   readonly #watched: WatchedAnswer | undefined;
@@ -124,7 +124,10 @@ export class Forwarding implements ResponseHandler {
     return this.#state === 'sent' || (this.#state === 'answering' && this.#isOpenStream);
   }
 
-  /** See `Transfer.isFlushed`. False after a second attempt, because a write of the first may still be pending. */
+  /**
+   * Whether the request body has been fully written (see `Transfer.isFlushed`). Always false after a retry, because a
+   * write from the first attempt may still be pending.
+   */
   get isFlushed(): boolean {
     return this.#attempts === 1 && this.#transfer?.isFlushed === true;
   }
@@ -180,14 +183,16 @@ export class Forwarding implements ResponseHandler {
   }
 
   /**
-   * Call this before `end` when the client has disconnected. Returns true if the provider continues anyway, so that the
-   * rest of the response is read. The call keeps its reservation and its slots until then.
+   * Call this before `end` when the client has disconnected. Returns true if the provider continues generating
+   * regardless, in which case the rest of the response is read. The call keeps its reservation and its slots until
+   * then.
    */
   startDrain(): boolean {
     // A trial edit may resend the request, which is pointless once the client has disconnected.
     const isReadable = this.#wasSent && !this.#transfer?.endsWithClient && this.#sending?.trial === undefined;
     if (this.#state === 'done' || !isReadable || this.#afterDisconnect() !== 'continues') return false;
-    // A later poll has the usage of a background call. A batch can be settled only if its id is read.
+    // Do not drain a background call, because a later poll reports its usage. A batch must be drained, because it can
+    // be settled only if its id is read.
     if (this.#forwarded.isBackground && this.#forwarded.keepBatch === undefined) return false;
     const release = this.#context.abandoned.startDrain(() => this.abortDrain());
     this.#drain = release && { release, isComplete: false };
@@ -227,7 +232,7 @@ export class Forwarding implements ResponseHandler {
   }
 
   #abort(outcome: CallOutcome): void {
-    // Abort first: settling gives the slot to a held call, which is sent immediately.
+    // Abort first, because settling passes the concurrency slot to a held call, which is sent immediately.
     this.#transfer?.abort();
     this.#reader?.end();
     this.#settle(outcome);
@@ -295,7 +300,7 @@ export class Forwarding implements ResponseHandler {
     const [first] = calls;
     const change = first?.allowed.decided.modelChange;
     if (change?.isShadow === false) headers.push('flyball-model', change.to);
-    // Nearly every request makes one call, and `flatMap` is slower than everything else here.
+    // Fast path for a single call, the common case, because `flatMap` would dominate the cost of this function.
     const standings =
       first !== undefined && calls.length === 1
         ? governor.views.standings(first.allowed.chain)
@@ -356,7 +361,7 @@ export class Forwarding implements ResponseHandler {
     }
     const forwarded = trailers.length === 0 ? trailers : readAnswerHeaders(trailers).forwarded;
     this.#response.end(this.#asksForUsage ? this.#readLast(data) : data, forwarded);
-    // The response has ended, so the rest adds no latency.
+    // The response has already ended, so the remaining work adds no latency.
     if (!this.#asksForUsage) this.#readLast(data);
     this.#forwarded.onData?.(data);
     this.#settle('complete');
@@ -373,7 +378,7 @@ export class Forwarding implements ResponseHandler {
   onError(error: unknown): void {
     if (this.#state === 'done' || this.abortDrain()) return;
     if (this.#state === 'answering') {
-      // It is too late for an error response. The client sees a broken transfer, as the sidecar did.
+      // It is too late to send an error response, so abort the client's connection as the upstream did.
       this.#reader?.end();
       this.#settle('upstream-broken', { reason: upstreamFailed(error, true).reason, status: this.#status });
       this.#response.destroy();
@@ -396,8 +401,8 @@ export class Forwarding implements ResponseHandler {
     this.#state = 'done';
     this.#drain?.release();
     whenRead(this.#reader, () => {
-      // A client that disconnects after the final event has the complete response. The wrapper of a stdio server
-      // disconnects to signal that the call has ended.
+      // A client that disconnects after the final event has received the complete response. The wrapper of a stdio
+      // server disconnects to signal that the call has ended.
       const isOver = this.#reader?.ending === 'whole' || this.#forwarded.upstream.isStdio;
       const isWhole = outcome === 'client-abort' && isOver && this.#drain === undefined;
       if (outcome === 'complete') this.#watched?.end(this.#reader);

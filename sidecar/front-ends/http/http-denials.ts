@@ -17,14 +17,17 @@ const NO_WEBSOCKETS =
 const NO_UPGRADES =
   'Protocol upgrades and CONNECT are not forwarded, since calls inside cannot be metered: send each call over HTTP/1.1 to a base URL of this sidecar.';
 
-/** Denies a WebSocket after the installation has changed under a running sidecar. */
+/**
+ * The denial for a WebSocket if its module cannot be loaded, because the installation changed while the sidecar was
+ * running.
+ */
 export const SOCKETS_NOT_LOADED = denial(
   'INVALID',
   'UPGRADE_NOT_FORWARDED',
   'The sidecar cannot load its code for WebSockets: restart it, or send each call over HTTP.',
 );
 
-/** Denies the creation of a batch if the code that reads it cannot be loaded. */
+/** The denial for creating a batch if the batch module cannot be loaded. */
 export const BATCHES_NOT_LOADED = denial(
   'FORBIDDEN',
   'ROUTE_NOT_METERED',

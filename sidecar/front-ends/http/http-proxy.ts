@@ -44,7 +44,7 @@ export type HttpProxyOptions = Omit<
   readonly steps: readonly AdmissionStep[];
   /** The memory limit reported by `process.constrainedMemory`. */
   readonly memoryLimitBytes: number;
-  /** Timeouts for the head of a request, and for the whole request. */
+  /** The timeouts for receiving a request's headers, and for receiving the entire request. */
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
 } & Pick<CallerSources, 'clientSeen'> &
@@ -60,7 +60,10 @@ const READING_MS = 2_000;
 /** At shutdown, the time to store and send the results of tasks. */
 const LAST_RESPONSES_MS = 1_000;
 
-/** Long, because idle connections are cheap, and closing one just as the agent sends a request fails that request. */
+/**
+ * The keep-alive timeout. It is long because idle connections are cheap, and closing one just as the agent sends a
+ * request makes that request fail.
+ */
 const KEEP_ALIVE_MS = 65_000;
 
 /** How often the reservations of open calls are topped up. */
@@ -129,7 +132,7 @@ export class HttpProxy {
     return counts;
   }
 
-  /** Interrupts the calls in flight that a stop matches. */
+  /** Interrupts the in-flight calls that match an active stop. */
   interruptStopped(): void {
     const { governor, tasks } = this.#options;
     const denialOf: DenialOf = (call) => {
@@ -145,7 +148,10 @@ export class HttpProxy {
     return this.#server.isListening;
   }
 
-  /** Starts listening and resolves to the bound port. Rejects with a system error such as EADDRINUSE or EACCES. */
+  /**
+   * Starts listening and resolves to the bound port.
+   * @throws Error (as a rejection) if listening fails, for example with EADDRINUSE or EACCES.
+   */
   listen(host: string, port: number): Promise<number> {
     return this.#server.listen(host, port);
   }
@@ -171,7 +177,8 @@ export class HttpProxy {
     for (const exchange of this.#open.all()) exchange.drain?.();
     if (this.#open.size > 0) await this.#idle(graceMs);
     this.#context.abandoned.close();
-    // Stop tasks first, so that they record the true reason. The code that opened the tasks awaits their writes.
+    // Stop tasks first, so that they record the shutdown as the reason that they ended. The code that opened the tasks
+    // awaits their writes.
     void this.#options.tasks.stop();
     for (const exchange of this.#open.all()) exchange.stop();
     if (this.#open.size > 0) await this.#idle(READING_MS);

@@ -26,7 +26,7 @@ type Parsed = Extract<ParsedBody, { kind: 'parsed' }>;
 export type ReadExtras = Pick<SubmittedCalls, 'readAgain' | 'batch'> &
   BodyCopies & {
     readonly model?: EditableCall;
-    /** See `ParsedBody`. */
+    /** The request facts to use when adding the usage option. See `ParsedBody`. */
     readonly asking?: RequestFacts | undefined;
   };
 
@@ -44,9 +44,9 @@ export class ModelCall {
   #facts = NO_FACTS;
   /** Whether the request fetches a response stored at the provider. */
   #isFetched = false;
-  /** The turn that has prepared the request, until the request is sent. */
+  /** The `ModelTurn` that applied tool rules to the request. Cleared when the request is sent. */
   #prepared: ModelTurn | undefined;
-  /** The turn that filters the response, if any. */
+  /** The `ModelTurn` that filters the tool calls in the response, if any. */
   #turn: ModelTurn | undefined;
 
   constructor(context: ProxyContext, request: ProxiedRequest, endpoint: Endpoint, host: ModelCallHost) {
@@ -106,8 +106,8 @@ export class ModelCall {
   }
 
   /**
-   * Passes the response through a turn, if the active rules need that. Call it when the request is sent, and again when
-   * its response starts.
+   * Filters the response through a `ModelTurn` if the active rules require it. Call it when the request is sent, and
+   * again when the response starts.
    */
   guardAnswer(): void {
     const turn = this.#turn ?? this.#prepared ?? this.#toTurn();
@@ -117,7 +117,7 @@ export class ModelCall {
     this.#request.editResponse(turn.response);
   }
 
-  /** Call this every second. */
+  /** Performs periodic work for the response filter. Call it every second. */
   tick(): void {
     this.#turn?.response.tick();
   }
@@ -204,14 +204,16 @@ export class ModelCall {
     const { governor, maxBodyBytes } = this.#context;
     const preview = governor.check(request);
     const isForbidden = preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN';
-    // The rule that forbids the call might not match if the body were known, for example its model.
+    // Report the body size instead of the forbidding rule, because that rule might not match if the body, for example
+    // its model, were known.
     if (isForbidden && governor.active.stopOf(request.call) === undefined)
       this.#host.deny(bodyTooLarge(maxBodyBytes, body?.length));
     else this.#host.decide(read);
   }
 
   /**
-   * Creates the turn, or returns undefined if no rule applies to a model's tools and no tool call was ever withheld.
+   * Creates the `ModelTurn`, or returns undefined if no rule applies to a model's tools and no tool call was ever
+   * withheld.
    */
   #toTurn(): ModelTurn | undefined {
     const { governor, withheld } = this.#context;

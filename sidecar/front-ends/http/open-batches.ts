@@ -1,4 +1,5 @@
-// The batches of one upstream as late settlement jobs (sidecar/late/), with the notes that connect their requests:
+// Tracks the batches of one upstream as late settlement jobs (sidecar/late/). Stored notes link the requests of a
+// batch:
 //
 //   upload ─(note: summary of the input)→ creation ─(job)→ status ─(note: batch of the result file)→ results
 //
@@ -56,7 +57,7 @@ export class OpenBatches {
     return INPUT_NOTE.safeParse(await this.#recall(file)).data?.input;
   }
 
-  /** Whether the store replies to a lookup of this id. */
+  /** Checks that the store is available by looking up this id. */
   async isStoreAvailable(id: string): Promise<boolean> {
     return (await this.#context.late.stateOf(this.#keyOf(id))) !== undefined;
   }
@@ -89,7 +90,7 @@ export class OpenBatches {
       late.remember(this.#keyOf(resultFile), { format: LATE_FORMAT, batch: id, results: billedRequests });
   }
 
-  /** Like `update`, for those batches of a list that are open. */
+  /** Calls `update` for each open batch in a list response. */
   updateAll(statuses: readonly BatchStatus[]): void {
     const { late } = this.#context;
     const lookups = statuses

@@ -41,7 +41,7 @@ export function serveOwnRoute(
 ): void {
   const isRead = request.method === 'GET' || request.method === 'HEAD';
   if (isRead && target.path.startsWith(DECISIONS)) {
-    // A lookup is not a call, so an unknown id gets a plain 404 and no decision of its own.
+    // Looking up a decision is not a call, so an unknown id gets a plain 404 and is not recorded as a denial.
     const decision = own.decision(target.path.slice(DECISIONS.length), target.agent);
     if (decision !== undefined) sendJson(response, 200, decision);
     else sendJson(response, 404, { title: 'Not Found', status: 404, detail: UNKNOWN_DECISION });

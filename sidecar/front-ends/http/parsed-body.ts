@@ -14,21 +14,23 @@ import type { Messages } from '../../transport/http1/request-handler.ts';
 
 export type ParsedBody =
   /**
-   * `asking` is set for a compressed request whose stream reports usage only on request. It has the same facts with the
-   * decoded body.
+   * `asking` is set for a compressed request whose stream reports usage only if asked to. It is a copy of the facts
+   * with the decoded body, to which the usage option can be added.
    */
   | {
       readonly kind: 'parsed';
       readonly facts: RequestFacts;
       readonly decoded: Buffer;
-      /** The parsed turn; undefined if `readsTurn` returned false, or the request has no history. */
+      /**
+       * The latest turn of the conversation; undefined if `readsTurn` returned false, or the request has no history.
+       */
       readonly turn: ReadTurn | undefined;
       readonly asking?: RequestFacts | undefined;
     }
   | { readonly kind: 'denied'; readonly denial: Denial }
   /**
-   * The body exceeds `maxBytes`. `body` is set if only its decoded form is too large; otherwise it is still to be
-   * streamed.
+   * The body exceeds `maxBytes`. `body` is set if only its decoded form is too large; otherwise it has not been read,
+   * and must be streamed.
    */
   | { readonly kind: 'too-large'; readonly body: Buffer | undefined };
 
@@ -43,7 +45,7 @@ type WholeBody =
 export type BodyReading = {
   readonly endpoint: Endpoint;
   readonly maxBytes: number;
-  /** Whether any rule needs the turn of this request. */
+  /** Whether any rule needs to inspect the latest conversation turn of this request. */
   readonly readsTurn: (facts: RequestFacts) => boolean;
   /** Creates a finder for content that the same caller has sent before. Called only for a large conversation. */
   readonly toFinder?: () => RunFinder;

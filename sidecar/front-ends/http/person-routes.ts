@@ -1,5 +1,5 @@
-// The routes of `run` and `serve` for the person at the terminal. Routes that change something need the confirmation
-// code.
+// The admin routes of `flyball run` and `flyball serve`, for the user at the terminal. Routes that change state require
+// the confirmation code.
 
 import type { PrivateRoutes } from '../../../lib/runtime/health-server.ts';
 import { CODE_HEADER, type Confirmation, isConfirmed } from '../../identity/confirmation.ts';
@@ -11,8 +11,8 @@ import type { Messages } from '../../transport/http1/request-handler.ts';
 export type SidecarAdminRoutes = PrivateRoutes & { readonly confirmation: Confirmation };
 
 /**
- * Responds to one of these routes, or returns false. Sends 401 if the code is wrong or missing, and 403 if the process
- * has shown no code.
+ * Responds to an admin route, or returns false if the path is not one. Sends 401 if the confirmation code is wrong or
+ * missing, and 403 if the process has not displayed a code.
  */
 export function servePersonRoute(
   { confirmation, views = {}, actions = {} }: SidecarAdminRoutes,

@@ -41,7 +41,7 @@ const UNREAD_TOOLS = {
   why: 'A policy has rules on tools, and Flyball cannot read the tool calls in the answers of this route: use generateContent, or leave out `tools`.',
 };
 
-/** A call with the model that it asks for, and its meters. */
+/** A call for the requested model, with its meters. */
 type MeteredOwnModel = {
   readonly call: Call;
   readonly facts: CallFacts;
@@ -57,7 +57,7 @@ export class ProxiedRequest {
   headers: RequestHeaders;
   /** Set by `readTool` if the request uses a tool protocol. */
   toolMessage: ToolMessage | undefined;
-  /** Set if limits on tokens and dollars must deny this request: one sentence with the cause and the fix. */
+  /** Set if token and dollar limits must deny this request. It is one sentence that gives the cause and the fix. */
   whyUnmetered: string | undefined;
   readonly #context: ProxyContext;
   /** The original messages and target, as sent by the client. */
@@ -193,7 +193,7 @@ export class ProxiedRequest {
   }
 
   #meterOthers(own: MeteredOwnModel, request: ReadRequest['facts']): ModelRequest[] | undefined {
-    // Every limit on models already applies to an unreadable call.
+    // Every per-model limit already applies to a call whose model cannot be read.
     if (own.call.model === UNREADABLE_MODEL) return undefined;
     return modelsBeside(own.facts)?.map((other) => this.#meterOther(other, own, request));
   }

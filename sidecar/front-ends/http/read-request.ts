@@ -37,7 +37,10 @@ export type ReadRequest = {
   readonly endpoint?: Endpoint;
   /** The background job that this request polls. */
   readonly job?: JobKey;
-  /** Whether the polled job is open. It then has a concurrency slot, so this request does not need one. */
+  /**
+   * Whether the polled job is still open. An open job already has a concurrency slot, so this request does not need
+   * one.
+   */
   readonly isAboutOpenJob?: boolean;
   /** Set if the request belongs to a batch. It takes the place of `endpoint`. */
   readonly batch?: BatchHooks | undefined;
@@ -48,7 +51,10 @@ export type BatchHooks = {
   /** The meter of each model, if the request starts a batch. */
   readonly meters?: ReadonlyMap<string, MeteredModelCall>;
   createReader(head: AnswerHead): UsageReader | undefined;
-  /** Called when the response has ended. Returns true if it has ended the calls, which are then settled later. */
+  /**
+   * Called when the response has ended. Returns true if the hook has taken over the calls, which are then settled
+   * later.
+   */
   keep?(calls: readonly ForwardedCall[], end: ForwardedEnd): boolean;
 };
 

@@ -1,6 +1,6 @@
-// Keeps redirected calls governed. A client that followed an upstream's redirect would bypass the limits, and lose its
-// key. So the sidecar rewrites the location to point to itself, and forwards the client's next request to the new
-// location.
+// Keeps redirected calls subject to limits. A client that followed an upstream's redirect directly would bypass the
+// limits, and would drop its API key. The sidecar therefore rewrites the location to point to itself, and forwards the
+// client's next request to the new location.
 
 import { createHmac, randomBytes } from 'node:crypto';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
@@ -76,15 +76,15 @@ export class Redirects {
     }
     const rewritten: UpstreamTarget = { ...target, below: 'origin', pathAndQuery: url.pathname + url.search };
     this.#secret ??= randomBytes(32);
-    // Identical redirects share a path, so that a burst of them does not evict its own first entries. A GET on that
-    // path cannot distinguish them, and counts as the latest.
+    // Identical redirects share a path, so that a burst of them does not evict its own earlier entries. A GET on that
+    // path is attributed to the latest one.
     const path = PREFIX + createHmac('sha256', this.#secret).update(JSON.stringify(rewritten)).digest('hex');
     this.#targets.setNewest(path, { ...rewritten, followed: sent && toFollowed(sent) });
     return path;
   }
 }
 
-/** The call as it was sent, with the output cap that it was given. */
+/** Returns the call as it was sent upstream, including any output cap that was applied. */
 function toFollowed({ read, result }: SentModelCall): RedirectedCall | undefined {
   const { facts, endpoint } = read;
   const { stream, background, usageSplice, body } = facts;

@@ -193,7 +193,9 @@ export class RequestRouter implements RequestHandler {
     }
   }
 
-  /** Counts a body that may be read before its request becomes an exchange, and so before its user is known. */
+  /**
+   * Claims memory for a body that may be read before the request becomes an exchange, and so before its user is known.
+   */
   #claimEarly(messages: Messages, { agent }: UpstreamTarget): void {
     const claim = BodyClaim.of(this.#context, messages, {
       identify: () => this.#identify(agent),
@@ -251,7 +253,7 @@ export class RequestRouter implements RequestHandler {
     return exchange;
   }
 
-  /** Starts a request to a provider. One with an AWS signature is checked first. */
+  /** Starts a request to a provider, after verifying its AWS signature if it has one. */
   #admit(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
     if (!isSigned(messages.request, upstream.service)) {
       this.#start(messages, target, upstream);

@@ -27,7 +27,10 @@ const NOT_LOADED = {
   problem: 'The sidecar cannot load its code for AWS signatures: restart it.',
 } as const;
 
-/** Whether the request must pass `SignedRequests`. Any other is forwarded as it is, and never signed. */
+/**
+ * Whether the request must be verified by `SignedRequests`. Other requests are forwarded unchanged, and are never
+ * signed.
+ */
 export function isSigned(request: Messages['request'], service: Upstream['service']): boolean {
   return (
     service.isSigned === true && fieldValue(request.fields, 'authorization')?.startsWith('AWS4-') === true
@@ -78,7 +81,8 @@ export class SignedRequests {
       return;
     }
     body.push(sent, true);
-    // Retries and a provider's limits are recognized by the key, and every signature is different.
+    // Replace the signature with the access key id, because retries and provider limits are tracked by credential, and
+    // every signature is different.
     const fields = [...withoutFields(request.fields, ['authorization']), 'authorization', result.accessKeyId];
     outcomes.start({ ...messages, request: { ...request, fields } }, result.upstream);
   }

@@ -1,6 +1,6 @@
 // The interface for tool server protocols. Each protocol has a folder in sidecar/ and an entry in
-// sidecar/start/tool-protocols.ts. The entries are tried in order. A request that matches none is plain HTTP: one call
-// to the tool named by its path.
+// sidecar/start/tool-protocols.ts. The entries are tried in order. A request that matches none is treated as plain
+// HTTP: one call to the tool named by its path.
 
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { type CallCost, NO_COST } from '../../../core/call/cost.ts';
@@ -34,11 +34,11 @@ import type { CallRelay } from './forwarded-call.ts';
 export interface ToolProtocol {
   /** Whether the body is read even if no policy limits tools. */
   needsBody(head: ToolHead): boolean;
-  /** Whether to wait for the complete body however long it pauses, and never decide from the headers alone. */
+  /** Whether to wait for the complete body even if the client pauses, instead of deciding from the headers alone. */
   needsWholeBody?(head: ToolHead): boolean;
   /**
-   * Parses a request, or returns undefined if it does not use this protocol. `body` is undefined if there is none. Long
-   * work is done in steps. A request may be read more than once.
+   * Parses a request, or returns undefined if it does not use this protocol. `body` is undefined if there is none.
+   * Long-running work is returned as `Steps`. A request may be parsed more than once.
    */
   read(head: ToolHead, body?: ToolBody): ToolRequest | undefined | Steps<ToolRequest | undefined>;
   /** Returns the denial renderer for a request that can be identified as this protocol without its body. */
@@ -83,11 +83,14 @@ export interface ToolMessage {
   /** Whether each request has a unique id in its body, so that retries must be recognized by tool and arguments. */
   readonly hasOwnId?: boolean;
   toCost?(plain: CallCost): CallCost;
-  /** `call` is the first allowed call, if the request makes one. If this is set, the response is not compressed. */
+  /**
+   * Returns a relay that sends the request. `call` is the first allowed call, if the request makes one. If this method
+   * is defined, the response is not compressed.
+   */
   toRelay?(call: Call | undefined): CallRelay | undefined;
   /** Receives each chunk of the response body as the server sent it, before the calls are settled. */
   onData?(data: Buffer): void;
-  /** The name by which the same agent can cancel the request at the same upstream. */
+  /** The name that identifies this request in a cancellation from the same agent to the same upstream. */
   readonly name?: string | undefined;
   /** The names of the requests that this one cancels. They end with an empty event stream. */
   readonly cancels?: readonly string[];
@@ -131,7 +134,7 @@ export class ToolHead {
     return body === undefined ? this.plain : { ...this.plain, args: argumentsOf(body, this.request.fields) };
   }
 
-  /** Whether a policy names the path as a tool. It then applies to every request to that path. */
+  /** Whether a policy names this path as a tool. If so, the policy applies to every request to the path. */
   get isPathNamed(): boolean {
     return this.plain.tools.some(
       (name) => name !== UNKNOWN && this.governor.active.policies.toolPolicies.hasRuleFor(name),
@@ -142,14 +145,15 @@ export class ToolHead {
     return this.governor.active.policies.toolPolicies.restrictionOf(this.identify(facts)) !== undefined;
   }
 
-  /** The limits that match a call. Undefined if it is denied before they are looked up. */
+  /** The limits that match a call. Undefined if the call is denied before its limits are looked up. */
   chainOf(call: Call): Chain | undefined {
     return this.governor.check({ call, cost: NO_COST, metering: 'complete', hold: NO_HOLD }).chain;
   }
 }
 
 /**
- * The arguments of a plain HTTP tool: a JSON object that every server parses the same way. Undefined for an empty body.
+ * Returns the arguments of a plain HTTP tool call, which must be a JSON object that every server parses identically.
+ * Undefined for an empty body.
  */
 function argumentsOf({ seen, json }: ToolBody, fields: Fields): Call['args'] {
   if (seen?.length === 0) return undefined;

@@ -21,7 +21,7 @@ import {
   type ToolRequest,
 } from './tool-protocol.ts';
 
-/** `body` is undefined if it was not inspected. */
+/** Receives a parsed tool request. `body` is undefined if it was not inspected. */
 export type ToolRead = (request: ToolRequest, body: ToolBody | undefined) => void;
 
 /** Selects the requests to cancel, by agent, upstream and request name. See `ToolMessage.cancels`. */
@@ -31,7 +31,10 @@ export type Cancellation = {
   readonly names: readonly string[];
 };
 
-/** The response to a request that is ended early. A broken connection would end the whole session in some clients. */
+/**
+ * The response to a request that is ended early. Closing the connection instead would end the entire session in some
+ * clients.
+ */
 export const NO_EVENTS: HttpResponse = {
   status: 200,
   headers: [['content-type', 'text/event-stream']],
@@ -47,7 +50,10 @@ export type ToolServersOptions = {
 
 type OpenRequests = { all(): readonly { readonly isHeld: boolean; cancelIf(given: Cancellation): void }[] };
 
-/** The body of a declared call contains only its arguments, with no protocol envelope. */
+/**
+ * The protocol for calls that a client library declares. Their body contains only the arguments, with no protocol
+ * envelope.
+ */
 const DECLARED: readonly ToolProtocol[] = [
   { needsBody: () => true, needsWholeBody: () => true, read: () => undefined },
 ];
@@ -74,8 +80,9 @@ export class ToolServers {
   }
 
   /**
-   * Calls `done` at most once, possibly after the client has disconnected. A plain HTTP body is read only if a policy
-   * limits tools. To read a request again, pass the previously read body as `earlier`.
+   * Reads a request to a tool server. Calls `done` at most once, possibly after the client has disconnected. A plain
+   * HTTP body is read only if a policy limits tools. To read a request again, pass the body from the first read as
+   * `earlier`.
    */
   read(
     request: IdentifiedRequest,
@@ -113,8 +120,8 @@ export class ToolServers {
   }
 
   /**
-   * Warns once that a tool server is known to serve models, or receives what looks like a model call while a rule needs
-   * to see model responses.
+   * Warns once if a tool server is known to serve models, or if it receives what looks like a model call while a rule
+   * needs to inspect model responses.
    */
   warnOfUnreadModel({ name, whyUnmetered }: Pick<Upstream, 'name' | 'whyUnmetered'>): void {
     if (this.#unreadModels.has(name) || this.#unreadModels.size >= MAX_UNREAD_MODELS) return;
@@ -135,16 +142,16 @@ function* toRequest(protocols: readonly ToolProtocol[], head: ToolHead, body?: T
 /** Content types of record streams. The client may wait for the reply to one record before it sends the next. */
 const RECORD_STREAM = /ndjson|jsonl|json-seq|stream\+json/i;
 
-/** Matches other charsets. In UTF-7, which some servers decode, plain ASCII can encode other letters. */
+/** Matches unsupported charsets. In UTF-7, which some servers decode, plain ASCII can encode other letters. */
 const OTHER_CHARSET = /charset\s*=(?!\s*"?(?:utf-?8|us-ascii|iso-8859-1)\b)/i;
 
 /** After a pause this long, the client is assumed to be waiting for a response. */
 const DUPLEX_PAUSE_MS = 1_000;
 
 /**
- * A body that may be JSON is fully buffered, whatever its content type. Uploads and streams are passed through. Calls
- * `done` at most once, possibly after the client has disconnected. `maxBytes` bounds the body both as sent and as
- * decoded. With `mayBeDuplex`, a body that pauses is passed through unparsed.
+ * Reads the body of a tool request. A body that may be JSON is fully buffered, whatever its content type. Uploads and
+ * streams are passed through. Calls `done` at most once, possibly after the client has disconnected. `maxBytes` bounds
+ * the body both as sent and as decoded. With `mayBeDuplex`, a body that pauses is passed through unparsed.
  */
 export function readToolBody(
   { request, body, connection }: Messages,

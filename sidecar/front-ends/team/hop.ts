@@ -1,8 +1,8 @@
 // Code shared by the relay and the gate, which both forward requests to the next hop.
 //
-// A request is executed at most once. The relay sends its head with `Expect: 100-continue`, and the gate forwards
-// nothing before the body begins. So the relay may send it again after any failure before the 100, and after a response
-// with RESEND_HEADER. See docs/adr/0067-one-server-for-a-team.md.
+// A request is executed at most once. The relay sends the headers with `Expect: 100-continue`, and the gate forwards
+// nothing before the body begins. The relay may therefore resend a request after any failure before the 100, and after
+// a response with RESEND_HEADER. See docs/adr/0067-one-server-for-a-team.md.
 
 import { type ClientRequest, type IncomingMessage, type Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -19,7 +19,10 @@ import { toRelayDenial } from '../http/denial-format.ts';
 
 /** Carries the member's token from the relay to the gate. */
 export const TOKEN_HEADER = 'flyball-user-token';
-/** Marks a request that has no body. The relay gives it an empty one, so that the gate has something to wait for. */
+/**
+ * Marks a request that originally had no body. The relay sends an empty body, because the gate waits for one before
+ * forwarding.
+ */
 export const NO_BODY_HEADER = 'flyball-no-body';
 /** Marks a response to a request that was certainly not executed, because the server is shutting down. */
 export const RESEND_HEADER = 'flyball-resend';

@@ -32,8 +32,9 @@ const NO_CREDENTIAL =
 const NO_TOKENS = 'This team server accepts no tokens: give --cert and --key instead of --token.';
 
 /**
- * Watches the user keys and the --revoked file. Throws a Problem (INVALID) if one cannot be used. Keys at a URL are
- * fetched only by `sidecarTokens`, so that the sidecar's log and `/readyz` describe the keys that verify members.
+ * Watches the user keys and the --revoked file. Keys at a URL are fetched only by `sidecarTokens`, so that the
+ * sidecar's log and `/readyz` describe the keys that verify members.
+ * @throws Problem (INVALID) if the keys or the file cannot be used.
  */
 export async function openMemberAccess(
   settings: SidecarSettings & ServerSettings,
@@ -52,7 +53,8 @@ export async function openMemberAccess(
       watching,
     ));
   const revoked = await watchFiles([settings.revoked], ([text = '']) => parseRevoked(text), watching);
-  // With many identity providers the user is an opaque id, and an owner knows only the email address.
+  // Match the email address too, because many identity providers use opaque user ids that an administrator does not
+  // know.
   const isRevoked = ({ user, id, claims }: Member): boolean =>
     [user, id, claims?.email].some((name) => typeof name === 'string' && revoked.current.has(plain(name)));
   return {
@@ -62,7 +64,7 @@ export async function openMemberAccess(
       const member =
         typeof token === 'string'
           ? await ofToken(token, tokens.current)
-          : ofCertificate(socket as TLSSocket, clock.wallMs()); // The gate has no other sockets.
+          : ofCertificate(socket as TLSSocket, clock.wallMs()); // The gate accepts only TLS connections.
       return typeof member !== 'string' && isRevoked(member)
         ? 'Your access is revoked: ask the owner of the team server.'
         : member;
@@ -82,7 +84,7 @@ function ofCertificate(socket: TLSSocket, nowMs: number): Member | string {
   const certificate = socket.getPeerCertificate();
   if (certificate?.raw === undefined) return NO_CREDENTIAL;
   if (!socket.authorized) return `The client certificate is not accepted (${socket.authorizationError}).`;
-  // A connection may last longer than its certificate.
+  // Check expiry on every request, because a connection may outlive its certificate.
   if (Date.parse(certificate.valid_to) < nowMs) return 'The client certificate has expired.';
   const user = certificate.subject?.CN;
   return typeof user === 'string' && CLEAN_ID.test(user)

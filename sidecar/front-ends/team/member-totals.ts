@@ -1,4 +1,4 @@
-// Usage totals that are also kept for each verified user, so that a member sees its own usage and nobody else's.
+// Usage totals that are also kept per verified user, so that each team member sees only their own usage.
 
 import type { Call } from '../../../core/call/call.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';

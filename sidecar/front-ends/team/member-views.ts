@@ -25,12 +25,12 @@ export function createMemberViews(
   totals: MemberTotals,
   usualAgent: string,
 ): MemberViews {
-  // Totals reset on restart. A new name signals to runs that they must not subtract earlier totals.
+  // Totals reset on restart. A new pod name signals to joined runs that they must not subtract earlier totals.
   const pod = `team-${randomBytes(8).toString('hex')}`;
   return {
     usage: (user, named, openCalls) => {
       const agent = named ?? usualAgent;
-      // Reading the sidecar's totals records the calls that are still pending.
+      // Reading the sidecar's totals flushes the calls that have not been recorded yet.
       sidecar.usage();
       const usage = totals.rowsOf(user).filter((row) => row.agent === agent);
       return toJsonResponse(200, { agent, pod, openCalls, usage } satisfies UsageView);

@@ -11,7 +11,10 @@ export type Pems = { readonly cert?: string; readonly key?: string; readonly ca?
 
 type Three = readonly (string | undefined)[];
 
-/** Both tuples are ordered as certificate, key and CAs. Throws a Problem (INVALID) that names the file. */
+/**
+ * Validates PEM files and returns them as TLS options. Both tuples are ordered as certificate, key and CAs.
+ * @throws Problem (INVALID) if a file cannot be used. The message names the file.
+ */
 export function toPems([certFile, keyFile, caFile]: Three, [cert, key, ca]: Three): Pems {
   if (ca !== undefined) toCertificate(ca, caFile);
   const trust = ca === undefined ? {} : { ca };
@@ -24,13 +27,16 @@ export function toPems([certFile, keyFile, caFile]: Three, [cert, key, ca]: Thre
   try {
     createSecureContext({ cert, key });
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException; // OpenSSL's errors have one.
+    const { code } = error as NodeJS.ErrnoException; // OpenSSL errors always have a `code`.
     throw new Problem('INVALID', `${certFile} cannot be used for TLS (${code}): have it issued again`, error);
   }
   return { ...trust, cert, key };
 }
 
-/** Throws a Problem (INVALID) that names the file. */
+/**
+ * Parses a PEM private key.
+ * @throws Problem (INVALID) if the key cannot be used. The message names the file.
+ */
 export function toPrivateKey(text: string, file: string | undefined): KeyObject {
   try {
     return createPrivateKey(text);

@@ -1,4 +1,5 @@
-// Issuers that sign tokens for every customer. Their signature and an audience do not show that a caller is in the team.
+// Public token issuers, which sign tokens for all of their customers. A valid signature and audience from such an
+// issuer do not prove that a caller belongs to the team.
 
 import type { SidecarSettings } from '../../settings/settings.ts';
 
@@ -46,7 +47,9 @@ const PUBLIC_ISSUERS: readonly PublicIssuer[] = [
 /** Claims that can have the same values in other customers' tokens. */
 const COMMON_CLAIMS: readonly string[] = ['iss', 'aud', 'email_verified'];
 
-/** A warning if these settings admit the other customers of a known issuer; otherwise undefined. */
+/**
+ * Returns a warning if these settings would accept other customers of a known public issuer, and undefined otherwise.
+ */
 export function warnAboutPublicIssuer({
   userKeys = '',
   userIssuer,

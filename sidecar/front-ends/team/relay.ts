@@ -25,7 +25,10 @@ import {
 import { describeFailure, openServerLink, type ServerLink } from './server-link.ts';
 import type { MemberSettings } from './settings.ts';
 
-/** Longer than a server in deploy/ takes to drain and restart, and shorter than the 300 s timeout of Node's `fetch`. */
+/**
+ * How long a request waits for the server. It is longer than a server in deploy/ takes to drain and restart, and
+ * shorter than the 300 s timeout of Node's `fetch`.
+ */
 const MAX_WAIT_MS = 180_000;
 const FIRST_PAUSE_MS = 50;
 const MAX_PAUSE_MS = 1_000;
@@ -48,7 +51,10 @@ type RelayContext = {
   waiting(cause: string | undefined): void;
 };
 
-/** Throws a Problem (INVALID) if a file cannot be used, or if the server is unavailable or rejects the member. */
+/**
+ * Starts the relay to a team server.
+ * @throws Problem (INVALID) if a file cannot be used, or if the server is unavailable or rejects the member.
+ */
 export async function startRelay(
   server: URL,
   settings: Partial<MemberSettings>,
@@ -101,7 +107,10 @@ async function relay(hop: Hop, context: RelayContext): Promise<void> {
   }
 }
 
-/** Sends the request once. Resolves to the cause if it was certainly not executed and can be sent again. */
+/**
+ * Sends the request once. Resolves to the cause of the failure if the request was certainly not executed and can be
+ * resent.
+ */
 function attempt(hop: Hop, body: BufferedBody, { link, waiting }: RelayContext): Promise<string | undefined> {
   const { request, response, isSocket } = hop;
   const sent = link.send(request.method ?? '', request.url ?? '', toServerFields(hop));

@@ -25,7 +25,10 @@ export type ServerLink = {
   close(): void;
 };
 
-/** Throws a Problem (INVALID) if a file cannot be used, or if the server is unavailable or rejects the member. */
+/**
+ * Connects to a team server, and checks that it accepts the member.
+ * @throws Problem (INVALID) if a file cannot be used, or if the server is unavailable or rejects the member.
+ */
 export async function openServerLink(
   url: URL,
   settings: Partial<MemberSettings>,
@@ -34,7 +37,7 @@ export async function openServerLink(
   const token = await watchFiles([settings.token], ([text]) => toTokenField(text, settings.token), watching);
   const files = [settings.cert, settings.key, settings.ca];
   const host = url.hostname.replace(/^\[|\]$/g, '');
-  // Node would take the server's name from the Host header, which names the relay.
+  // Set the TLS server name explicitly, because Node would take it from the Host header, which names the relay.
   const options = { servername: isIP(host) ? '' : host, rejectUnauthorized: true, keepAlive: true };
   const agent = await watchFiles(
     files,

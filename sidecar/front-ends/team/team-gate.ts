@@ -35,7 +35,7 @@ import type { UserPasses } from './user-passes.ts';
 
 const MAX_CONNECTIONS = 4_096;
 const HANDSHAKE_MS = 10_000;
-/** A laptop that has gone to sleep must not keep its calls open. */
+/** The idle time before keep-alive probes start, so that a sleeping laptop does not keep its calls open. */
 const PROBE_AFTER_MS = 30_000;
 /** After the sidecar has stopped, the time for slow clients to read the end of their responses. */
 const LAST_BYTES_MS = 5_000;
@@ -88,7 +88,7 @@ export class TeamGate {
       handshakeTimeout: HANDSHAKE_MS,
       keepAlive: true,
       keepAliveInitialDelay: PROBE_AFTER_MS,
-      // Each request checks the certificate, so that a rejection can give its reason.
+      // The certificate is checked per request instead of in the handshake, so that a rejection can state its reason.
       requestCert: pems.ca !== undefined,
       rejectUnauthorized: false,
     });
@@ -97,12 +97,15 @@ export class TeamGate {
       this.#sockets.add(socket.once('close', () => this.#sockets.delete(socket)));
     });
     this.#server.prependListener('secureConnection', (socket) => this.#caOf.set(socket, this.#ca));
-    // Node would send the 100 before the member is known.
+    // By default, Node would send 100 Continue before the member is authenticated.
     this.#server.on('checkContinue', (request, response) => this.#server.emit('request', request, response));
     serveHops(this.#server, (hop) => void this.#serve(hop).catch(() => hop.response.destroy()));
   }
 
-  /** Resolves to the bound port. Rejects with a system error. */
+  /**
+   * Starts listening and resolves to the bound port.
+   * @throws Error (as a rejection) if listening fails.
+   */
   listen({ host, port }: HostPort): Promise<number> {
     return listen(this.#server, host, port);
   }
@@ -159,7 +162,10 @@ export class TeamGate {
     else if (!request.socket.destroyed) this.#pass(hop, member);
   }
 
-  /** A request is open until its body is read too. Closing before that may lose its response in a reset. */
+  /**
+   * Tracks a request until its body has been read too. Closing the connection earlier may cause a TCP reset that
+   * discards the response.
+   */
   #track({ request, response }: Hop, open: OpenRequest): void {
     const end = (): void => {
       open.socket.off('close', end);
@@ -197,7 +203,8 @@ export class TeamGate {
     bindToHop(hop, sent);
     sent.once('upgrade', (answer, socket, early) => passSocket(hop, answer, socket, early));
     sent.once('response', (answer) => {
-      // An upstream cannot send this header. Outside a shutdown, it would come from a task's stored result.
+      // Trust this header only during a shutdown. An upstream cannot send it, but at other times it may come from a
+      // task's stored result.
       const isUnsent = this.#isStopping && answer.headers['flyball-reason'] === 'SHUTTING_DOWN';
       passAnswer(hop, answer, isUnsent ? RESEND : []);
     });
@@ -225,10 +232,7 @@ function toSidecarFields(hop: Hop, passHeader: string): string[] {
   return method === 'GET' || method === 'HEAD' ? fields : [...fields, 'content-length', '0'];
 }
 
-/**
- * The allowlist of routes for members. Only listed routes are served, so a new route of the sidecar is local until it
- * is added.
- */
+/** The allowlist of routes for team members. A new sidecar route stays local-only until it is added here. */
 function memberRouteOf(method: string, url: string): MemberRoute {
   const target = parseTarget(PROVIDERS, method, url);
   if (target.kind === 'invalid') return { kind: 'denied', denial: malformed(target.problem) };

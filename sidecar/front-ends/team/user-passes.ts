@@ -8,7 +8,7 @@ import type { UserTokens } from '../../identity/user-tokens.ts';
 export type UserPass = {
   /** The header that authenticates the user. */
   readonly field: readonly [name: string, value: string];
-  /** Whether the sidecar has read the pass. It executes no call before that. */
+  /** Whether the sidecar has read the pass. If not, it cannot have executed the call. */
   readonly wasRead: () => boolean;
   /** Call it when `wasRead` is no longer needed. The pass stays valid, since a task may outlast its request. */
   forget(): void;
@@ -33,14 +33,17 @@ export class UserPasses {
         if (given.length !== this.#secret.length || !timingSafeEqual(given, this.#secret))
           return tokens.check(token);
         this.#unread.delete(Number(number));
-        // Only `issue` knows the secret.
+        // The payload is trusted, because only `issue` knows the secret.
         const [user, claims] = JSON.parse(Buffer.from(member, 'base64url').toString()) as [string, Claims];
         return { kind: 'verified', user, claims };
       },
     };
   }
 
-  /** Issues a pass for a user. Throws if `extend` has not been called. */
+  /**
+   * Issues a pass for a user.
+   * @throws Error if `extend` has not been called.
+   */
   issue(user: string, claims: Claims = {}): UserPass {
     if (this.#tokens === undefined) throw new Error('no sidecar accepts passes');
     const number = ++this.#count;

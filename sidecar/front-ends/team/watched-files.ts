@@ -15,8 +15,9 @@ export type Watching = {
 };
 
 /**
- * Builds the value from the contents of `files`, in order; an undefined path yields undefined. Throws a Problem
- * (INVALID) if the first read or `make` fails. After a later failure the last good value is kept.
+ * Builds the value from the contents of `files`, in order; an undefined path yields undefined. If a later reload fails,
+ * the last valid value is kept.
+ * @throws Problem (INVALID) if the first read or the first call of `make` fails.
  */
 export async function watchFiles<Value>(
   files: readonly (string | undefined)[],

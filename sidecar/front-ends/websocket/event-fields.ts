@@ -6,10 +6,10 @@ import { startsWith } from '../../protocol/json/json-tokens.ts';
 /** The byte range of a value within its event. */
 export type ValueSpan = { readonly start: number; readonly end: number };
 
-/** Longer than any type, id or model name. */
+/** Maximum length of a string field that is read. It exceeds any event type, id or model name. */
 const MAX_TEXT_BYTES = 1_024;
 
-/** More fields than any real event has. */
+/** Maximum number of top-level fields. No real event has this many. */
 const MAX_FIELDS = 256;
 
 export class EventFields {
@@ -58,11 +58,17 @@ export class EventFields {
 
 const LEADING_TYPE = /^\{"type":"([\w.]+)"/;
 
-/** Most events are of this type. Comparing bytes takes a third of the time of LEADING_TYPE. */
+/**
+ * The most common event type. It is matched by comparing bytes, which takes a third of the time of the LEADING_TYPE
+ * regular expression.
+ */
 export const TEXT_DELTA = 'response.output_text.delta';
 const TEXT_DELTA_START = Buffer.from(`{"type":"${TEXT_DELTA}"`);
 
-/** The type of an event from an upstream; '' if it has none. Nearly all events start with it, and are not scanned. */
+/**
+ * Returns the type of an upstream event, or '' if it has none. Nearly all events start with their type, so they need no
+ * full scan.
+ */
 export function typeOf(event: Buffer): string {
   if (startsWith(event, 0, TEXT_DELTA_START)) return TEXT_DELTA;
   return LEADING_TYPE.exec(event.toString('latin1', 0, 96))?.[1] ?? EventFields.of(event)?.text('type') ?? '';

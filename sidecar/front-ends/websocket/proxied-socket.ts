@@ -59,7 +59,7 @@ export class ProxiedSocket implements CallSocket {
   readonly subject = () => subjectOf(this.caller.identify());
   /** Not a Set, whose old hash tables stay in V8's old generation after a resize and would retain finished calls. */
   #calls: readonly SocketCall[] = [];
-  /** Set if the socket closes as soon as it has no open call. */
+  /** Set if the socket should close as soon as it has no open call. */
   #closing: Closing | undefined;
   /** Bytes received from the agent since its last complete message. */
   #arrivedBytes = 0;
@@ -102,8 +102,8 @@ export class ProxiedSocket implements CallSocket {
   }
 
   /**
-   * Accounts for the memory of agent messages that are not yet calls. It cannot be reserved in advance, so they are
-   * evictable like held calls.
+   * Accounts for the memory of agent messages that have not become calls yet. This memory cannot be reserved in
+   * advance, so the messages can be evicted like held calls.
    */
   countMessages(): void {
     const { bodyMemory } = this.context;
@@ -136,7 +136,7 @@ export class ProxiedSocket implements CallSocket {
     if (this.upstream.isBehind) this.agent.hold(this.upstream);
   }
 
-  /** Creates a call, which ends with the socket at the latest. An aborted call closes the socket. */
+  /** Creates a call, which ends no later than the socket does. Aborting the call closes the socket. */
   createCall(listener: Omit<SocketCallListener, 'breakOff'>): SocketCall {
     const call: SocketCall = new SocketCall(this, {
       send: listener.send,
@@ -179,7 +179,7 @@ export class ProxiedSocket implements CallSocket {
     for (const call of this.#calls) call.agentClosed();
   }
 
-  /** A complete response may still wait for a decision on its tool calls. */
+  /** Handles the upstream's close. A complete response may still be waiting for a decision on its tool calls. */
   #upstreamClosed(closing: Closing): void {
     this.#closing = closing;
     this.session.closed?.();

@@ -1,5 +1,5 @@
-// One call on a socket, in the form of an HTTP request. An `Exchange` governs it as it governs every other request, and
-// this class stands in for both of its connections: it is the request of the agent, and the dispatcher of the upstream.
+// Represents one call on a WebSocket as an HTTP request, so that an `Exchange` can govern it like any other request.
+// This class replaces both connections: it acts as the agent's request, and as the upstream's dispatcher.
 
 import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import type { Endpoint, HttpResponse, Protocol } from '../../protocol/protocol.ts';
@@ -22,7 +22,7 @@ import type { SocketPeer } from './socket-peer.ts';
 
 const EVENT_STREAM: Fields = ['content-type', 'text/event-stream'];
 
-/** The socket of a call. */
+/** The WebSocket that a call runs on. */
 export type CallSocket = {
   readonly request: SocketRequest;
   readonly upstream: SocketPeer;
@@ -194,7 +194,10 @@ interface CallOutput {
 
 // Adapts the HTTP response that an `Exchange` writes to WebSocket messages.
 
-/** The socket applies the agent's backpressure for all of its calls, so this response never signals backpressure. */
+/**
+ * A response writer that emits WebSocket messages. It never signals backpressure, because the socket applies the
+ * agent's backpressure for all of its calls.
+ */
 class CallResponse implements ResponseWriter {
   keepsAlive = true;
   readonly isBehind = false;

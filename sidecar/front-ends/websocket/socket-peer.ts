@@ -111,7 +111,7 @@ export class SocketPeer {
     return this.#stream.writableNeedDrain;
   }
 
-  /** Does nothing once the peer is closing. */
+  /** Sends a message. Does nothing once the peer is closing. */
   send(message: Message): void {
     const bytes = MAX_HEAD_BYTES + message.data.length;
     if (this.#unsentBytes + bytes > MAX_BATCH_BYTES) this.#flush();
@@ -121,7 +121,7 @@ export class SocketPeer {
     } else if (this.isOpen) this.#socket.send(message.data, { binary: message.isBinary });
   }
 
-  /** Delivers no message until every holder has called `release`. */
+  /** Pauses message delivery until every holder has called `release`. */
   hold(holder: unknown): void {
     this.#holders.add(holder);
   }

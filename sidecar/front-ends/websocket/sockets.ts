@@ -29,7 +29,7 @@ import { ResponsesSession } from './responses/responses-session.ts';
 /** Maximum number of sockets, open or opening. Each has two connections. */
 const MAX_SOCKETS = 1_024;
 
-/** Handshake timeout. Codex waits 15 s, but after this long it is better to fall back to HTTP. */
+/** The handshake timeout. Codex would wait 15 s, but falling back to HTTP earlier is better. */
 const RESPONSES_HANDSHAKE_MS = 5_000;
 const VOICE_HANDSHAKE_MS = 30_000;
 
@@ -171,7 +171,7 @@ type HandshakeResult =
   | { readonly kind: 'refused'; readonly head: ResponseHead; readonly body: Buffer }
   | { readonly kind: 'failed'; readonly error: unknown; readonly wasSent: boolean };
 
-/** Asks an upstream to open a WebSocket, through the dispatcher that has its CAs, its proxy and its key. */
+/** Opens a WebSocket to an upstream, using the dispatcher that has the upstream's CAs, proxy and API key. */
 class UpstreamHandshake implements ResponseHandler {
   readonly #done: (result: HandshakeResult) => void;
   readonly #timer: NodeJS.Timeout;

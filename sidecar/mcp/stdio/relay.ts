@@ -20,21 +20,21 @@ const MAX_LINE_BYTES = 128 * 1_024 * 1_024;
 const MAX_OPEN = 512;
 
 /**
- * Messages keep their order, except that later messages overtake a held call after this time. The time is divided by
- * the number of waiting calls, so that even MAX_OPEN calls delay a cancellation by less than two seconds.
+ * How long later messages wait behind a held call before they overtake it. The time is divided by the number of waiting
+ * calls, so that even MAX_OPEN calls delay a cancellation by less than two seconds.
  */
 const IN_ORDER_MS = 250;
 
 /** Maximum number of pending request ids to track. A cancelled request may never get a response. */
 const MAX_UNANSWERED = 10_000;
 
-/** The client or the server. */
+/** The streams to and from the MCP client or the MCP server. */
 export type Peer = { readonly from: Readable; readonly to: Writable };
 
 export type RelayParts = {
   readonly client: Peer;
   readonly server: Peer;
-  /** The sidecars decide in this order. The first that does not allow a call ends the sequence. */
+  /** The sidecars that decide each call, in order. Once one does not allow a call, the rest are skipped. */
   readonly sidecars: readonly SidecarClient[];
   warn(problem: string): void;
 };
@@ -42,9 +42,9 @@ export type RelayParts = {
 /** A line that is being decided or executed, with the ids of its requests that have no response yet. */
 type OpenLine = {
   ids: readonly RpcId[];
-  /** The ids of its requests that did not run. */
+  /** The ids of this line's requests that did not run. */
   readonly unrun: RpcId[];
-  /** The decisions of the sidecars that have allowed it. */
+  /** The decisions of the sidecars that have allowed this line. */
   readonly allowed: Extract<MessageDecision, { kind: 'allowed' }>[];
   readonly ending: AbortController;
 };
@@ -61,8 +61,8 @@ export class Relay {
   readonly #open = new Set<OpenLine>();
   readonly #deciding = new Set<Promise<void>>();
   /**
-   * Requests awaiting a server response, keyed by `roundedKeyOf`. Becomes undefined once two may have shared an id,
-   * because an error then no longer identifies which request did not run.
+   * Requests awaiting a server response, keyed by `roundedKeyOf`. Set to undefined once two requests may have shared an
+   * id, because an error then no longer identifies which request did not run.
    */
   #unanswered: Set<string> | undefined = new Set();
 
@@ -200,7 +200,7 @@ export class Relay {
     return undefined;
   }
 
-  /** Ends a request that was answered or cancelled. */
+  /** Ends a request that has received its response or was cancelled. */
   async #end(request: OpenRequest | undefined, isUnrun: boolean): Promise<void> {
     if (request === undefined) return;
     const { open, id } = request;
@@ -219,7 +219,7 @@ export class Relay {
   }
 }
 
-/** `value` is the parsed line. */
+/** Returns the messages in a line that have an id. `value` is the parsed line. */
 function messagesIn(line: Buffer, value: unknown): IdentifiedMessage[] {
   const ids = readIds({ value, scan: new JsonScan(line) });
   return [value].flat().flatMap((message, at) => {

@@ -8,7 +8,7 @@ import type { RpcId } from '../../protocol/http/json-rpc.ts';
 import { parseJson } from '../../protocol/json/json.ts';
 import { DENIED } from '../own-responses.ts';
 
-/** A sidecar holds a call for 15 s at most. */
+/** The request timeout. It leaves room for a hold, which lasts at most 15 s. */
 const TIMEOUT_MS = 45_000;
 
 export type MessageDecision =
@@ -22,7 +22,7 @@ export type MessageDecision =
 export class SidecarClient {
   readonly #url: URL;
 
-  /** `base` may name an agent in its path. */
+  /** `base` is the sidecar's URL. Its path may name an agent. */
   constructor(base: URL, server: string) {
     this.#url = new URL(`${base.pathname.replace(/\/+$/, '')}/v1/mcp/${server}/`, base);
   }
@@ -48,8 +48,8 @@ export class SidecarClient {
   }
 
   /**
-   * Has the sidecar filter a list response of the server. If the sidecar is unavailable, the list is unchanged, but no
-   * tool can be called.
+   * Sends a server's list response to the sidecar for filtering. If the sidecar is unavailable, the list is returned
+   * unchanged, but no tool can be called.
    */
   edit(message: Buffer): Promise<Buffer> {
     return this.#pass('response', message);
@@ -84,7 +84,7 @@ export class SidecarClient {
   }
 }
 
-/** The server's own errors may be long, and may quote arguments. */
+/** Builds minimal errors for these ids, because the server's own errors may be long and may quote arguments. */
 function toErrors(ids: readonly RpcId[]): Buffer {
   return Buffer.from(JSON.stringify(ids.map((id) => ({ jsonrpc: '2.0', id, error: { code: DENIED } }))));
 }

@@ -19,7 +19,10 @@ export const SYSTEM_NAMES: DnsResolver = {
   nameOf: async (address) => (await lookupService(address, 0)).hostname,
 };
 
-/** `sure`: only the upstream is at that address. `hint`: other sites may share it. */
+/**
+ * A connection matched to an upstream. `sure` means that only the upstream uses that address; `hint` means that other
+ * sites may share it.
+ */
 export type JudgedSighting = Sighting & {
   readonly certainty: 'sure' | 'hint';
   /** Whether the address is in the provider's own network, which also hosts services other than models. */
@@ -31,18 +34,18 @@ type Entry = {
   readonly networks: BlockList;
   /** Each address with the time it was last resolved. Large providers return different addresses each time. */
   readonly addresses: Map<string, number>;
-  /** The addresses of the last DNS answer that only this destination uses. */
+  /** The addresses from the last DNS lookup that only this destination uses. */
   alone: readonly string[];
   askedMs: number;
 };
 
-/** How long a DNS answer is cached. */
+/** How long a DNS result is cached. */
 const FRESH_MS = 30_000;
 
 /** How long an address stays a hint after DNS has stopped returning it. */
 const REMEMBERED_MS = 600_000;
 
-/** How long to wait for DNS. A slower answer is used by the next scan. */
+/** How long to wait for DNS. A result that arrives later is used by the next scan. */
 const PATIENCE_MS = 2_000;
 
 /** Matches addresses to upstreams. A host name is resolved only while there is a connection to its port. */
@@ -89,7 +92,7 @@ export class AddressMatcher {
     return alone.includes(address) && this.#clock.nowMs() - askedMs <= 2 * FRESH_MS;
   }
 
-  /** Resolves one name at a time, because calls need the same few threads for their own lookups. */
+  /** Resolves one name at a time, because DNS lookups share a small thread pool with those of proxied calls. */
   async #resolve(entries: readonly Entry[]): Promise<void> {
     for (const entry of entries) {
       if (this.#clock.nowMs() - entry.askedMs < FRESH_MS) continue;
@@ -103,7 +106,10 @@ export class AddressMatcher {
     }
   }
 
-  /** A reverse lookup distinguishes a Service from an alias, which may lead to an ingress or a CDN. */
+  /**
+   * Returns the addresses that only this destination uses. A reverse lookup distinguishes a Service from an alias,
+   * which may point to an ingress or a CDN.
+   */
   async #findAlone({ host, isAlone }: Destination, answer: readonly string[]): Promise<readonly string[]> {
     const [address] = answer;
     if (isAlone !== 'if-service' || address === undefined) return isAlone ? answer : [];

@@ -28,10 +28,12 @@ export type BypassWatchOptions = Pick<ForeignOptions, 'folder' | 'own' | 'ownPor
 const SHORTEST_PAUSE_MS = 10_000;
 const LONGEST_PAUSE_MS = 45_000;
 
-/** Within these bounds, the pause is this many times as long as reading the table took. */
+/** The pause between scans as a multiple of the time taken to read the socket table, clamped to the bounds above. */
 const PAUSE_FACTOR = 100;
 
-/** Nothing is read before `start` or `scan`. */
+/**
+ * Scans the pod's sockets for connections that bypass the sidecar. Nothing is read until `start` or `scan` is called.
+ */
 export class BypassWatch {
   readonly #options: BypassWatchOptions;
   readonly #foreign: ForeignConnections;
@@ -59,7 +61,7 @@ export class BypassWatch {
     void this.scan().then(() => {
       if (this.#isClosed) return;
       const pauseMs = Math.min(LONGEST_PAUSE_MS, Math.max(SHORTEST_PAUSE_MS, PAUSE_FACTOR * this.#readMs));
-      // With jitter, because an agent on a timer of the same period would otherwise never be seen.
+      // Add jitter, because an agent that runs on a timer with the same period might otherwise never be seen.
       this.#timer = setTimeout(() => this.start(), pauseMs * (0.8 + 0.4 * Math.random())).unref();
     });
   }
@@ -147,7 +149,8 @@ export class ForeignConnections {
     const ownUid = sockets.find(({ state, local }) => state === 'listening' && local.port === ownPort)?.uid;
     if (ownUid === undefined)
       throw new Problem('UNSUPPORTED', `${folder}/tcp lacks the sidecar's own sockets`);
-    // An earlier sidecar in this pod may have left these closed connections.
+    // On the first scan, treat closed connections as our own, because an earlier sidecar in this pod may have left
+    // them.
     if (this.#isFirst) for (const { state, local } of sockets) if (state === 'closed') own.adopt(local.port);
     this.#isFirst = false;
     this.#findProxies(sockets, ownUid);
@@ -164,7 +167,7 @@ export class ForeignConnections {
     return !this.#proxies.has(socket.uid) && !(socket.uid === ownUid && own.mayOwn(socket));
   }
 
-  /** A proxy is recognised by its port, or by holding the other end of one of the sidecar's outbound connections. */
+  /** Identifies proxies by their port, or by owning the other end of one of the sidecar's outbound connections. */
   #findProxies(sockets: readonly TcpSocket[], ownUid: number): void {
     const { own, proxyPorts } = this.#options;
     const open = sockets.filter(({ state }) => state === 'open');

@@ -14,7 +14,10 @@ export type Destination = {
   /** A host name or IP address. */
   readonly host: string;
   readonly port: number;
-  /** Whether it is the only site at that address and port. `if-service`: only if its name is a cluster Service's. */
+  /**
+   * Whether this is the only site at its address and port. `if-service` means only if its name resolves to a cluster
+   * Service.
+   */
   readonly isAlone: boolean | 'if-service';
   /** The networks, in CIDR notation, that only its provider uses. */
   readonly networks: readonly string[];
@@ -28,7 +31,7 @@ export type PodRoutes = {
 
 type Configured = Pick<Upstream, 'name' | 'origin' | 'paths' | 'service'>;
 
-/** Behind these ports a CDN or an ingress tells sites apart by their names. */
+/** The ports on which a CDN or an ingress may serve several sites, distinguished by host name. */
 const WEB_PORTS: ReadonlySet<number> = new Set([80, 443, 8_080, 8_443]);
 
 /** The upstreams of a sidecar, plus each provider's default address even if another one is configured. */

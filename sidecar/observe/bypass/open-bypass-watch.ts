@@ -31,7 +31,7 @@ const CONNECTING = CLIENTS.flatMap(({ userAgent, alsoConnectsTo }) =>
   userAgent && alsoConnectsTo ? { userAgent, alsoConnectsTo } : [],
 );
 
-/** Call it before the process opens any connection. Returns undefined outside a pod. */
+/** Sets up bypass detection, or returns undefined outside a pod. Call it before the process opens any connection. */
 export function openBypassWatch(
   settings: Pick<SidecarSettings, 'podState' | 'containers'>,
   { providers, log }: Pick<HostProgram, 'providers' | 'log'>,

@@ -80,7 +80,7 @@ export class OwnConnections {
     this.#ports.linger(port);
   }
 
-  /** Forgets the connections that the kernel has dropped. `listed`: the sockets that it lists now. */
+  /** Forgets the connections that the kernel has dropped. `listed` are the sockets currently in the kernel's table. */
   sweep(listed: readonly TcpSocket[]): void {
     // The kernel keeps a connection longer if its peer does not respond.
     for (const { state, local } of listed)
@@ -107,7 +107,7 @@ export class OwnConnections {
       attempts.push(remote);
       this.#attempts.hold(remote);
     });
-    // Prepended, because another listener may destroy the socket, which then has no port.
+    // Prepend the listener, because another listener may destroy the socket, after which its port is unavailable.
     socket.prependOnceListener('connect', () => {
       port = socket.localPort;
       if (port === undefined) return;

@@ -8,7 +8,10 @@ import { isMissing } from '../../../lib/state-file/replace-file.ts';
 import { type TcpEndpoint, toPlainAddress } from './endpoint.ts';
 
 export type TcpSocket = {
-  /** `open`: a process holds it. `closed`: only the kernel does, as in TIME_WAIT, and `uid` is meaningless. */
+  /**
+   * `open` means that a process owns the socket. `closed` means that only the kernel tracks it, as in TIME_WAIT, and
+   * `uid` is meaningless.
+   */
   readonly state: 'listening' | 'open' | 'closed';
   readonly local: TcpEndpoint;
   readonly remote: TcpEndpoint;
@@ -20,7 +23,9 @@ export type TcpSocket = {
 /** Selects sockets. Addresses are decoded only for selected sockets. */
 export type SocketFilter = (state: TcpSocket['state'], localPort: number, remotePort: number) => boolean;
 
-/** Number, local and remote address, state, queues, timer, retransmissions, uid, probes, inode. */
+/**
+ * Matches a table row: number, local and remote address, state, queues, timer, retransmissions, uid, probes and inode.
+ */
 const ROW = /^ *\d+: (\w+):(\w{4}) (\w+):(\w{4}) (\w\w) \S+ \S+ \S+ +(\d+) +\d+ +(\d+) /gm;
 
 const LISTEN = '0A';
@@ -31,11 +36,14 @@ const UNCONNECTED: ReadonlySet<string> = new Set(['02', '03', '07']);
 /** Maximum bytes parsed per event loop turn. */
 const PIECE_BYTES = 16 * 1_024;
 
-/** The wanted sockets from the tables in `folder`. Rejects with the system's error if they cannot be read. */
+/**
+ * Reads the sockets that match `isWanted` from the tables in `folder`.
+ * @throws Error (as a rejection) from the file system if the tables cannot be read.
+ */
 export async function readSocketTable(folder: string, isWanted: SocketFilter): Promise<readonly TcpSocket[]> {
   const ipv4 = await readFamily(join(folder, 'tcp'), isWanted);
   const ipv6 = await readFamily(join(folder, 'tcp6'), isWanted).catch((error: unknown) => {
-    // A kernel without IPv6.
+    // The tcp6 table is missing if the kernel has no IPv6 support.
     if (isMissing(error)) return [];
     throw error;
   });

@@ -45,7 +45,9 @@ const WARNINGS = {
   hint: 'calls may go past the sidecar: the pod connects to the address of an upstream, which other sites may share (docs/kubernetes/security.md#bypass-detection)',
 };
 
-/** The sightings of one pod. It logs when a sighting begins and when it expires. */
+/**
+ * Records the suspected bypass connections (sightings) of one pod. It logs when a sighting begins and when it expires.
+ */
 export class TrafficRecord {
   readonly #file: SavedFile;
   readonly #clock: Clock;
@@ -93,7 +95,7 @@ export class TrafficRecord {
     const before = this.#saved;
     const wallMs = this.#clock.wallMs();
     const excused = [...new Set([...before.excused, ...callers.excused])];
-    // Earlier sightings are excused too, because a client may connect there before its first call identifies it.
+    // Dismiss earlier sightings too, because a client may connect to the provider before its first call identifies it.
     const sightings = new Map(excuse(before.sightings, excused).map((each) => [keyOf(each), each]));
     for (const each of excuse(seen, excused)) {
       const known = sightings.get(keyOf(each));

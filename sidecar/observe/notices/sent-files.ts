@@ -12,7 +12,10 @@ import {
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { makeFolder } from '../../../lib/runtime/make-folder.ts';
 
-/** If the folder cannot be used, this process knows only the notices that it has sent itself. Never rejects. */
+/**
+ * Tracks sent notices in a shared folder. If the folder cannot be used, it tracks only the notices that this process
+ * sent. No method rejects.
+ */
 export class SentFiles implements SentNotices {
   readonly #folder: string;
   readonly #clock: Pick<Clock, 'wallMs'>;

@@ -1,4 +1,4 @@
-// One span for each call that carries a trace: from its request, through its hold, to its denial or its end.
+// Creates one span for each traced call, from the request until the call is denied or ends, including any hold.
 
 import { SpanKind, SpanStatusCode } from '@opentelemetry/api';
 import type { Resource } from '@opentelemetry/resources';

@@ -5,7 +5,8 @@ import type { OtlpSettings } from '../../../lib/runtime/otlp/otlp-settings.ts';
 import type { CallObservation, OtlpContext, OtlpParts } from './otlp-context.ts';
 
 /**
- * Without an endpoint, the recorder is the only observer. Throws a Problem (INVALID) for an unusable standard variable.
+ * Starts the OTLP export. If no endpoint is configured, the recorder remains the only observer.
+ * @throws Problem (INVALID) if a standard OTEL environment variable is invalid.
  */
 export async function openOtlp(
   settings: OtlpSettings,

@@ -1,4 +1,5 @@
-// The trace that a request belongs to: read from its caller, and passed on to its upstream (W3C Trace Context).
+// The trace that a request belongs to. It is read from the caller's headers and propagated to the upstream (W3C Trace
+// Context).
 
 import { type Attributes, type SpanContext, TraceFlags } from '@opentelemetry/api';
 import { parseTraceParent, TraceState } from '@opentelemetry/core';
@@ -12,7 +13,10 @@ import type { Sampler } from './sampler.ts';
 
 const PARENT = 'traceparent';
 const STATE = 'tracestate';
-/** The minimum length that must be propagated (section 3.3.1.5). The header itself is forwarded at any length. */
+/**
+ * The length of `tracestate` that must be propagated at a minimum (section 3.3.1.5). The header itself is forwarded at
+ * any length.
+ */
 const MAX_STATE_LENGTH = 512;
 /** The flags `sampled` and `random trace id`. All others must be 0 (section 3.2.2.5). */
 const KNOWN_FLAGS = 3;
@@ -102,7 +106,10 @@ export class RequestTrace implements CallTrace {
   }
 }
 
-/** An invalid `traceparent` is ignored. The one in an MCP message (`params._meta`) wins over the header. */
+/**
+ * Creates the tracer. An invalid `traceparent` is ignored. One in an MCP message (`params._meta`) takes precedence over
+ * the header.
+ */
 export function createTracing(isSampled: Sampler, clock: Clock): CallTracing {
   const begin = (header: Caller, transport: Transport, message?: Caller): RequestTrace | undefined => {
     const caller = message?.parent === undefined ? header : message;
@@ -116,7 +123,7 @@ export function createTracing(isSampled: Sampler, clock: Clock): CallTracing {
       const upstream = { origin, isStdio };
       const header = readCaller((name) => {
         const value = fieldValue(fields, name);
-        // A copy, because a span may wait long for its collector and must not keep the request in memory.
+        // Copy the string, because a span may be queued for a long time and must not keep the request in memory.
         return value && detached(value);
       });
       if (message === undefined) return begin(header, { upstream, mcpMethod: undefined });

@@ -7,7 +7,7 @@ import { Problem } from '../../../lib/runtime/problem.ts';
 import { oneOf } from '../../../lib/runtime/setting-parsers.ts';
 import { readSettings, type SettingRow } from '../../../lib/runtime/settings.ts';
 
-/** `parent` is undefined for a trace that begins here. */
+/** Decides whether a trace is sampled. `parent` is undefined for a trace that starts in the sidecar. */
 export type Sampler = (traceId: string, parent: SpanContext | undefined) => boolean;
 
 const PARENT_BASED = 'parentbased_';
@@ -23,7 +23,8 @@ const RATIO = { env: 'OTEL_TRACES_SAMPLER_ARG', parser: ratio(), default: '1', d
 
 /**
  * Returns a parent-based sampler with this ratio, or else the sampler configured by the standard OTEL environment
- * variables. Throws a Problem (INVALID) if that sampler is not supported.
+ * variables.
+ * @throws Problem (INVALID) if the configured sampler is not supported.
  */
 export function chooseSampler(givenRatio: number | undefined, env: NodeJS.ProcessEnv): Sampler {
   if (givenRatio !== undefined) return createSampler(givenRatio, true);

@@ -43,7 +43,9 @@ export function describeCall(
   return { name, attributes };
 }
 
-/** `tightest`: the limit of an allowed call with the least remaining capacity. */
+/**
+ * Adds the attributes of a decision. For an allowed call, `tightest` is the limit with the least remaining capacity.
+ */
 export function addDecision(
   attributes: Attributes,
   decided: DecidedCall,
@@ -140,7 +142,7 @@ function addTool(attributes: Attributes, call: Call, transport: Transport): stri
   return `${mcpMethod ?? 'execute_tool'} ${tool}`;
 }
 
-/** An attribute without a value would be exported as an empty one. */
+/** Sets an attribute unless its value is undefined, which would be exported as an empty attribute. */
 function set(attributes: Attributes, name: string, value: string | number | boolean | undefined): void {
   if (value !== undefined) attributes[name] = value;
 }

@@ -4,7 +4,7 @@
 import type { SendToCollector } from '../../../lib/runtime/otlp/collector.ts';
 
 export const MAX_QUEUED = 2_048;
-/** Encoding a batch blocks calls, so it is small. */
+/** The batch size. It is small because encoding a batch blocks the event loop. */
 export const BATCH = 128;
 const DELAY_MS = 1_000;
 

@@ -61,7 +61,7 @@ function startMetrics(
   { providers }: OtlpParts,
   { clock, telemetry }: OtlpContext,
 ): Exported {
-  // A separate table, because /metrics has the same numbers under other names.
+  // Use a separate registry, because /metrics already exposes the same values under other names.
   const genAi = createTelemetry(clock);
   const observer = new GenAiMetrics(genAi, providers);
   return { observer, end: exportMetrics(collector, [telemetry, genAi], clock) };

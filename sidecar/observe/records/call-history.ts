@@ -67,7 +67,7 @@ export class CallHistory {
     this.#agentOf(call.agent).minute.add(wallMs, 0, inputTokens + usage.outputTokens);
   }
 
-  /** Marks this much of the settled spend as lost to cache misses. */
+  /** Attributes `micros` of the settled spend to prompt cache misses. */
   lostToCache(call: Call, micros: number, wallMs: number): void {
     this.#forwardedAmountsOf(call, wallMs).cacheLostMicros += micros;
   }

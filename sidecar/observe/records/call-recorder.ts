@@ -90,7 +90,7 @@ export class CallRecorder implements CallObserver {
     const records = this.#records;
     const { charged } = decided;
     const wallMs = records.clock.wallMs();
-    // Read now, because the buckets may change before the decision is recorded.
+    // Read the tightest limit now, because the buckets may change before the decision is recorded.
     const tightest = charged && toTightest(records, charged);
     this.#later(() => recordDecision(records, decided, { wallMs, tightest }));
   }
@@ -103,7 +103,7 @@ export class CallRecorder implements CallObserver {
   settled(settled: SettledCall): void {
     const records = this.#records;
     const wallMs = records.clock.wallMs();
-    // Read now: the buckets have just been charged with the call's actual usage.
+    // Read the warnings now, right after the buckets were charged with the call's actual usage.
     const warnings = records.warnings(settled.chain);
     this.#later(() => {
       recordSettlement(records, this.#counters, {
@@ -263,7 +263,7 @@ function recordWarning(records: RecorderContext, warning: Warning, call: Call): 
   records.warned(warning, call);
 }
 
-/** The outcome of a decision. `hasDenial`: there is a denial, enforced or not. */
+/** Returns the outcome of a decision. `hasDenial` is true if there is a denial, whether enforced or not. */
 export function outcomeOf(decided: DecidedCall, hasDenial: boolean): DecisionOutcome {
   if (decided.denial !== undefined) return 'deny';
   if (hasDenial) return 'shadow';
@@ -349,8 +349,8 @@ const MAX_HOSTS = 100;
 const HOST = /[.:]/;
 
 /**
- * Bounds the hosts in the metric label `upstream`. An agent that browses the web would otherwise use up the series of
- * a metric, and leave none for its providers.
+ * Bounds the number of hosts in the metric label `upstream`. Otherwise an agent that browses the web would exhaust a
+ * metric's series limit, and leave none for its providers.
  */
 class HostLabels {
   readonly #named = new Set<string>();

@@ -28,11 +28,11 @@ const DECISION_LOG_FLUSH_MS = 200;
 export type CallRecords = {
   readonly recorder: CallRecorder;
   usage(): readonly UsageRow[];
-  /** Marks this much of the spend of a call's agent and model as lost to cache misses. */
+  /** Attributes `micros` of the spend of a call's agent and model to prompt cache misses. */
   lostToCache(call: Call, micros: number): void;
   lastMinute(agent: string): MinuteUse | undefined;
   decision(id: string): LogEntry | undefined;
-  /** See `Sidecar`. */
+  /** Reopens the decision log after a rotation. See `Sidecar.reopenLog`. */
   reopenLog(): void;
   /** Hourly sums that are not stored yet. Under a control plane, the usage reporter consumes them. */
   readonly sums: HourSums;
@@ -48,7 +48,7 @@ export type CallRecordsContext = {
   readonly decisionLog: string | undefined;
   /** Where to store the history; undefined if a control plane stores it. */
   readonly historyStorage: HistoryStorage | undefined;
-  /** See SidecarParts. */
+  /** The upstreams that record their own calls in the same usage history. See `SidecarParts.recordingUpstreams`. */
   readonly recordingUpstreams?: ReadonlySet<string> | undefined;
   /** The totals to add to. Defaults to a new instance. */
   readonly totals?: UsageTotals | undefined;
@@ -76,7 +76,7 @@ type Context = {
 /** The interval between saves, which bounds how much a crash can lose. */
 const SAVE_MS = 2_000;
 
-/** An in-memory history needs a thread, which starts only at the first read, or when this many rows are waiting. */
+/** The number of pending rows that starts the worker thread of an in-memory history. The first read also starts it. */
 const WAITING_ROWS = 1_000;
 
 /** Opens the records. The lifecycle flushes and closes them. */

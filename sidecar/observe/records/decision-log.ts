@@ -16,7 +16,7 @@ export type DecisionLoggerOptions = {
    * Writes one or more complete lines, and returns false if it dropped them. If undefined, lines stay only in memory.
    */
   readonly write: ((lines: string) => boolean) | undefined;
-  /** How many decisions `find` can look back, at 768 bytes each. With longer lines it finds fewer. */
+  /** How many recent decisions `find` can return, assuming 768 bytes each. With longer lines it keeps fewer. */
   readonly capacity: number;
   /** Longest time in milliseconds before a line is handed to `write`. */
   readonly flushMs: number;
@@ -62,7 +62,8 @@ export function createDecisionLogger(options: DecisionLoggerOptions): DecisionLo
       batch?.append(line);
     },
     settle(settlement, isLate) {
-      // The id of an unknown decision may have the same sequence number as a known one.
+      // Store a late settlement only if its decision is known here, because an id from another process may have the
+      // same sequence number.
       if (!isLate || this.find(settlement.id)) settlements.put(toSequence(settlement.id), settlement);
       batch?.append(format.settlement(settlement));
     },
@@ -121,11 +122,11 @@ class Batch {
   }
 }
 
-/** Longest UTF-8 form of one UTF-16 unit. */
+/** The maximum number of UTF-8 bytes for one UTF-16 code unit. */
 const MAX_UNIT_BYTES = 3;
 
 // A ring buffer for the newest lines of text, in a fixed block outside the garbage-collected heap. It allocates nothing
-// per call, and never touches memory that it does not need.
+// per call, and does not touch unused pages of the block.
 
 /** The position of each sequence number's line in the ring. The row is the sequence modulo the capacity. */
 export class LineIndex {
@@ -201,7 +202,7 @@ type SettlementKind = Pick<
 
 // Keeps the newest settlements as rows of numbers. Few are ever read, so they are formatted only on demand.
 
-/** A row for each sequence number modulo the capacity. Unused memory is never touched. */
+/** A table of settlements, indexed by sequence number modulo the capacity. Unused memory is never touched. */
 class SettlementTable {
   /** Sequences are stored plus 1, so that 0 marks an empty row. */
   readonly #rows: Float64Array;

@@ -34,8 +34,8 @@ const COMPRESSIONS: readonly { name: string; magic: string; open?: () => Transfo
 const REFORMATTED = /^\s*(?:\[\s*\{|\{[ \t]*[\r\n])/;
 
 /**
- * Yields the log at `path`, or standard input for `-`. Blocks may end mid-line. Throws a Problem: NOT_FOUND for an
- * unreadable file, INVALID for one that cannot be decompressed.
+ * Yields the log at `path`, or standard input for `-`. Blocks may end mid-line.
+ * @throws Problem (NOT_FOUND) if the file cannot be read, or (INVALID) if it cannot be decompressed.
  */
 export async function* readLogBlocks(path: string): AsyncGenerator<Buffer> {
   const unpacked = byHead(readBytes(path), (head, blocks) => decompress(path, head, blocks));
@@ -60,7 +60,7 @@ async function* readBytes(path: string): AsyncGenerator<Buffer> {
   }
 }
 
-/** Lets `convert` see the first bytes before it converts all blocks. A pipe cannot be read twice. */
+/** Passes the first bytes to `convert` before it converts all blocks, because a pipe cannot be read twice. */
 async function* byHead(
   source: AsyncGenerator<Buffer>,
   convert: (head: Buffer, blocks: Blocks) => Blocks,

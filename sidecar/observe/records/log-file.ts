@@ -1,5 +1,5 @@
 // Reads decision log files: one decision for `flyball explain ID --from FILE`, or all lines. A file may be huge, still
-// growing, and mixed with other output, which is skipped. Memory use stays at one block and one line.
+// growing, and mixed with other output, which is skipped. Only one block and one line are in memory at a time.
 
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
@@ -14,9 +14,9 @@ const MAX_LINE_BYTES = 64 * 1_024;
 const LINE_BREAK = 0x0a;
 
 /**
- * Finds the decision with that id and its settlement, if any. Undefined if the log has no such decision. `parts`: one
- * file, or rotated parts in any order. Reads up to the settlement, or to the end. Throws a Problem: INVALID for a
- * malformed id, and those of `readLogBlocks`.
+ * Finds the decision with this id and its settlement, if any. Returns undefined if the log has no such decision.
+ * `parts` is one file, or rotated parts in any order. Reading stops at the settlement.
+ * @throws Problem (INVALID) if the id is malformed, or any Problem from `readLogBlocks`.
  */
 export async function readLogFile(
   parts: string | readonly string[],
@@ -45,8 +45,9 @@ async function* linesOfAll(paths: readonly string[], text: string): AsyncGenerat
 const LINE_START = /"event\\?"\s*:\s*\\?"(?:decision|settle)\\?"|"id"\s*:\s*"[0-9A-Z]{26}"\s*,\s*"ts"/;
 
 /**
- * Yields every decision log line of a file, in order. `broken` is called for each line that begins like one but cannot
- * be parsed. Throws the Problems of `readLogBlocks`.
+ * Yields every decision log line of a file, in order. `broken` is called for each line that starts like a log line but
+ * cannot be parsed.
+ * @throws Problem from `readLogBlocks` if the file cannot be read or decompressed.
  */
 export async function* readLogLines(path: string, broken?: () => void): AsyncGenerator<LogLine> {
   for await (const line of linesWith(path, '"event')) {

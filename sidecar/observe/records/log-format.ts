@@ -33,7 +33,7 @@ class TextField {
   of(value: string): string {
     const known = this.#known.get(value);
     if (known !== undefined) return known;
-    // `join` makes one flat string. With `+`, every line would hold two pieces in memory.
+    // `join` produces one flat string. With `+`, every line would retain both pieces in memory.
     const field = [this.#head, JSON.stringify(toPrintable(value, this.#maxLength))].join('');
     // Callers may send a new user with every call, so the cache is bounded in entries and in their length.
     if (this.#known.size >= MAX_CACHED) this.#known.clear();
@@ -132,7 +132,7 @@ export class LogFormat {
 
   #limitLine(violation: Violation, more = ''): string {
     const { policy } = violation;
-    // The remainder of a sum is hidden, because the difference between two lines would reveal an argument.
+    // Hide the remaining amount of an argument sum, because the difference between two lines would reveal an argument.
     const remaining = violation.unit === 'ArgumentSum' ? 0 : violation.remaining;
     return (
       this.#namePart(policy.revision, policy.namespace ?? '', policy.name, violation.limit) +
@@ -178,7 +178,7 @@ function causes(violation: Violation): string {
   return fields === '' ? '' : `,${fields}`;
 }
 
-/** Each concatenation costs time, and for most calls all of these fields are 0. */
+/** Formats the wait times and the output cap. It has a fast path, because for most calls all of these fields are 0. */
 function restraints({ denial, waited: { heldMs, askedMs }, outputCap = 0 }: DecisionRecord): string {
   const waitMs = denial?.waitMs ?? 0;
   if (waitMs === 0 && heldMs === 0 && askedMs === 0 && outputCap === 0)

@@ -20,7 +20,7 @@ import type { Waited } from '../../call/waited.ts';
 export type DecisionRecord = {
   readonly id: string;
   readonly wallMs: number;
-  /** Revision of the set of policies that decided. */
+  /** The revision of the policies under which the call was decided. */
   readonly revision: number;
   readonly outcome: DecisionOutcome;
   readonly call: Call;
@@ -56,9 +56,9 @@ export type SettlementRecord = {
   readonly isPriceGuessed?: boolean | undefined;
   /** Whether the response was truncated at the output cap of a strict limit. */
   readonly cut?: boolean | undefined;
-  /** From the parsed request to the end of the response. */
+  /** The time from parsing the request to the end of the response. */
   readonly durationMs: number;
-  /** Who produced the response. */
+  /** Whether the upstream or the sidecar produced the response. */
   readonly origin: 'upstream' | 'flyball';
 };
 
@@ -95,7 +95,7 @@ export type DecisionLine = {
    * cause.
    */
   readonly policy: string;
-  /** What that policy does not allow, and by which rule. Absent if `policy` is '', and in lines of earlier versions. */
+  /** What `policy` forbids, and by which rule. Absent if `policy` is '', and in lines written by earlier versions. */
   readonly detail?: string;
   readonly tenant: string;
   readonly agent: string;
@@ -114,7 +114,7 @@ export type DecisionLine = {
   readonly fromModel?: true;
   /** Present if the call got a cheaper model (then in `model`), or would have under a Shadow policy. */
   readonly modelChange?: ModelChange;
-  /** Present if the model was told about its budget, or should have been and was not. */
+  /** Present if a budget note was added to the request, or if one was due but was not added. */
   readonly budgetNote?: BudgetNote;
   /** Present if the call was not allowed immediately and a priority is not Normal. */
   readonly priorities?: Priorities;

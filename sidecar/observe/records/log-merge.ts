@@ -3,12 +3,13 @@
 import { readLogLines } from './log-file.ts';
 import type { LogLine } from './log-line.ts';
 
-/** A file, and its next line. */
+/** An open log file and its next unmerged line. */
 type Head = { readonly lines: AsyncGenerator<LogLine>; line: LogLine };
 
 /**
- * Yields the lines of all files in time order; each file must itself be in order. A line that several files have,
- * as overlapping copies do, is yielded once. For `broken` and for what it throws, see `readLogLines`.
+ * Yields the lines of all files in time order; each file must itself be in order. A line that appears in several files,
+ * as in overlapping copies, is yielded once. For `broken`, see `readLogLines`.
+ * @throws Problem from `readLogLines` if a file cannot be read or decompressed.
  */
 export async function* mergeLogFiles(paths: readonly string[], broken?: () => void): AsyncGenerator<LogLine> {
   const heads: Head[] = [];
@@ -30,10 +31,13 @@ export async function* mergeLogFiles(paths: readonly string[], broken?: () => vo
   }
 }
 
-/** Copies of a line have the same time, so they follow each other closely. */
+/**
+ * How many recent lines are checked for duplicates. Copies of a line have the same timestamp, so they arrive close
+ * together.
+ */
 const RECENT_LINES = 4_096;
 
-/** Returns a function that reports whether the next line of a file has recently come from another file. */
+/** Returns a function that reports whether a file's next line duplicates a recent line from another file. */
 function createCopyCheck(heads: readonly Head[]): (head: Head) => boolean {
   let recent = new Map<string, Head>();
   let older = recent;

@@ -20,7 +20,7 @@ export type UsageRow = CacheAmounts & {
   /** Present only if the row counts tool calls in a model's responses, not requests. */
   readonly fromModel?: true;
   readonly admitted: number;
-  /** How many of the allowed calls were held first, and their total hold time. */
+  /** The number of allowed calls that were held first, and their total hold time. */
   readonly held: number;
   readonly heldMs: number;
   readonly refused: number;
@@ -35,8 +35,8 @@ export type UsageRow = CacheAmounts & {
   readonly outputTokens: number;
   readonly spendMicros: number;
   /**
-   * The number of calls whose usage in these three amounts is estimated, because the provider did not fully report it.
-   * Omitted if 0.
+   * The number of calls whose token and dollar amounts are estimated, because the provider did not fully report their
+   * usage. Omitted if 0.
    */
   readonly estimatedCalls?: number | undefined;
   /** The part of `spendMicros` whose price is a guess. Absent if there is none. */
@@ -152,13 +152,13 @@ export class UsageTotals {
       row.estimatedCalls = (row.estimatedCalls ?? 0) + 1;
   }
 
-  /** Marks this much of the settled spend as guessed. */
+  /** Marks this amount of the settled spend as based on a guessed price. */
   guessed(call: Call, micros: number): void {
     const row = this.#rowOf(call);
     row.guessedMicros = (row.guessedMicros ?? 0) + micros;
   }
 
-  /** Marks this much of the settled spend as lost to cache misses. */
+  /** Attributes this amount of the settled spend to prompt cache misses. */
   lostToCache(call: Call, cacheLostMicros: number): void {
     addCacheAmounts(this.#rowOf(call), { cacheLostMicros });
   }

@@ -16,7 +16,7 @@ import { agentOf, cleanId, userOf, type Workload } from '../../identity/identity
 export type LimitsView = {
   readonly agent: string;
   readonly namespace: string;
-  /** Whether the user whose keys are shown is verified. An unverified user of the same name has other keys. */
+  /** Whether the user whose keys are shown is verified. An unverified user with the same name has different keys. */
   readonly userVerified: boolean;
   readonly revision: number;
   readonly limits: readonly LimitView[];
@@ -30,7 +30,7 @@ export type ViewQuery = {
   readonly agent: string | undefined;
   /** The user in a verified token; undefined without one. */
   readonly verifiedUser: string | undefined;
-  /** Client-supplied, as is the session. Undefined if not given. */
+  /** The client-supplied user name; undefined if not given. The session is also client-supplied. */
   readonly user: string | undefined;
   readonly session: string | undefined;
   /** The custom key values that the agent's calls would have. */
@@ -51,8 +51,9 @@ function isIdentity(part: KeyPart): boolean {
 }
 
 /**
- * The limits of one agent: one entry per key, or a full bucket for a limit that is still unused. `names` are the
- * models, tools and upstreams that the agent has called. Among keys shared by agents, it sees only these.
+ * Returns the limits of one agent: one entry per key, or a full bucket for a limit that is still unused. `names` are
+ * the models, tools and upstreams that the agent has called. Keys shared with other agents are shown only for these
+ * names.
  */
 export function toLimitsView(
   source: LimitsSource,
@@ -119,7 +120,8 @@ function standingsOfRule(source: LimitsSource, rule: LimitRule, { call, names }:
   // The key that a call with a client-supplied tool and model would have.
   const requester = { call, names, key: keyOf(rule, { ...call, tool: OVERFLOW, model: OVERFLOW }) };
   const isNarrower = rule.per.some((part) => !isIdentity(part));
-  // If all parts are identity, the requester has just one key. That avoids scanning up to 100,000 others.
+  // If every key part identifies the requester, it has only one key. Looking that up avoids scanning up to 100,000
+  // others.
   const entries = source.standingsByKey(rule, isNarrower ? undefined : call);
   for (const entry of entries) {
     if (entry.isOverflow) overflow = lowest(overflow, entry, isSharedBy(requester.key, rule, entry));

@@ -30,7 +30,10 @@ export type OwnPageParts = {
   activity(): readonly AgentActivity[];
 };
 
-/** Listens on loopback. Rejects as `createPageServer` does. */
+/**
+ * Serves the web UI on loopback.
+ * @throws Problem (UNAVAILABLE) if the address is in use.
+ */
 export async function serveOwnPage(
   { port, person }: OwnPageOptions,
   page: OwnPageParts,

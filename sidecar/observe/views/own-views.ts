@@ -28,9 +28,9 @@ export type AboutView = {
   readonly flyball: string;
   readonly agent: string;
   readonly namespace: string;
-  /** Identifies the process. Another process has its own buckets and totals. */
+  /** Identifies the process. Each process has its own buckets and totals. */
   readonly pod: string;
-  /** Where calls are forwarded to, by the name of the upstream. No credentials. */
+  /** The URL of each upstream, by name, without credentials. */
   readonly upstreams: Readonly<Record<string, string>>;
   /** The upstreams that speak the API of a model provider. Earlier builds omit it. */
   readonly providers?: readonly string[];

@@ -20,14 +20,14 @@ export type TopView = MostUsed & {
   readonly flyball: string;
   readonly namespace: string;
   readonly revision: number;
-  /** Monotonic milliseconds of the sidecar, to measure rates between two views. */
+  /** The sidecar's monotonic time in milliseconds, for computing rates between two views. */
   readonly atMs: number;
   readonly agents: readonly AgentView[];
   /** True if the sidecar serves `GET /v1/history`. Other sidecars count that request as an agent's call and deny it. */
   readonly hasHistory?: boolean;
 };
 
-/** Every agent that has called, by name. */
+/** Returns a view of every agent that has made a call, sorted by name. */
 export function toAgentViews(
   rows: readonly UsageRow[],
   open: ReadonlyMap<string, OpenCount>,

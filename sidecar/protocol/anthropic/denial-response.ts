@@ -22,7 +22,7 @@ const ERROR_TYPES: Readonly<Record<DenyClass, string>> = {
   UNAVAILABLE: 'overloaded_error',
 };
 
-/** Dollar, tool call and concurrency limits have no corresponding rate limit headers. */
+/** Anthropic's groups of rate limit headers. Dollar, tool call and concurrency limits have no corresponding headers. */
 const FAMILIES: readonly LimitFamily[] = [
   { name: 'requests', units: ['Requests'] },
   { name: 'tokens', units: ['TotalTokens'] },

@@ -2,7 +2,10 @@
 
 import { routePatterns } from '../route-patterns.ts';
 
-/** Paths that start or continue a session, a dream or a deployment are not free. */
+/**
+ * The free POST paths. Those that start or continue a session, a dream or a deployment are excluded, because they run a
+ * model.
+ */
 export const FREE_POSTS = routePatterns(
   '/agents',
   '/agents/ID',

@@ -20,7 +20,10 @@ const PROJECT = /^\/api\/projects\/[^/]+(?=\/)/;
 
 const ANTHROPIC = '/anthropic/v1';
 
-/** The name of a deployment does not show whether its model rejects `max_tokens`. All accept the newer field. */
+/**
+ * The chat route always uses the newer cap field, which all models accept. A deployment's name does not reveal whether
+ * its model rejects `max_tokens`.
+ */
 const CHAT: Route = {
   kind: 'metered',
   endpoint: changeFacts(chat, (facts) => {

@@ -160,7 +160,6 @@ export class BatchBill {
   }
 }
 
-/** The length of the common prefix. */
 function commonLength(a: string, b: string): number {
   let length = 0;
   while (length < a.length && a[length] === b[length]) length += 1;

@@ -9,12 +9,12 @@ import type { CallFacts, Endpoint, RequestFacts } from '../protocol.ts';
 import { modelsBeside } from '../read-request/other-models.ts';
 import { RequestDocument } from '../tool-calls/request-document.ts';
 
-/** Each model is a call with its own reservation. */
+/** Maximum number of models in a batch. Each model becomes a call with its own reservation. */
 const MAX_MODELS = 16;
 
 /**
- * The price of a token depends on the length of its prompt. Providers change it at multiples of 8,000 tokens, from
- * 128,000 on, so all requests of one size class have the same price.
+ * The width of a prompt size class. The price per token depends on the prompt length, and providers change it only at
+ * multiples of 8,000 tokens, starting at 128,000. All requests in one class therefore have the same price.
  */
 const CLASS_TOKENS = 8_000;
 const FIRST_CLASS = 128_000 / CLASS_TOKENS;

@@ -10,7 +10,7 @@ import type { BatchApi } from './batch-api.ts';
 
 const NEWLINE = 0x0a;
 
-/** A page of a list has at most 1,000 batches of about 1 KB. */
+/** Maximum size of a buffered response. A list page has at most 1,000 batches of about 1 KB each. */
 export const MAX_OBJECT_BYTES = 4 * 1_024 * 1_024;
 
 /** Buffers a JSON object, such as the state of a batch. */

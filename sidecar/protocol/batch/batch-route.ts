@@ -4,12 +4,13 @@ import type { BatchApiName, Seller, Service } from '../protocol.ts';
 import { lenientPath } from '../route.ts';
 
 /**
+ * The role of a request in a batch.
  * - upload: stores a file, which may be the input of a batch.
  * - create: starts a batch.
  * - status: returns the state of the batch `id`.
  * - list: returns the states of several batches.
  * - results: returns the results of the batch `id`.
- * - file: returns the file `id`, which may have the results of a batch.
+ * - file: returns the file `id`, which may contain the results of a batch.
  */
 export type BatchRoute = {
   readonly api: BatchApiName;

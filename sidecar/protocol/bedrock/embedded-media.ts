@@ -45,7 +45,7 @@ export function toCohereImages(model: string, count: number): Sold | undefined {
   return count > 0 && BILLS_BY_IMAGE.test(model) ? { unit: 'image', count } : undefined;
 }
 
-/** The price quote for embedded media. They use no tokens, but a limit on tokens has no reason to deny them. */
+/** Returns the price quote for embedded media. It declares zero tokens, so that token limits do not deny the call. */
 export function toQuote(sold: Sold): Quote {
   return { sold: exactly(sold), tokens: { expected: NO_TOKENS, most: NO_TOKENS } };
 }

@@ -60,7 +60,6 @@ export function parseInSteps(scan: JsonScan, called: CalledModel): Steps<ParsedR
   return parseBody(scan, FIELDS, new BedrockRequest(scan, called));
 }
 
-/** The fields read so far. */
 class BedrockRequest implements RequestReader<Field> {
   readonly #scan: JsonScan;
   readonly #called: CalledModel;

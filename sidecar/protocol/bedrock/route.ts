@@ -22,7 +22,10 @@ export const PATH_WITH_ARN = /^\/(?:model|guardrail)\/arn(?::|%3A)aws[^/]+(?:\/v
 
 const METERED = /^(?:converse|converse-stream|invoke|invoke-with-response-stream)$/;
 
-/** Loaded on the first model call. From then on routes are `metered`, which switching to a cheaper model requires. */
+/**
+ * The endpoints module, loaded on the first model call. After that, routes are `metered`, which is required for
+ * switching to a cheaper model.
+ */
 let loaded: typeof import('./endpoints.ts') | undefined;
 
 /** Models billed per image, second or query. */

@@ -9,18 +9,25 @@ import { routePatterns } from '../route-patterns.ts';
 
 const FREE: Route = { kind: 'free' };
 
-/** The longest path of a known endpoint has three segments, such as `/responses/ID/cancel`. */
+/**
+ * The numbers of trailing path segments to try. The longest known endpoint has three, such as `/responses/ID/cancel`.
+ */
 const ENDING_SEGMENTS = [3, 2, 1];
 
-/** Other APIs also have `/messages` paths, for example for threads. */
+/** Matches the `/messages` paths of other APIs, for example for threads. */
 const OTHER_MESSAGES = /\/(?!(?:v\d+|anthropic)\/)[^/]+\/messages$/;
 
-/** With an empty or a dot segment, the end of a path does not show which endpoint a server selects. */
+/**
+ * Matches an empty or dot segment. With one, the end of the path does not determine which endpoint a server selects.
+ */
 const AMBIGUOUS_SEGMENT = /\/\.{0,2}\//;
 
 const GEMINI_ENDING = /\/models\/[^/]+:[a-zA-Z]+$/;
 
-/** A POST is free only directly below the root or a version, where no server can interpret its path differently. */
+/**
+ * The prefixes under which a POST may be free: the root or a version, where no server can interpret the path
+ * differently.
+ */
 const PLAIN_PREFIX = /^(?:(?:\/[\w-]+)*\/v\d+)?$/;
 
 const FREE_POSTS = routePatterns('/files', '/batches/ID/cancel', '/tokenize', '/tokenizer', '/moderations');
@@ -47,7 +54,7 @@ function routeOfEnding(method: string, ending: string): Route | undefined {
   return isFree ? FREE : compatibleRoute(method, ending);
 }
 
-/** Errors have the format of the API that the path belongs to. */
+/** The catalog protocol. Errors use the format of the API that the path belongs to. */
 export const catalogProtocol: Required<Protocol> = {
   route,
   toDenialResponse: (denial, context) =>

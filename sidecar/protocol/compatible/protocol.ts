@@ -7,7 +7,7 @@ import { createRoute, type ServerRoutes } from './route.ts';
 
 const MESSAGES = /\/v1\/messages(?:\/count_tokens)?$|^\/messages$/;
 
-/** Errors have the format of the API that the path belongs to. */
+/** Renders errors in the format of the API that the path belongs to. */
 export const COMPATIBLE_ERRORS: Required<Omit<Protocol, 'route'>> = {
   toDenialResponse: (denial, context) =>
     (MESSAGES.test(context.path ?? '') ? anthropic : openai).toDenialResponse(denial, context),

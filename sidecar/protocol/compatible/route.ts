@@ -37,7 +37,7 @@ export function createRoute({
     if (method !== 'POST') return openaiRoute(method, path);
     if (completions.has(path)) return completion;
     if (path === '/messages') return MESSAGES;
-    // Each server has its own fields for the length and size of a video.
+    // Videos are not metered, because each server uses different fields for their length and size.
     if (path === '/videos') return undefined;
     return COUNTS.has(path) ? FREE : openaiRoute(method, path);
   };

@@ -50,7 +50,7 @@ function toDetails(denial: Denial): readonly object[] {
   if (violations.length > 0)
     details.push({
       '@type': `${TYPE}QuotaFailure`,
-      // No `quotaId`: if that contains "PerDay", Gemini CLI shows its own text instead.
+      // Omit `quotaId`, because Gemini CLI shows its own text instead if that field contains "PerDay".
       violations: violations.map((violation) => ({
         subject: limitName(violation.policy.name, violation.limit),
         description: toReadingWords(violation),

@@ -9,8 +9,8 @@ function below(...paths: readonly string[]): readonly RegExp[] {
 }
 
 /**
- * Not free: storage that is billed by time (cached contents), texts that are embedded when stored (chunks, imports into
- * file search stores), and requests that start a later run (batches, tuning, triggers).
+ * The free POST paths. They exclude storage that is billed by time (cached contents), text that is embedded when stored
+ * (chunks, imports into file search stores), and requests that start a later run (batches, tuning, triggers).
  */
 export const FREE_POSTS = [
   ...below(

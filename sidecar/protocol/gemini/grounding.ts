@@ -1,5 +1,6 @@
-// What Google bills for grounding: each query to Search or Maps, but not the tokens that they retrieve. The input from
-// all other tools is billed. Responses have one count for both, so it is free only if no other tool has added to it.
+// How Google bills grounding: per query to Search or Maps, but not for the tokens that they retrieve. The input from
+// all other tools is billed. Responses report one count for both, so that count is free only if no other tool
+// contributed to it.
 
 import { MEDIA, type Usage } from '../../../core/call/usage.ts';
 

@@ -53,7 +53,9 @@ export function route(method: string, path: string): Route | undefined {
   return COUNTS.has(call) ? FREE : predictRoute(model, call);
 }
 
-/** Other models have these methods too, with other bodies and prices. */
+/**
+ * Returns the route for Imagen and Veo only. Other models have these methods too, but with different bodies and prices.
+ */
 function predictRoute(model: string, call: string): Route | undefined {
   const load = () => import('./predict/endpoint.ts');
   if (call === 'predict' && model.startsWith('imagen'))

@@ -40,15 +40,18 @@ const KEYS = new JsonKeyTable([
   'trafficType',
 ]);
 
-/** Far more than a call makes. It bounds the memory used for a faulty stream. */
+/** Maximum number of queries tracked. It far exceeds any real call, and bounds the memory used for a faulty stream. */
 const MAX_QUERIES = 10_000;
 
-/** The members that show the use of a tool whose input is billed. */
+/** The response fields that indicate that a tool with billed input has run. */
 const BILLED_TOOLS = ['urlMetadata', 'retrievedContext', 'codeExecutionResult'];
 
 type Counts = { [Name in (typeof COUNTS)[number]]?: number | undefined };
 
-/** The usage in the last report; reports are cumulative. Each candidate shows the use of tools separately. */
+/**
+ * Collects the usage from the last report, since reports are cumulative. Each candidate reports its tool usage
+ * separately.
+ */
 export class TokenUsage implements UsageCollector {
   private tokens: Usage | undefined = undefined;
   private toolInput: ToolUse['input'] = NO_TOKENS;

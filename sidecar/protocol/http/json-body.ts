@@ -17,7 +17,7 @@ export type JsonBody = {
   readonly scan: JsonScan;
 };
 
-/** Each key takes microseconds to compare and build, and blocks all other calls meanwhile. */
+/** Maximum number of keys in a body. Each takes microseconds to compare and build, which blocks all other calls. */
 export const MAX_KEYS = 50_000;
 
 /**
@@ -28,7 +28,7 @@ export function readJson(bytes: Buffer): JsonBody | undefined {
   return atOnce(readJsonInSteps(new JsonScan(bytes)));
 }
 
-/** Like `readJson`, but in steps. Takes a fresh scan. */
+/** Like `readJson`, but in steps. `scan` must not have been read yet. */
 export function* readJsonInSteps(scan: JsonScan): Steps<JsonBody | undefined> {
   const { bytes } = scan;
   if (!isUtf8(bytes)) return undefined;

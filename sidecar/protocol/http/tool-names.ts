@@ -29,7 +29,7 @@ export function toolNamesOf(path: string): string[] | undefined {
   }
 }
 
-/** Throws on a malformed escape. */
+/** Returns the tool names for one path segment. Throws on a malformed escape. */
 function namesOf(segment: string): string[] {
   // Normalize the case: some servers treat `Search` and `search` as one tool, so they must share a bucket.
   const name = decodeURIComponent(segment).trim().toLowerCase().slice(0, MAX_LENGTH);

@@ -6,7 +6,7 @@
 
 import { createCipheriv, createSecretKey, type KeyObject, randomBytes, timingSafeEqual } from 'node:crypto';
 
-/** The digest of this many bytes takes half a millisecond. */
+/** Maximum input size. Hashing this many bytes takes half a millisecond. */
 export const MAX_DIGESTED_BYTES = 2 * 2 ** 20;
 
 const NONCE = Buffer.alloc(12);

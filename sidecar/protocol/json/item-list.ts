@@ -1,4 +1,5 @@
-// Indexes a document's items while it is outlined, and selects the runs to cache for matching later documents.
+// Indexes a document's items while its outline is built, and selects which runs (sequences of adjacent items) to cache
+// for matching later documents.
 
 import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { Item } from './json-scan.ts';
@@ -46,7 +47,7 @@ export class ItemList {
     const run = this.#finder.find(place);
     if (run === undefined) return undefined;
     if (this.items.size + run.items.length > this.#maxItems + 1) {
-      // Stop indexing here. With identical items, the same run would be verified again at each one.
+      // Stop indexing here. With many identical items, the same run would otherwise be verified again at each one.
       this.#maxItems = 0;
       return undefined;
     }

@@ -25,7 +25,7 @@ export function readFields<Name extends string>(
     const index = fieldToRead(scan, keys, seen);
     if (index !== NO_KEY) {
       seen |= 1 << index;
-      read(keys.names[index] as Name); // An index of that table.
+      read(keys.names[index] as Name); // The index comes from the same table.
     }
   }
 }
@@ -69,7 +69,7 @@ export function* readFieldsInSteps<Name extends string>(
     const index = fieldToRead(scan, keys, seen);
     if (index !== NO_KEY) {
       seen |= 1 << index;
-      const steps = read(keys.names[index] as Name); // An index of that table.
+      const steps = read(keys.names[index] as Name); // The index comes from the same table.
       if (steps !== undefined) yield* steps;
     }
     if (scan.isDue()) yield;

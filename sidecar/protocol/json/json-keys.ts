@@ -10,10 +10,10 @@ const UPPER_Z = 0x5a;
 const CASE_BIT = 0x20;
 const BACKSLASH = 0x5c;
 const MAX_ASCII = 0x7f;
-/** A name of n letters that is written in escapes has 6n bytes. */
+/** The length of a `\u` escape. A name of n letters that is fully escaped has 6n bytes. */
 const ESCAPE_BYTES = 6;
 
-/** Vercel's gateway adds this field to APIs whose own fields are all in lower case. */
+/** The one mixed-case field that Vercel's gateway adds to APIs whose own fields are all lower case. */
 const FOREIGN_NAME = 'providerOptions';
 
 type Candidate = { readonly index: number; readonly name: readonly number[] };

@@ -14,13 +14,18 @@ export type JsonOutline = KnownParts & {
 /** Bytes processed per step. The slowest kind of input takes a third of a millisecond per step. */
 export const STEP_BYTES = 16 * 1_024;
 
-/** Smaller documents are read in one step, usually in 0.05 ms and at most in 2 ms. An outline would add a third. */
+/**
+ * The minimum document size for building an outline. Smaller documents are read in one step, usually in 0.05 ms and at
+ * most in 2 ms, and an outline would add a third to that.
+ */
 const MIN_OUTLINED_BYTES = 256 * 1_024;
 
 /** Below this size, building an outline costs more than skipping known runs saves. */
 const MIN_RECOGNIZED_BYTES = 64 * 1_024;
 
-/** A new string of this size is listed too, so that a scan need not look for its end again. */
+/**
+ * New strings of at least this size are also listed in the outline, so that a scan need not search for their end again.
+ */
 const MIN_LISTED_BYTES = 1_024;
 
 const SPACE = 0x20;
@@ -119,7 +124,7 @@ class Outliner {
 
   /** Runs one step. Returns true if it stopped at a token that may be long. */
   #takeShortTokens(): boolean {
-    // A native search runs to the end of its buffer, so give it a window.
+    // A native search runs to the end of its buffer, so limit it to one step's bytes.
     const window = this.#bytes.subarray(0, this.#pos + this.#stepBytes);
     const first = this.#pos;
     while (this.#expected !== 'nothing') {
@@ -228,7 +233,7 @@ class Outliner {
     this.#pos = end;
   }
 
-  /** What is expected after this token; undefined if the token is not valid here. */
+  /** Returns the token kind expected after this token; undefined if the token is not valid here. */
   #behind(byte: number, end: number): Expected | undefined {
     const expected = this.#expected;
     if (byte <= SPACE) return expected;

@@ -11,7 +11,10 @@ export const MAX_DEPTH = 64;
 export const MAX_NUMBER_BYTES = 64;
 /** Maximum number of values in a document. No prompt has that many, and skipping them would block all other calls. */
 const MAX_VALUES = 250_000;
-/** This many consecutive numbers are skipped in about 20 ms. They are token ids; a request may have 300,000 or more. */
+/**
+ * Maximum number of consecutive numbers, which are skipped in about 20 ms. They are token ids, of which a request may
+ * have 300,000 or more.
+ */
 const MAX_NUMBERS = 2_000_000;
 /** Returned by `peek` at the end of the input. */
 export const END = -1;
@@ -73,7 +76,7 @@ export type Item = {
   readonly bytes: number;
   /** The number of values in the item, including itself. */
   readonly values: number;
-  /** Its long parts, with offsets from its start. */
+  /** The item's long parts, with offsets relative to its start. */
   readonly parts: readonly (readonly [start: number, part: LongPart])[];
 };
 
@@ -146,7 +149,7 @@ export class JsonScan {
     return this.pos < end ? (bytes[this.pos] ?? END) : END;
   }
 
-  /** Whether the container that `peek` has shown has no elements. */
+  /** Whether the container at the current position has no elements. Call `peek` first. */
   isEmpty(): boolean {
     const byte = this.bytes[this.spaceEnd(this.pos + 1)];
     return byte === (this.bytes[this.pos] === OPEN_ARRAY ? CLOSE_ARRAY : CLOSE_OBJECT);
@@ -302,8 +305,8 @@ export class JsonScan {
   }
 
   /**
-   * Walks, in steps, the array or long container that `peek` has shown. Appends each element's start and end to
-   * `bounds`.
+   * Walks the array or long container at the current position, in steps. Call `peek` first. Appends each element's
+   * start and end to `bounds`.
    */
   *walkElements(visitor: JsonVisitor, bounds: number[] | undefined): Steps {
     const isArray = this.bytes[this.pos] === OPEN_ARRAY;

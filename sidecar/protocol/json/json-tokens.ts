@@ -99,7 +99,7 @@ export function scalarEnd(bytes: Buffer, start: number, end: number): number {
   return (bytes[start] ?? 0) <= NINE ? numberEnd(bytes, start, end) : literalEnd(bytes, start);
 }
 
-/** RFC 8259, section 6. */
+/** Returns the offset after the number at `start` (RFC 8259, section 6). */
 function numberEnd(bytes: Buffer, start: number, end: number): number {
   const first = bytes[start] === MINUS ? start + 1 : start;
   const whole = digitsEnd(bytes, first, end);
@@ -160,8 +160,8 @@ export function startsWith(bytes: Buffer, start: number, expected: Buffer): bool
 }
 
 /**
- * The text of the string in `[start, end)` (inside its quotes), or undefined when it is not JSON: a bad escape, a raw
- * control character, bytes that are not UTF-8. Half a surrogate pair that is written as an escape is kept.
+ * Decodes the string in `[start, end)` (inside its quotes). Returns undefined if it is not valid JSON: a bad escape, a
+ * raw control character, or invalid UTF-8. An escaped lone surrogate is kept.
  */
 export function decodeString(bytes: Buffer, start: number, end: number): string | undefined {
   const length = end - start;
@@ -207,8 +207,8 @@ function isPlain(bytes: Buffer, start: number, end: number): boolean {
 const ESCAPE_BYTES = 6;
 
 /**
- * The end of a piece of a string that starts at `start`. It is after about `pieceBytes`, at most at `end`, and never
- * inside an escape or a character.
+ * Returns the offset at which to split a long string, for a piece that begins at `start`. It is about `pieceBytes`
+ * further, at most `end`, and never inside an escape or a character.
  */
 export function pieceEnd(bytes: Buffer, start: number, end: number, pieceBytes: number): number {
   let cut = start + Math.max(pieceBytes, ESCAPE_BYTES);

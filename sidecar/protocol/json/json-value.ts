@@ -17,7 +17,10 @@ interface Container {
   takeLong(): Steps;
 }
 
-/** Consumes one value of a well-formed document, with the same result as `JSON.parse`. Throws on an invalid string. */
+/**
+ * Consumes one value of a well-formed document, with the same result as `JSON.parse`.
+ * @throws Error if a string is invalid.
+ */
 export function* takeValue(scan: JsonScan): Steps<unknown> {
   if (scan.isLongContainer()) return yield* scan.peek() === OPEN_ARRAY ? takeList(scan) : takeMap(scan);
   const { bytes, pos: start, outline } = scan;
@@ -68,7 +71,7 @@ function* takeMap(scan: JsonScan): Steps<object> {
   return map;
 }
 
-/** Parses short elements in batches of one step. One by one they cost several times as much. */
+/** Parses short elements in batches of one step each, because parsing them one by one is several times slower. */
 function* takeElements(scan: JsonScan, container: Container): Steps {
   let from = scan.pos;
   let to = from;

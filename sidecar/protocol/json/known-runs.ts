@@ -5,7 +5,7 @@ import { hashString, mix } from '../../../core/common/hash-string.ts';
 import { Digest, MAX_DIGESTED_BYTES } from './digest.ts';
 import type { Item } from './json-scan.ts';
 
-/** Items with nothing but commas and whitespace between them. */
+/** A sequence of adjacent items, separated only by commas and whitespace. */
 export type Run = { readonly bytes: number; readonly items: readonly Item[] };
 
 /** The position of a run. `depth` is the number of containers around it. */
@@ -20,7 +20,7 @@ type Kept = {
 };
 
 export const MAX_RUN_BYTES = MAX_DIGESTED_BYTES;
-/** Shorter runs are as fast to scan as to look up. */
+/** The minimum size of a cached run. Shorter runs are as fast to scan as to look up. */
 const MIN_RUN_BYTES = 4 * 1_024;
 /** Cache capacity. An item has weight 1, and uses about 300 bytes including the data that readers cache for it. */
 const MAX_WEIGHT = 40_000;
@@ -28,8 +28,8 @@ const BYTES_PER_WEIGHT = 300;
 const RUN_WEIGHT = 4;
 const SAMPLE_BYTES = 8;
 /**
- * Runs with the same key evict each other, so keys also sample both ends of the first `minBytes`: enough to cover an id
- * or a line.
+ * The number of bytes sampled for a key at each end of a run's first `minBytes`. It is enough to cover an id or a line,
+ * which matters because runs with the same key evict each other.
  */
 const EDGE_BYTES = 128;
 /** After this many false matches, the rest of a document is read in full. */
@@ -85,7 +85,10 @@ export class KnownRuns {
     };
   }
 
-  /** One key for each doubling of the length up to `most`, so runs of very different lengths can share a start. */
+  /**
+   * Returns one key for each doubling of the length up to `most`, so that runs of very different lengths can start with
+   * the same bytes.
+   */
   #keysAt({ bytes, start }: RunStart, seed: number, most: number): number[] {
     const { minBytes } = this;
     if (most < minBytes) return [];

@@ -65,7 +65,7 @@ export function mediaEndpoint<Name extends string>(api: MediaApi<Name>): Endpoin
 
 const EMPTY = Buffer.alloc(0);
 
-/** The reader of a response that reports no usage, such as audio. */
+/** The usage reader for a response that reports no usage, such as audio. */
 export const NO_REPORT: UsageReader = {
   outputBytes: 0,
   push: (chunk) => chunk,

@@ -10,7 +10,10 @@ import { takeNull } from '../read-request/request-fields.ts';
 const QUOTE = 0x22;
 const OPEN_ARRAY = 0x5b;
 const OPEN_OBJECT = 0x7b;
-/** Longer values are only measured. Speech takes 4,096 characters, of up to 12 bytes each as JSON. */
+/**
+ * Maximum size of a value that is decoded; longer values are only measured. Speech input may have 4,096 characters, of
+ * up to 12 bytes each in JSON.
+ */
 const MAX_TEXT_BYTES = 65_536;
 
 export type MediaField = {
@@ -22,7 +25,7 @@ export type MediaField = {
   readonly items: number;
 };
 
-/** A field that is absent or null has no entry. */
+/** The parsed fields by name. A field that is absent or null has no entry. */
 export type MediaFields<Name extends string> = ReadonlyMap<Name, MediaField>;
 
 /** Which fields are read. */
@@ -44,7 +47,7 @@ const FORM_TYPE =
   /^multipart\/form-data(?:; *charset=[\w-]+)?; *boundary=(?:"([^"\\]{1,200})"|([^\s";,]{1,200}))(?:; *charset=[\w-]+)?$/i;
 const DISPOSITION =
   /^content-disposition: *form-data; *name=(?:"([^"\\%]*)"|([\w[\].-]+))(?:; *filename\*?=(?:"[^"]*"|[^\s";]+))*$/i;
-/** The other headers that do not change what a part means. */
+/** Matches the other part headers that do not affect how a part is interpreted. */
 const HARMLESS = /^content-(?:type:|length:|transfer-encoding: *(?:binary|8bit|7bit)$)/i;
 
 /**
@@ -115,7 +118,7 @@ function* countItems(scan: JsonScan): Steps<number> {
   return items;
 }
 
-/** More than any provider accepts, and small enough that products of such counts stay exact. */
+/** The maximum count. It exceeds what any provider accepts, and is small enough that products of counts stay exact. */
 const MAX_COUNT = 10_000;
 
 /**

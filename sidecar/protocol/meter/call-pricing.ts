@@ -11,7 +11,10 @@ import { modelsBeside, TOOL_IMAGE_MODEL } from '../read-request/other-models.ts'
 import type { MeteredUse, MeterRequestFacts } from './meter.ts';
 import type { PriceSource } from './prices.ts';
 
-/** A background call is priced long after its exchange has ended, so this retains only names from the request. */
+/**
+ * Prices one call. It retains only names from the request, because a background call is priced long after its exchange
+ * has ended.
+ */
 export class CallPricing {
   readonly #prices: PriceSource;
   readonly #model: string;
@@ -31,7 +34,8 @@ export class CallPricing {
     this.#imageModel = call.imageModel ?? TOOL_IMAGE_MODEL;
     this.#seller = seller;
     this.#isRegional = isRegional;
-    // A model family's price is a poor guess for per-image or per-second billing, and no response will correct it.
+    // Never guess a per-image or per-second price. A model family's price is a poor guess for it, and no response will
+    // correct it.
     this.#unpriced = call.quote && 'deny';
     this.#wallMs = prices.wallMs();
   }

@@ -32,7 +32,7 @@ type Observed = {
   readonly cutOff: CutOff | undefined;
 };
 
-/** A shorter delay before the first output is the provider's latency, not thinking. */
+/** The minimum delay before the first output that counts as thinking. A shorter delay is the provider's latency. */
 const MIN_THINKING_MS = 5_000;
 
 /** The assumed upper bound of a model's speed: 1,000 tokens a second. */
@@ -72,7 +72,7 @@ function guessBilledOutput(
   return mayContinue ? estimator.heldOutput(input, written) : written;
 }
 
-/** Four times the typical size of a prose token. */
+/** The assumed maximum size of a token: four times that of a typical prose token. */
 const MAX_BYTES_PER_TOKEN = 16;
 
 /**
@@ -99,12 +99,12 @@ function guessInput(
   if (!hasInput(cut))
     return { inputTokens: typical.input, cacheReadTokens: typical.cacheReads, cacheWriteTokens: 0 };
   const { inputTokens, cacheReadTokens, cacheWriteTokens } = cut;
-  // The prompts without a report may be longer than those with one.
+  // If only some choices reported usage, the unreported prompts may be longer than the reported ones.
   const least = cut.summedChoices === 'some' ? typical.input - cacheReadTokens : 0;
   return { inputTokens: Math.max(inputTokens, least), cacheReadTokens, cacheWriteTokens };
 }
 
-/** Gateways report an input of 0 until the end. */
+/** Whether a partial report has an input count. Gateways report an input of 0 until the response ends. */
 function hasInput(cut: Usage | undefined): cut is Usage {
   return cut !== undefined && wholeInputTokens(cut) > 0;
 }

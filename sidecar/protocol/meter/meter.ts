@@ -27,7 +27,7 @@ export type MeteredProgress = {
   readonly held: Pick<MeteredUse, 'tokens' | 'spendMicros'>;
 };
 
-/** How far the estimate of a call was off, each as |estimated - reported| / reported. */
+/** The relative errors of a call's estimates, each computed as |estimated - reported| / reported. */
 export type EstimateError = {
   /** The main kind of input; `unseen` if the body refers to input that it does not contain. */
   readonly text: 'prose' | 'code' | 'non_ascii' | 'unseen';
@@ -51,11 +51,11 @@ export interface MeteredModelCall {
   readonly metering: Metering;
   /** Whether the dollar amount in `cost` is based on a guessed price. */
   readonly isPriceGuessed?: boolean | undefined;
-  /** Its output cap, which may be lowered. Undefined if its request cannot be changed. */
+  /** The call's output cap, which may be lowered. Undefined if the request cannot be changed. */
   readonly output?: OutputCap | undefined;
   /** Whether the cost cannot be capped, so that strict limits must deny the call. */
   readonly isUnbounded?: boolean | undefined;
-  /** See `DecideRequest`. */
+  /** Why the cost is unreadable or unbounded, and the fix. See `DecideRequest.why`. */
   readonly why?: string | undefined;
   readonly isWithoutTokens?: boolean;
   /** Whether the request determines the cost, so that `guessed` is exact once the provider has accepted the call. */

@@ -78,7 +78,10 @@ type CallShape = Pick<MeteredModelCall, 'isUnbounded' | 'why'> & {
   readonly output: OutputField | undefined;
 };
 
-/** A background call is metered long after its exchange has ended, so nothing here may keep the body. */
+/**
+ * Starts metering a call. Nothing here may retain the body, because a background call is metered long after its
+ * exchange has ended.
+ */
 function openCall(
   estimator: Estimator,
   { price, service, pricing }: CallPrice,
@@ -195,8 +198,9 @@ function mostOf({ proseBytes, codeBytes, nonAsciiBytes, references }: InputFeatu
 }
 
 /**
- * Every limit reserves the call's maximum cost, because such calls are rare and expensive. A call that ends without a
- * report is charged that too: the provider finishes an image even if its client has disconnected.
+ * Meters a call that is priced from its request. Every limit reserves the call's maximum cost, because such calls are
+ * rare and expensive. A call that ends without a report is also charged that maximum, because the provider finishes an
+ * image even if the client has disconnected.
  */
 function openQuotedCall(quote: Quote, price: Price | undefined, pricing: CallPricing): MeteredModelCall {
   const purchase = purchaseOf(quote, price);

@@ -44,7 +44,10 @@ type OpenPrices = {
   takeSent(sent: ClusterPrices): void;
 };
 
-/** Throws a Problem (INVALID) if the `--prices` file is not a valid price table. */
+/**
+ * Loads the prices and keeps them up to date.
+ * @throws Problem (INVALID) if the `--prices` file is not a valid price table.
+ */
 export async function openPrices(
   settings: OwnSettings,
   { log, stopFolder, recordFolder }: PriceParts,

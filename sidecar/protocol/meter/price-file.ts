@@ -9,8 +9,8 @@ import { jsonHint } from '../../../lib/runtime/syntax-hint.ts';
 import { readTextFile, toPlainText } from '../../../lib/runtime/text-file.ts';
 
 /**
- * Reads the table in this file, if one is given. Its entries may name the models of `list`. Throws a Problem (INVALID)
- * if it is not a price table.
+ * Reads the price table in this file, if one is given. Its entries may refer to the models in `list`.
+ * @throws Problem (INVALID) if the file is not a valid price table.
  */
 export async function readPriceTable(
   file: string | undefined,

@@ -86,14 +86,15 @@ export class Prices {
     this.#entries.clear();
   }
 
-  /** The `wallMs` of a call that began `agoMs` before now. */
+  /** The wall-clock start time of a call that began `agoMs` ago. */
   wallMs(agoMs = 0): number {
     return this.#clock.wallMs() - agoMs;
   }
 
   /**
-   * The price of the model that served a call, or else of the one that it asked for; undefined if neither has one. The
-   * user's price of either wins over a listed one, and a listed one over a guess. Each guess is logged once.
+   * Returns the price of the model that served a call, or else of the requested model; undefined if neither has one. A
+   * user-defined price for either takes precedence over a list price, and a list price over a guess. Each guess is
+   * logged once.
    */
   of(model: string, call: PricedCall = {}): Price | undefined {
     const { seller, tier, wallMs = this.wallMs() } = call;
@@ -140,7 +141,7 @@ export class Prices {
   }
 
   #guess(model: string, { seller, unpriced }: PricedCall, wallMs: number): Price | undefined {
-    // Only the response will show which model this is.
+    // The model is unknown until the response reports it.
     const isUnread = model === UNREADABLE_MODEL;
     if ((unpriced ?? this.#rules.unpriced) === 'deny' && !isUnread) return undefined;
     const { book } = this.#rules;

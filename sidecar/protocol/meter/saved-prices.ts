@@ -33,7 +33,10 @@ export async function readSavedPrices(
   return unlessOutdated(newest);
 }
 
-/** Saves the prices, or rejects with a system error. If two processes save concurrently, one may fail. */
+/**
+ * Saves the prices. If two processes save concurrently, one may fail.
+ * @throws Error (as a rejection) from the file system if the write fails.
+ */
 export function savePrices(folder: string, { text }: PriceUpdate): Promise<void> {
   return replaceFile(savedPricesFile(folder), text);
 }

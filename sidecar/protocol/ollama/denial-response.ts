@@ -7,7 +7,7 @@ import { toMessage } from '../../../core/denial/message.ts';
 import type { DenialContext, HttpResponse } from '../protocol.ts';
 import { renderDenial } from '../render-denial.ts';
 
-/** The body is one line of JSON of at most 2 KiB, and never quotes the request. */
+/** Renders a denial for Ollama clients. The body is one line of JSON of at most 2 KiB, and never quotes the request. */
 export function toDenialResponse(denial: Denial, context: DenialContext): HttpResponse {
   return renderDenial(denial, context, {
     status: httpStatusOf(denial),

@@ -36,7 +36,6 @@ export const ollama: Protocol = {
     path.startsWith(NATIVE) ? `${body}\n` : COMPATIBLE_ERRORS.toErrorEvent(body, path),
 };
 
-/** Maps the paths of Ollama to routes. */
 function route(method: string, path: string): Route | undefined {
   return (method === 'POST' ? METERED.get(path) : undefined) ?? compatibleRoute(method, path);
 }

@@ -110,7 +110,10 @@ function* readLines(file: Buffer, tally: InputTally): Steps<InputSummary> {
   return tally.toSummary(firstUrl ?? '');
 }
 
-/** Returns undefined if the request was added, or costs nothing. */
+/**
+ * Adds one line of the input file to the tally. Returns an error summary if the line is invalid, and undefined if it
+ * was added or costs nothing.
+ */
 function* addLine(
   tally: InputTally,
   { url, body }: { readonly url: string; readonly body: Buffer },
@@ -153,7 +156,10 @@ function toStatus(batch: JsonObject): BatchStatus {
   return { id, billedRequests: completed, total, resultFile };
 }
 
-/** Every billed request has input, so a total without any has not been counted yet. */
+/**
+ * Returns the total usage of a batch. A total with no input tokens is ignored as not yet computed, because every billed
+ * request has input.
+ */
 function toTotal({ usage: reported, model }: JsonObject): TotalUsage | undefined {
   const usage = readTokenUsage(new JsonScan(Buffer.from(JSON.stringify(reported ?? null))));
   if (usage === undefined || wholeInputTokens(usage) === 0) return undefined;

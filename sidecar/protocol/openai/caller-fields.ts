@@ -9,7 +9,7 @@ export type CallerField = (typeof CALLER_FIELDS)[number];
 
 /** The parsed caller fields. */
 export class CallerFields {
-  /** `prompt_cache_key`. */
+  /** The session, from `prompt_cache_key`. */
   session: string | undefined = undefined;
   private readonly scan: JsonScan;
   private named: string | undefined = undefined;
@@ -19,7 +19,7 @@ export class CallerFields {
     this.scan = scan;
   }
 
-  /** `safety_identifier`, else `user`. */
+  /** The user, from `safety_identifier` or else `user`. */
   get user(): string | undefined {
     return this.safetyIdentifier ?? this.named;
   }

@@ -3,8 +3,8 @@
 import { routePatterns } from '../route-patterns.ts';
 
 /**
- * Not free: storage that is billed by time (containers, vector stores), and requests that start or continue a later
- * run.
+ * The free POST paths. They exclude storage that is billed by time (containers, vector stores), and requests that start
+ * or continue a later run.
  */
 export const FREE_POSTS = routePatterns(
   '/agents',

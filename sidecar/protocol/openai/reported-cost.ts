@@ -21,7 +21,10 @@ const OPEN_OBJECT = 0x7b;
 const TOTAL_COST = new JsonKeyTable(['total_cost']);
 const UPSTREAM_COST = new JsonKeyTable(['upstream_inference_cost']);
 
-/** xAI counts in ticks. Dollars are rounded to ticks first, so that floating-point error cannot add a micro-dollar. */
+/**
+ * xAI reports cost in ticks. Dollar amounts are rounded to ticks first, so that floating-point error cannot add a
+ * micro-dollar.
+ */
 const TICKS_PER_USD = 1e10;
 const TICKS_PER_MICRO = 1e4;
 

@@ -7,7 +7,6 @@ import { hostedChat } from './chat/hosted-chat.ts';
 import { embeddings } from './embeddings/endpoint.ts';
 import { responses } from './responses/endpoint.ts';
 
-/** The endpoints that are metered. */
 const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map([
   ['/chat/completions', chat],
   ['/completions', chat],
@@ -71,10 +70,13 @@ const ID = String.raw`((?:[\w+=-]|%2[Bb]|%3[Dd])+)`;
 /** Fetches or cancels a response. */
 const RESPONSE = new RegExp(`^(?:GET /responses/${ID}|POST /responses/${ID}/cancel)$`);
 
-/** Paths at which a GET opens a model session. */
+/** The paths at which a GET opens a model session over WebSocket. */
 const SESSIONS = /\/(?:realtime|responses)\/?$/;
 
-/** Fetching or cancelling a response is a `report` route, because the response may report its usage. */
+/**
+ * Maps an OpenAI path to a route. Fetching or cancelling a response is a `report` route, because the result may include
+ * the response's usage.
+ */
 export function route(method: string, path: string): Route | undefined {
   const [, read, cancelled] = RESPONSE.exec(`${method} ${path}`) ?? [];
   const id = read ?? cancelled;

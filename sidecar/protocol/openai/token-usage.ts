@@ -96,7 +96,10 @@ export class LastUsage implements UsageCollector {
   }
 }
 
-/** See `ReadUsage`. If a count has two names, the larger value wins, because gateways fill the other with 0. */
+/**
+ * Reads a usage object (see `ReadUsage`). If a count is reported under two names, the larger value wins, because
+ * gateways set the other to 0.
+ */
 export function readTokenUsage(scan: JsonScan): Usage | undefined {
   const counts = createCounts();
   readFieldsIfObject(scan, USAGE_KEYS, (field) => readField(scan, counts, field));
@@ -218,8 +221,8 @@ function withCachedImages(media: NonNullable<Counts['media']>, cached = 0): Usag
 }
 
 /**
- * The output including reasoning. Reasoning was counted separately if the total shows that, or if it exceeds the output
- * count.
+ * Returns the output tokens including reasoning. Reasoning is assumed to be counted separately if the total implies
+ * that, or if it exceeds the output count.
  */
 function wholeOutput({ input, output, total, reasoning }: Counts): number {
   const counted = Math.max(0, output);

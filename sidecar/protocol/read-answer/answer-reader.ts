@@ -43,7 +43,7 @@ export function toJobState(id: string | undefined, status: string | undefined): 
   return id === undefined ? undefined : { id, isOver: status !== undefined && OVER.has(status) };
 }
 
-/** An open container whose members matter, or a list of such containers. */
+/** An open container whose members are read, or a list of such containers. */
 type Level = { readonly shape: AnswerShape; readonly isObject: boolean };
 
 /**
@@ -64,7 +64,7 @@ export class AnswerReader implements UsageReader {
   private isList = false;
   private isOver = false;
   private depth = 0;
-  /** The open containers that matter, outermost first. Other containers are only counted in `depth`. */
+  /** The open containers whose members are read, outermost first. Other containers are only counted in `depth`. */
   private readonly levels: Level[] = [];
   /** The role of the current value, according to the innermost level. */
   private part: Part | undefined = undefined;
@@ -106,7 +106,7 @@ export class AnswerReader implements UsageReader {
   }
 
   get ending(): AnswerEnd {
-    // A list is a stream, so the items before an error were generated.
+    // A JSON list is a stream, so the items before an error were generated.
     if (this.isList && this.hasError) return 'failed';
     if (!this.isOver) return 'open';
     // Some servers report errors in their own format. Such a document has no result.

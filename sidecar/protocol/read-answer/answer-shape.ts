@@ -9,11 +9,14 @@ const QUOTE = 0x22;
 const OPEN_ARRAY = 0x5b;
 const OPEN_OBJECT = 0x7b;
 
-/** A longer usage object or detail is not read. */
+/** Maximum size of a usage object or detail. A longer one is not read. */
 export const MAX_USAGE_BYTES = 65_536;
 /** Maximum length of a retained `Word`. */
 export const MAX_WORD_BYTES = 256;
-/** Gateways encode their routing in the id of a response. A background response is settled by its id. */
+/**
+ * Maximum length of a response id. It is large because gateways encode their routing in the id, which is needed to
+ * settle a background response.
+ */
 const MAX_ID_BYTES = 2_048;
 
 /** The maximum retained length for a value of this part. */
@@ -24,11 +27,11 @@ export function maxBytesOf(part: Part): number {
 /**
  * The role of a member.
  * - usage, tools, timings: an object that the `UsageCollector` reads.
- * - detail: an object, a list or a string for its `readDetail`.
+ * - detail: an object, a list or a string that is passed to `UsageCollector.readDetail`.
  * - error: an error, unless it is null.
  * - text: text that the model generated.
  * - result: the requested result, which is not text.
- * - echo: of no interest, but often long and the same in several events.
+ * - echo: a value that is ignored, but is often long and repeated in several events.
  * - a `Word` or `SearchCount`: a string.
  * - a shape: an object of that shape, or a list of them.
  */
@@ -52,7 +55,7 @@ export type SearchCount = (word: string | undefined, searches: Searches) => void
  */
 export type Word = 'id' | 'status' | 'type' | 'model' | 'tier' | 'finish';
 
-/** The members of an object that matter. All others are skipped. */
+/** The members of an object that are read. All others are skipped. */
 export type AnswerShape = {
   readonly keys: JsonKeyTable;
   /** The role of each key, in the same order. */

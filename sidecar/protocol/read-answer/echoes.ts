@@ -15,7 +15,7 @@ export class Echoes {
   private readonly values: Buffer<ArrayBuffer>[] = [];
   private roomBytes = MAX_EVENT_BYTES;
 
-  /** Consumes the string, list or object that `peek` has shown. */
+  /** Consumes the string, list or object at the current position. Call `peek` first. */
   skip(scan: JsonScan): void {
     const { bytes, pos } = scan;
     const known = this.values.find(
@@ -30,7 +30,10 @@ export class Echoes {
     }
   }
 
-  /** Frees the copies immediately. By the end of a stream they are in V8's old generation. */
+  /**
+   * Frees the copies immediately, because by the end of a stream they are in V8's old generation and would be collected
+   * late.
+   */
   clear(): void {
     for (const { buffer } of this.values.splice(0)) freeBuffer(buffer);
   }

@@ -11,7 +11,7 @@ const BEGINS_JSON = Buffer.from('{[');
 /** The first bytes of an SSE line: a comment, `data`, `event`, `id` or `retry`. */
 const BEGINS_EVENT = Buffer.from(':deir');
 
-/** Makes a reader of the decoded response. */
+/** Creates a reader for the decoded response. */
 type CreateReader = (isStream: boolean) => UsageReader;
 
 /**

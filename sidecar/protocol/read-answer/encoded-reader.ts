@@ -16,16 +16,17 @@ import { ChunkSpan } from './chunk-span.ts';
  * An encoded response up to this size is buffered, and decoded in one step at its end. Most responses are far smaller.
  */
 const MAX_ENCODED_BYTES = 524_288;
-/** Decoding 2 MiB takes about 5 ms. */
+/** Maximum decoded size for one-step decoding. Decoding 2 MiB takes about 5 ms. */
 const MAX_DECODED_BYTES = 2_097_152;
 
 const EMPTY = Buffer.alloc(0);
 
 /**
- * Decodes a response for an inner reader. The usage of a large response is known only a moment after `end`. Before
- * decoding, or if it fails, `outputBytes` is the encoded size: compression saves about as much as the format adds.
+ * Decodes a response for an inner reader. The usage of a large response becomes available shortly after `end`. Before
+ * decoding, or if decoding fails, `outputBytes` is the encoded size, because compression saves about as much as the
+ * format adds.
  *
- * No event can be removed from an encoded stream. So if the sidecar asked for usage, it must send `accept-encoding:
+ * Events cannot be removed from an encoded stream, so if the sidecar asked for usage, it must send `accept-encoding:
  * identity`. If the response is encoded anyway, the client sees the extra event.
  */
 export class EncodedReader implements UsageReader {

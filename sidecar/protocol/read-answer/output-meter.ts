@@ -32,7 +32,7 @@ const NOT_WRITTEN = new JsonKeyTable(['role', 'type', 'id', 'signature']);
 export class OutputMeter implements JsonVisitor {
   outputBytes = 0;
   private bytes: Buffer = Buffer.alloc(0);
-  /** Where the event ends. */
+  /** The end offset of the current event. */
   private end = 0;
   private isWritten = false;
   /** The offset of the last delta in its event. The next event probably has the same layout. */
@@ -79,7 +79,10 @@ export class OutputMeter implements JsonVisitor {
     return true;
   }
 
-  /** A string in a truncated event has no end, and the scan may even find one in the bytes after the event. */
+  /**
+   * Counts a string, clamped to the event. In a truncated event, the scan may find the string's end in the bytes after
+   * the event.
+   */
   private add(start: number, end: number): void {
     this.outputBytes += Math.max(0, Math.min(end, this.end) - start);
   }

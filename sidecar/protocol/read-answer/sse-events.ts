@@ -116,7 +116,7 @@ export class SseEvents {
   /** The offset of the line's end in the chunk; the chunk's length if the line continues. */
   private lineEnd(): number {
     const { chunk, pos } = this;
-    // Between events the empty line is next.
+    // Check the current byte first, because between events the next line is empty.
     if (this.lineFeed < pos) this.lineFeed = chunk[pos] === LINE_FEED ? pos : find(chunk, LINE_FEED, pos);
     if (this.carriageReturn < pos) this.carriageReturn = find(chunk, CARRIAGE_RETURN, pos);
     return Math.min(this.lineFeed, this.carriageReturn);

@@ -29,7 +29,10 @@ export type StreamShape = {
   readonly report: KeySearch;
   /** Whether events with a usage report repeat earlier text. */
   readonly repeatsText: boolean;
-  /** The events that are only counted. Their text must be all that `OutputMeter` finds in them. */
+  /**
+   * The text-only events, which are counted without being parsed. Their text must equal what `OutputMeter` would find
+   * in them.
+   */
   readonly texts?: TextEvents;
 };
 
@@ -62,8 +65,8 @@ const LAST_TYPE = 'message_stop';
 const DONE_TYPE = 'response.done';
 
 /**
- * Reads the events of one stream. Without a filter, every byte passes unchanged. An event with text and no report is
- * not parsed: it is matched if it is one of the shape's `texts`, and otherwise searched. The first is an exception,
+ * Reads the events of one stream. Without a filter, all bytes are forwarded unchanged. An event with text and no usage
+ * report is not parsed: it is matched against the shape's `texts`, or else searched. The first event is always parsed,
  * because some servers name the model only in events with text.
  */
 export class StreamReader implements UsageReader {

@@ -1,8 +1,9 @@
-// Recognizes the events of a stream that carry nothing but text. Nearly all events do, so they are only counted.
+// Recognizes stream events that contain only text. Nearly all events do, so they are counted without being parsed.
 //
-// A pattern spells out every byte of such an event: each key is listed, and no value but the text has an escape or
-// members. So an event with anything else, such as a tool call, usage or an error, cannot match. It is read in full.
-// Patterns also run as machine code from their second use, while a sidecar with few calls runs the rest unoptimized.
+// A pattern covers every byte of such an event: each key is listed, and no value but the text has an escape or members.
+// An event with anything else, such as a tool call, usage or an error, therefore cannot match, and is read in full. V8
+// also compiles patterns to machine code on their second use, whereas other code stays unoptimized in a sidecar with
+// few calls.
 
 const UNESCAPED = String.raw`[^"\\\0-\x1f]*`;
 

@@ -8,7 +8,10 @@ import { TextTally } from './text-tally.ts';
 /** How the value of a key counts. */
 type Treatment = 'text' | 'code' | 'media' | 'nothing' | 'type' | 'source' | 'field';
 
-/** The keys of all APIs, which do not conflict. An unlisted key counts as text, so no input goes uncounted. */
+/**
+ * How each key's value is counted. The keys of different APIs do not conflict. An unlisted key counts as text, so no
+ * input goes uncounted.
+ */
 const TREATMENTS: readonly (readonly [key: string, treatment: Treatment | 'data'])[] = [
   // Metadata, or not charged.
   ['role', 'nothing'],
@@ -40,7 +43,7 @@ const TREATMENTS: readonly (readonly [key: string, treatment: Treatment | 'data'
   ['inlineData', 'media'],
   ['inline_data', 'media'],
   ['fileData', 'media'],
-  // Reasoning that only the provider can read: as opaque as an image.
+  // Encrypted reasoning is opaque, so it is estimated like an image.
   ['encrypted_content', 'media'],
   ['reasoningEncryptedContent', 'media'],
   // The source of an Anthropic image or document.

@@ -16,11 +16,11 @@ const OPEN_OBJECT = 0x7b;
 const LOWER_N = 0x6e;
 
 /**
- * Consumes the values that reach the model, in any order, and sums them up by kind. The data of images, audio and files
- * never counts as text. A null counts as nothing.
+ * Consumes the values that are sent to the model, in any order, and totals them by kind. Image, audio and file data
+ * never counts as text. Null values are ignored.
  */
 export class InputMeter {
-  /** See `RequestFacts.itemBounds`. */
+  /** The start and end offset of each history item. See `RequestFacts.itemBounds`. */
   readonly itemBounds: number[] = [];
   /** Receives the models of the tools that are read here. */
   readonly otherModels = new OtherModelReader();
@@ -32,7 +32,7 @@ export class InputMeter {
   private references = 0;
   private repeatedBytes = 0;
 
-  /** For `fileDepths`, see `ContentVisitor`. */
+  /** `fileDepths` are the nesting depths at which a `data` member is a file. See `ContentVisitor`. */
   constructor(scan: JsonScan, fileDepths?: readonly number[]) {
     this.scan = scan;
     this.visitor = new ContentVisitor(scan.bytes, fileDepths);

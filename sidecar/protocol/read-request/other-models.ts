@@ -17,7 +17,10 @@ const QUOTE = 0x22;
 const OPEN_ARRAY = 0x5b;
 const OPEN_OBJECT = 0x7b;
 
-/** More than any provider accepts. Further models count as one unknown model, which bounds the work for a request. */
+/**
+ * Maximum number of models read from a request; no provider accepts more. Further models count as one unknown model,
+ * which bounds the work per request.
+ */
 const MAX_MODELS = 16;
 
 /** The key path to model names, with one table per nesting level. Arrays along the path are traversed. */
@@ -80,7 +83,7 @@ export class OtherModelReader {
   hasHelper = false;
   #models: OtherModel[] | undefined;
 
-  /** For `CallFacts.otherModels`. */
+  /** The collected models, for `CallFacts.otherModels`. */
   get models(): readonly OtherModel[] | undefined {
     return this.#models;
   }
@@ -193,7 +196,7 @@ export function modelsBeside({
   if (listed === undefined && !ROUTER.test(requested)) return undefined;
   const routed = [{ model: requested, role: 'fallback' } as const, ...(listed ?? [])]
     .filter(({ model }) => ROUTER.test(model))
-    // A fusion response reports only its last model.
+    // A fusion response reports only the last model that ran.
     .map(
       ({ model, role }): OtherModel => ({
         model: UNREADABLE_MODEL,

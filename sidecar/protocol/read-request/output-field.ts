@@ -12,7 +12,8 @@ type Field = ByteRange & {
   readonly name: string;
   readonly isNull: boolean;
   /**
-   * The maximum tokens that any server generates for this value. Some read a string, or a number below 1, as no limit.
+   * The maximum tokens that any server generates for this value. Some servers treat a string, or a number below 1, as
+   * no limit.
    */
   readonly most: number;
 };

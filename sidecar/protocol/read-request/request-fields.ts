@@ -7,7 +7,7 @@ import type { JsonScan } from '../json/json-scan.ts';
 
 /** Names and ids are at most this long after cleaning. */
 export const MAX_NAME_LENGTH = 256;
-/** Longer strings are not read. No real name is that long. */
+/** Maximum size of a string field that is read. No real name is that long. */
 const MAX_FIELD_BYTES = 1024;
 
 const QUOTE = 0x22;
@@ -26,7 +26,7 @@ export function readModel(scan: JsonScan): string {
 
 /**
  * Consumes a user or session id. Returns undefined for null, '' and values that are not ids. Unprintable characters are
- * removed, and long ids are truncated. Ids that become equal share one limit, which is never less strict.
+ * removed, and long ids are truncated. Ids that collide as a result share one bucket, which never loosens a limit.
  */
 export function readId(scan: JsonScan): string | undefined {
   const text = readText(scan);

@@ -8,8 +8,8 @@ const LOWER_N = 0x6e;
 const LOWER_U = 0x75;
 
 /**
- * The size of one sample: enough to distinguish code from prose, and small enough to see where one turns into the
- * other.
+ * The size of one sample: large enough to distinguish code from prose, and small enough to detect where one changes to
+ * the other.
  */
 const WINDOW_BYTES = 60;
 const MAX_WINDOWS = 16;
@@ -64,7 +64,10 @@ export class TextTally {
   private seenNonAscii = 0;
   private seenEscapes = 0;
 
-  /** Adds `bytes[start, end)`: the inside of a string, or a piece of JSON whose ASCII part `isCode` by definition. */
+  /**
+   * Adds `bytes[start, end)`: the content of a string or, with `isCode`, a piece of JSON whose ASCII part always counts
+   * as code.
+   */
   add(bytes: Buffer, start: number, end: number, isCode: boolean): void {
     const length = end - start;
     if (length <= 0) return;
@@ -80,7 +83,7 @@ export class TextTally {
     this.nonAsciiBytes += nonAscii + Math.ceil(escaped / ESCAPED_BYTES_PER_UTF8_BYTE);
   }
 
-  /** Looks at the whole string or at windows spread evenly over it. Returns the number of bytes looked at. */
+  /** Samples the entire string, or windows spread evenly over it. Returns the number of bytes sampled. */
   private look(bytes: Buffer, start: number, end: number): number {
     this.seenAscii = 0;
     this.seenDigits = 0;

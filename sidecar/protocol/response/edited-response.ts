@@ -10,14 +10,14 @@ import { type AnswerRoom, COPIES } from './answer-room.ts';
 type Editing = {
   readonly edit: MessageEdit;
   readonly maxBytes: number;
-  /** An error with this status is edited too. If that changes its JSON body, its status becomes 200. */
+  /** An error status whose response is also edited. If the edit changes its JSON body, the status becomes 200. */
   readonly mends?: number | undefined;
   readonly room?: AnswerRoom;
 };
 
 /**
- * Errors, the sidecar's own denials, compressed bodies and messages over `maxBytes` pass unchanged. Field names are in
- * lower case.
+ * Edits the messages of a response as they are written. Errors, the sidecar's own denials, compressed bodies and
+ * messages over `maxBytes` are forwarded unchanged. Header names are in lower case.
  */
 export class EditedResponse implements ResponseWriter {
   readonly #response: ResponseWriter;

@@ -17,12 +17,12 @@ const JSON_LINES = /^application\/x-ndjson/i;
 /** How long to wait for the rest of a partly sent event. */
 const REST_OF_EVENT_MS = 250;
 
-/** What the client gets: `answer` if no response has started, or `event` at the end of server-sent events. */
+/** What the client receives: `answer` if no response has started, or `event` as the last server-sent event. */
 export type Interruption = { readonly answer: HttpResponse; readonly event: string };
 
 type Closing = { readonly event: Buffer; readonly timer: NodeJS.Timeout; ended(): void };
 
-/** Passes everything through unchanged until `interrupt` is called. Field names are in lower case. */
+/** Forwards a response unchanged until `interrupt` is called. Header names are in lower case. */
 export class InterruptibleResponse implements ResponseWriter {
   readonly #out: ResponseWriter;
   /** The response headers; undefined until the response starts. */
@@ -129,7 +129,7 @@ export class InterruptibleResponse implements ResponseWriter {
     const rest = end < 0 ? data : data.subarray(0, end);
     if (rest.length > 0) this.#out.write(rest);
     if (end < 0) return;
-    // A separate chunk, because Google's JavaScript client detects an error only there.
+    // Send the error as a separate chunk, because Google's JavaScript client detects it only there.
     this.#out.end(this.#closing?.event ?? Buffer.alloc(0));
     this.#finish();
   }
@@ -141,7 +141,7 @@ export class InterruptibleResponse implements ResponseWriter {
     this.#tail = tailAfter(tail, data);
     if (!JSON_LINES.test(fieldValue(this.#fields ?? [], 'content-type') ?? ''))
       return insertionPoints(data.toString('latin1'), tail)[0] ?? -1;
-    // The tail's last byte comes first, so that the index of a line feed is the offset after it in `data`.
+    // Prepend the tail's last byte, so that the index of a line feed equals the offset after it in `data`.
     return (tail.slice(-1) + data.toString('latin1')).indexOf('\n');
   }
 

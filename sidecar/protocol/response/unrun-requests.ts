@@ -13,7 +13,7 @@ const STATUSES = [400, 401, 403, 404, 405, 406, 413, 415, 429];
 /** JSON-RPC errors that occur before a method runs: invalid request, unknown method, invalid parameters. */
 export const RPC_UNRUN_CODES = [-32_600, -32_601, -32_602];
 
-/** These errors are short and come first, so only the start of a response is buffered. */
+/** How much of a response is buffered. The errors of interest are short and come first. */
 const MAX_BYTES = 16_384;
 
 /**
@@ -42,7 +42,8 @@ export class UnrunRequests {
 
   /** Whether the request with this id did not run. Call this after the response has ended with this status. */
   has(id: RpcId | undefined, status: number): boolean {
-    // A server may give a batch the status of one error, although it ran the other requests.
+    // Trust the status only if there is no result, because a server may give a batch the status of one error although
+    // it ran the other requests.
     if (STATUSES.includes(status) && !this.#start.includes('"result"')) return true;
     if (id === undefined || !this.#start.includes('"error"')) return false;
     // One request's error must not be attributed to another request with the same id.

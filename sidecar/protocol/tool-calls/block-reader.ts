@@ -6,7 +6,10 @@ import { type ToolCall, toStray } from './tool-dialect.ts';
 
 type Part = Record<string, unknown>;
 
-/** Block indexes are used as received, without validation. Each method returns the calls that its event completes. */
+/**
+ * The base class for readers of indexed content blocks. Indexes are used as received, without validation. Each method
+ * returns the calls that its event completes.
+ */
 export abstract class BlockReader extends CallReader {
   /** The latest block at each index. Events without an index use the key `undefined`. */
   readonly #latest = new Map<unknown, Part>();
@@ -32,7 +35,7 @@ export abstract class BlockReader extends CallReader {
 
   /** Starts a block. `piece` is the event, or the block itself if it arrived complete. */
   protected start(index: unknown, block: JsonObject, piece: JsonObject): ToolCall[] {
-    // While a call at the same index still lacks arguments, the next fragments may belong to it.
+    // Close only the calls at this index whose arguments are complete. Later fragments may belong to the others.
     const over = this.unfinished(index)
       .filter(({ input }) => input !== '' && toArguments(input) !== undefined)
       .map((call) => this.close(call));

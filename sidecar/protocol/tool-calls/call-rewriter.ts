@@ -70,7 +70,10 @@ class PartNumbers {
     return number;
   }
 
-  /** The index for the notice of a withheld part. None if it has no notice: the later parts then move up. */
+  /**
+   * Returns the index for the notice of a withheld part. Returns none if it has no notice, in which case later parts
+   * are renumbered to close the gap.
+   */
   ofNotice(index: number, hasNotice: boolean): number[] {
     if (hasNotice) return [this.of(index)];
     this.#next = Math.max(this.#next, this.#toNumber(index));
@@ -78,7 +81,9 @@ class PartNumbers {
     return [];
   }
 
-  /** The provider gives the index of a removed part to the next one, so the later parts do not move up. */
+  /**
+   * Call when the provider reuses the index of a removed part for the next one, so that later parts are not renumbered.
+   */
   reuse(index: number): void {
     if (this.#leftOut.at(-1) === index) this.#leftOut.pop();
   }

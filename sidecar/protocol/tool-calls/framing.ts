@@ -69,7 +69,7 @@ const JSON_LINES: EventFraming = {
   keepAlive: ' ',
   cut: (piece) => piece.lastIndexOf('\n') + 1,
   split: (text) => text.split(/(?<=\n)/).filter((line) => line !== ''),
-  // A line from inside an object is invalid JSON too, so that a call that spans lines cannot pass unchecked.
+  // Treat a line from inside an object as invalid JSON too, so that a call that spans lines cannot pass unchecked.
   dataOf: (frame) => (/^\s*(?:\{|$)/.test(frame) ? frame : '{'),
   isLast: () => false,
   write: (event, given) => (given?.endsWith('\n') ? given : `${toData(event)}\n`),
@@ -77,7 +77,7 @@ const JSON_LINES: EventFraming = {
 
 const DATA_FIELD = /^(?:\xef\xbb\xbf)?data:/;
 
-/** WHATWG HTML, "server-sent events". */
+/** The framing of server-sent events, as specified by WHATWG HTML. */
 class EventStream implements EventFraming {
   readonly keepAlive: string;
   readonly #namesEvents: boolean;

@@ -10,7 +10,7 @@ const LABELS = new Set(['role', 'type', 'name', 'id']);
 const MAX_FIELDS = 8;
 const MAX_LABEL_LENGTH = 64;
 const MAX_KEY_LENGTH = 24;
-/** Shorter items are as cheap to parse as to defer. */
+/** The minimum item size for lazy parsing. Shorter items are as cheap to parse as to defer. */
 const MIN_LAZY_BYTES = 256;
 
 const heads = new WeakMap<Item, Head>();

@@ -5,7 +5,10 @@ import type { Denial } from '../../../core/denial/denial.ts';
 import { toCause } from '../../../core/denial/message.ts';
 import { toToolResultText } from '../../../core/denial/tool-result.ts';
 
-/** `id` is random, because anyone who knows it can have the call restored in a request. */
+/**
+ * The text that replaces a withheld call. `id` is random, because anyone who knows it can have the call restored in a
+ * request.
+ */
 export type ToolNotice = { readonly id: string; readonly text: string };
 
 /** A string that appears in every request that contains or refers to a notice. */

@@ -51,8 +51,8 @@ const HOLDERS = [
 ];
 
 /**
- * Removes the references to removed tools from the messages or tools in a field, because APIs reject them. They also
- * reject empty content, so that gets the block `standIn`.
+ * Removes references to removed tools from the messages or tools in a field, because APIs reject such references.
+ * Content that becomes empty is replaced with the block `standIn`, because APIs reject empty content too.
  */
 export function removeReferences(
   request: RequestDocument,
@@ -74,7 +74,10 @@ export function removeReferences(
   if (items.length > 0) request.set(name, items);
 }
 
-/** The cache marker of a removed item moves to the last item before it that can have one: a deferred tool cannot. */
+/**
+ * Applies `narrow` to each tool. The cache marker of a removed tool moves to the last preceding tool that can have one,
+ * which excludes deferred tools.
+ */
 function narrowAll(tools: readonly unknown[], narrow: Narrow): unknown[] {
   const kept: unknown[] = [];
   let markable = -1;

@@ -182,7 +182,10 @@ function allOf(calls: readonly (readonly InnerCall[] | undefined)[]): readonly I
   return calls.every((each) => each !== undefined) ? calls.flat() : undefined;
 }
 
-/** Scopes are ignored: a name that is declared anywhere is declared everywhere. Takes linear time. */
+/**
+ * Finds the declared and undeclared names in a program, in linear time. Scopes are ignored: a name that is declared
+ * anywhere counts as declared everywhere.
+ */
 function namesIn(tokens: readonly Token[]): Names {
   const textAt = (at: number): string => (tokens[at]?.kind === 'string' ? '' : (tokens[at]?.text ?? ''));
   const uses = tokens.flatMap(({ kind }, at) => (kind === 'word' && isVariable(textAt, at) ? [at] : []));

@@ -9,21 +9,24 @@ export type OpenClawCall = {
   readonly isInCodeMode: boolean;
 };
 
-/** The requests of other libraries are not searched. */
+/** The User-Agent values of the libraries that OpenClaw uses. Requests from other libraries are not searched. */
 const LIBRARIES = /^(?:undici$|node$|openclaw|(?:OpenAI|AzureOpenAI|Anthropic)\/JS|aws-sdk-js)/i;
 
 /** A part of the line `Runtime: agent=NAME | session=KEY | sessionId=ID | host=...`, which ends the system prompt. */
 const SESSION_FIELD = Buffer.from(' | session=');
-/** A scheduled job has a key and no id. */
+/** Matches the session key and id. A scheduled job has a key but no id. */
 const SESSION = /^ \| session=([^|"]+?)(?: \| sessionId=([^|"]+?))? \| /;
 const MAX_LINE_BYTES = 1_024;
 
-/** Inside a string the quotes would be escaped, so no text can pose as this definition of a tool. */
+/**
+ * The start of the code mode tool definition. Prompt text cannot imitate it, because quotes inside a JSON string are
+ * escaped.
+ */
 const CODE_MODE = Buffer.from('"name":"exec","description":"Run JavaScript in OpenClaw code mode');
 
 /**
- * Returns undefined for other clients. Tool results and later messages are not searched, so content that the agent
- * reads cannot affect the result.
+ * Detects a request from OpenClaw, or returns undefined for other clients. Tool results and later messages are not
+ * searched, so content that the agent reads cannot affect the result.
  */
 export function readOpenClawCall(
   userAgent: string | undefined,

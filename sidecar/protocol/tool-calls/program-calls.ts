@@ -10,7 +10,7 @@ export type ProgramCall = {
   readonly args: Readonly<Record<string, unknown>> | undefined;
 };
 
-/** Arguments that are nested deeper count as computed. */
+/** Maximum nesting depth of literal arguments. Deeper arguments are treated as computed. */
 const MAX_DEPTH = 32;
 /** Maximum length of a member access chain that is parsed. */
 const MAX_PATH = 4;

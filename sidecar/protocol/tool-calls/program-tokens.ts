@@ -1,6 +1,9 @@
 // Splits JavaScript into tokens, just enough to distinguish code from strings and comments. Nothing is run.
 
-/** The text of a string is its value. `other`: punctuation, a regular expression, a piece of a template with substitutions. */
+/**
+ * A JavaScript token. For a string, `text` is its value. `other` is punctuation, a regular expression, or a piece of a
+ * template with substitutions.
+ */
 export type Token = { readonly kind: 'word' | 'number' | 'string' | 'other'; readonly text: string };
 
 const BLANK = /\s+|\/\/.*|\/\*[\s\S]*?(?:\*\/|$)/y;
@@ -28,7 +31,7 @@ const ESCAPED: Readonly<Record<string, string>> = {
 /** After these tokens a slash starts a regular expression; otherwise it is division. */
 const BEFORE_PATTERN = /^(?:[(,=:[!&|?{;>]|\$\{|return)$/;
 
-/** Takes linear time, and never throws. An unclosed token extends to the end. */
+/** Tokenizes the source in linear time. An unclosed token extends to the end. Never throws. */
 export function tokensOf(source: string): readonly Token[] {
   return new Tokenizer(source).read();
 }

@@ -32,7 +32,8 @@ export function namesOfRemoteTool(name: unknown, server: unknown): string[] {
 }
 
 /**
- * Counts from the provider's usage report. For tools that the report does not name, counts the parts of the response.
+ * Counts the calls that the provider ran, using its usage report. For tools that the report does not name, it counts
+ * the parts of the response.
  */
 export class ProviderCalls {
   /** The types of call in the response that the API's `Classifier` does not know, whoever runs them. */

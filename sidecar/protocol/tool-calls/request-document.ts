@@ -15,12 +15,14 @@ const OPEN_OBJECT = 0x7b;
 /** Maximum depth of an edit within a field. Deeper values are preserved or rewritten as a unit. */
 const EDIT_DEPTH = 6;
 
-/** Shorter fields, such as a `tool_choice`, are cheaper to compare than to hash. */
+/**
+ * The minimum size of a field that is hashed. Shorter fields, such as a `tool_choice`, are cheaper to compare directly.
+ */
 const MIN_DIGESTED_BYTES = 64;
 
 /**
- * A record of everything read from a document. Code that reads only this has the same result for any document that
- * `matches`.
+ * A record of everything that was read from a document. Code that reads only these values produces the same result for
+ * any document that `matches`.
  */
 export type DocumentReads = {
   /** The JSON of each field as latin1, or its digest; undefined if the field is absent. */
@@ -46,7 +48,7 @@ export class RequestDocument {
   /** Whether the original body contains this string. */
   includes(text: string): boolean {
     const isFound = hasText(this.#body, text);
-    // The caller will now read the history, which differs in every request.
+    // Stop tracking, because the caller will now read the history, which differs in every request.
     if (isFound) this.#tracked = undefined;
     this.#tracked?.absentTexts.add(text);
     return isFound;
@@ -107,7 +109,7 @@ export class RequestDocument {
     return !absentTexts.some((text) => this.includes(text));
   }
 
-  /** `bytes` is a part of the body. */
+  /** Parses `bytes`, which must be a slice of the body. */
   #parse(bytes: Buffer): unknown {
     const scan = scanAgain(this.#body);
     const startOf = ({ byteOffset }: Buffer): number => byteOffset - this.#body.byteOffset;
@@ -145,7 +147,7 @@ export class RequestDocument {
         value.map((item) => [write(item)]),
         ']',
       );
-    // A long number is an object without a prototype.
+    // A large number (`RawNumber`) is an object without a prototype.
     if (depth === 0 || !isMap(value) || Object.getPrototypeOf(value) === null)
       return Buffer.from(JSON.stringify(value ?? null));
     const fields = Object.entries(value).filter(([, field]) => field !== undefined);

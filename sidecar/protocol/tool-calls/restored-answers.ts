@@ -10,7 +10,7 @@ export type PartForms = {
   signatureOf(part: JsonObject): string;
 };
 
-/** `owed` lists the response's calls for which the agent has no result. */
+/** One restored response. `owed` lists its calls for which the agent has no result. */
 export type RestoredAnswer = { readonly parts: JsonObject[]; readonly owed: WithheldCall[] };
 
 export type Piece = { readonly part: JsonObject; readonly call?: WithheldCall };
@@ -33,8 +33,8 @@ export function toAnswers(pieces: readonly Piece[], forms: PartForms): RestoredA
   for (const { part, call } of pieces) {
     // Bedrock's cache marker is a separate part, which belongs with the preceding content.
     if (part.cachePoint && answers.at(-1)?.parts.push(part)) continue;
-    // If the model was asked again, the earlier response had no call for the agent. So a call starts the next response,
-    // even if the client dropped parts.
+    // If the model was asked again, the earlier response had no call for the agent. A call therefore starts the next
+    // response, even if the client dropped parts.
     if (partsLeft === 0 || (Number.isFinite(partsLeft) && forms.isCall(part))) {
       answers.push({ parts: [], owed: [] });
       partsLeft = Number.POSITIVE_INFINITY;

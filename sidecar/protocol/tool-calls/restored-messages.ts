@@ -12,7 +12,10 @@ export type RestoredTurn = {
   readonly owed?: readonly WithheldCall[];
 };
 
-/** `addResults` gets the turn after one with withheld calls, which is empty at the end of the history. */
+/**
+ * Restores withheld calls turn by turn. `addResults` receives the turn that follows one with withheld calls; at the end
+ * of the history that turn is empty.
+ */
 export function restoreTurns(
   request: RequestDocument,
   field: string,
@@ -82,8 +85,8 @@ export function addExchange(
 }
 
 /**
- * One message must not contain the thinking of two responses. After a notice whose call is no longer stored, keeps only
- * the later thinking.
+ * Removes thinking that belongs to an earlier response, because one message must not contain the thinking of two. Only
+ * the thinking after a notice whose call is no longer stored is kept.
  */
 function withOneThinking(message: JsonObject, { signatureOf }: PartForms): JsonObject {
   const blocks = blocksOf(message);

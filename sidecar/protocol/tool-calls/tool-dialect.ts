@@ -31,15 +31,15 @@ export function toMarker(words: RegExp): RegExp {
 /** A model's request for a tool that the agent runs. */
 export type ToolCall = {
   readonly part: JsonObject;
-  /** See `namesOfTool`. */
+  /** The names by which policies can match the tool. See `namesOfTool`. */
   readonly names: readonly string[];
-  /** Undefined if the arguments cannot be read. */
+  /** The call's arguments; undefined if they cannot be parsed. */
   readonly args: JsonObject | undefined;
   /** The index of its part in the stream. In a chat completion, the index of its choice. */
   readonly index: number;
   /** The events or parts in which the call arrived, if its rewriter needs them. */
   readonly pieces?: readonly JsonObject[];
-  /** Calls of one response with the same value depend on each other: after a denial, the later ones are withheld too. */
+  /** Groups dependent calls in one response. If a call is denied, later calls with the same value are withheld too. */
   readonly sequence?: string;
   /**
    * Whether the call type has no known error result. If it is withheld, its notice stays text, and the model is not
@@ -92,7 +92,7 @@ export interface ToolCallReader {
 export interface AnswerRewriter {
   /** `calls` are all calls in these events. Events that end the response are buffered until `end`. */
   rewrite(events: readonly JsonObject[], calls: readonly ToolCall[], notices: Notices): JsonObject[];
-  /** Starts the next response, which continues the same response. */
+  /** Starts the provider's next response, which the agent sees as a continuation of the same response. */
   next(): void;
   /** Returns the events that end the response. `hasCalls` is true if the agent received a call. */
   end(hasCalls: boolean): JsonObject[];
@@ -107,7 +107,7 @@ export type WithheldCall = {
   readonly callsBefore: number;
   /** The number of parts after it in its response. Set only if the model was asked again after this call. */
   readonly partsAfter?: number | undefined;
-  /** See `ModelAnswer.thinkingLengths`. */
+  /** The length of each thinking field in the call's response. See `ModelAnswer.thinkingLengths`. */
   readonly thinkingLengths?: Readonly<Record<string, number>> | undefined;
 };
 
@@ -190,8 +190,8 @@ export interface ToolDialect extends ToolHistory {
   /** Whether the request asks for JSON output, which a notice would break. */
   wantsJson(request: RequestDocument): boolean;
   /**
-   * Shows every tool to `keeps`, and removes those that it rejects. Returns true if the request requires a tool call,
-   * and no tool is left to choose. The tools are cached, so they may depend only on what is read from `request`.
+   * Passes every tool to `keeps`, and removes those that it rejects. Returns true if the request requires a tool call
+   * but no tool is left. The tools are cached, so they must depend only on what is read from `request`.
    */
   filterOffers(request: RequestDocument, keeps: OfferFilter): boolean;
 }

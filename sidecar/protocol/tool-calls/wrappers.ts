@@ -1,4 +1,5 @@
-// The tools through which an agent calls other tools. A call inside one is allowed or withheld together with it.
+// Wrapper tools, through which an agent calls other tools. A nested call is allowed or withheld together with its
+// wrapper.
 
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { textOf, toArguments } from '../json/json.ts';
@@ -18,7 +19,7 @@ type Wrapper = {
 };
 
 const WRAPPERS: ReadonlyMap<string, Wrapper> = new Map<string, Wrapper>([
-  // Codex: a program in JavaScript.
+  // Codex: the input is a JavaScript program.
   [
     'exec',
     {
@@ -30,8 +31,8 @@ const WRAPPERS: ReadonlyMap<string, Wrapper> = new Map<string, Wrapper>([
       rules: 'all',
     },
   ],
-  // OpenClaw: one call by name, or a program. It repairs broken JSON, and then runs the call. Qwen Code also has the
-  // first form.
+  // OpenClaw: the input is one call by name, or a program. OpenClaw repairs malformed JSON before it runs the call.
+  // Qwen Code also uses the first form.
   [
     'tool_call',
     { unwrap: (args) => args && (callsOfDeferred(args) ?? callsOfSelector(args)), rules: 'named' },
@@ -39,7 +40,7 @@ const WRAPPERS: ReadonlyMap<string, Wrapper> = new Map<string, Wrapper>([
   ['tool_search_code', { unwrap: (args) => args && callsOfBridge(textOf(args.code)), rules: 'named' }],
 ]);
 
-/** OpenClaw's `exec` in code mode. Rules on that name refer to its shell, which a program calls by the same name. */
+/** OpenClaw's `exec` in code mode. Rules for `exec` refer to the shell tool, which a program calls by the same name. */
 const CODE_MODE: Wrapper = {
   unwrap: (args) => args && callsOfCodeMode(textOf(args.code).trim() || textOf(args.command)),
   rules: 'none',
@@ -56,7 +57,7 @@ export type Unwrapped = {
   readonly inner: readonly NamedCall[] | undefined;
 };
 
-/** `openClaw` is undefined for every other agent. */
+/** Returns a call together with the calls nested in it. `openClaw` is undefined for all other agents. */
 export function unwrap({ names: written, args }: NamedCall, openClaw?: OpenClawCall): Unwrapped {
   const names = openClaw === undefined ? written : namesInOpenClaw(written);
   const name = (openClaw && names.find((each) => WRAPPERS.has(each))) ?? names[0] ?? '';

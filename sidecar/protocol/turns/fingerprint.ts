@@ -17,9 +17,12 @@ export type CallResult = {
 const anyOf = (flags: string, ...parts: RegExp[]): RegExp =>
   new RegExp(parts.map(({ source }) => source).join('|'), flags);
 
-/** The first digit of a number, unless it is labelled as a remaining time or a measurement. */
+/** Matches the first digit of a number, unless it is labelled as a remaining time or a measurement. */
 const START = /\d(?<![\d.]\d)(?<!(?:\beta|ETA|[Rr]emaining|left|[Ll]atency|mean|median|p\d\d)\D{1,10}\d)/;
-/** The rest of a number that changes even without progress. Case-sensitive, because 5M is a size. */
+/**
+ * Matches the rest of a number that changes even without progress, such as a time. It is case-sensitive, because 5M is
+ * a size and 5m is a duration.
+ */
 const TICKING = anyOf(
   '',
   // Times of day; not parts of MAC or IPv6 addresses.
@@ -73,7 +76,7 @@ const RECORD = /^\s*(?:[{[]\s*["{]|\[?\d+[:-]\d)/;
 const MISS = /not[ _-]?found|no such|n[o']t exist|\b404\b|no match|already|duplicate|taken|out of stock/i;
 /** A natural-language search query. */
 const SEARCH = /(?:search|query|question|"q")[^{]{0,40}"[\p{L}\d'-]+(?: [\p{L}\d'?-]+){1,30}"/u;
-/** Words for things that an agent depends on, as opposed to items that it looks up. */
+/** Matches words for an agent's dependencies, as opposed to items that it looks up. */
 const MEANS =
   /command|module|\bfile|director|string|replace|\btable|column|relation\b|repository|element|\btool\b/i;
 /** Failures that trying a different item would not avoid, unless the message names the item. */
@@ -114,8 +117,8 @@ function readsAsFailure(text: string, ends: string): boolean {
 }
 
 /**
- * Treats as similar: results of searches, or of the same long call, that differ only in numbers; and the same long
- * result from different calls.
+ * Fingerprints a successful result. Results count as similar if they come from searches, or from the same long call,
+ * and differ only in numbers. The same long result from different calls also counts as similar.
  */
 function ofSuccess(call: string, result: string, ends: string): Pick<NewItem, 'same' | 'alike'> {
   const text = withoutAtEnds(result, CLOCKS);

@@ -1,9 +1,9 @@
-// Relocates a note in later requests of its conversation.
+// Finds the position of a note in later requests of its conversation.
 //
-// A provider's prompt cache and signed reasoning both need an append-only history. So a note that must persist is
-// written into each later request, at the same place. A place follows an item of the caller, and is identified by its
-// position and a digest of the items from the response before it. If those change, the agent has broken the prefix
-// itself.
+// A provider's prompt cache and signed reasoning both need an append-only history, so a note that must persist is
+// written into each later request at the same place. A place follows one of the caller's items, and is identified by
+// its position and a digest of the items since the preceding response. If those change, the agent has already
+// invalidated the prefix itself.
 
 import { createHash, type Hash } from 'node:crypto';
 import { type NoteWriter, roleOf } from './note-writer.ts';
@@ -52,8 +52,8 @@ export function endsTurn(history: NoteWriter, at: number): boolean {
 }
 
 /**
- * The places after the items at these positions. An item has one if it is the caller's, and follows a response within
- * `MAX_PIECES` items. No item is read twice.
+ * Returns the note places after the items at these positions. An item has a place if the caller wrote it, and it
+ * follows a response within `MAX_PIECES` items. No item is read twice.
  */
 export function placesAt(history: NoteWriter, positions: readonly number[]): Map<number, NotePlace> {
   const places = new Map<number, NotePlace>();

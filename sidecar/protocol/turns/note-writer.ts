@@ -13,10 +13,10 @@ export type Notes = { readonly kept: readonly PlacedNote[]; readonly transient: 
 
 export const NO_NOTES: Notes = { kept: [], transient: undefined };
 
-/** Tells the model that the user did not write a note. */
+/** The prefix of every note. It tells the model that the user did not write the text. */
 const PREFIX = '[Flyball] ';
 
-/** Parses items on demand, and retains none. */
+/** Writes notes into one request's history. It parses items on demand, and retains none. */
 export class NoteWriter {
   readonly #body: Buffer;
   readonly #dialect: TurnDialect;
@@ -43,7 +43,10 @@ export class NoteWriter {
     };
   }
 
-  /** Returns the body with the notes, without a transient one that could make this or a later request invalid. */
+  /**
+   * Returns the body with the notes added. A transient note is omitted if it could make this or a later request
+   * invalid.
+   */
   write({ kept, transient }: Notes): Buffer {
     const texts = new Map(kept.map(({ at, text }) => [at, PREFIX + text]));
     if (transient !== undefined) {

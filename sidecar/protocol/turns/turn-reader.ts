@@ -34,7 +34,7 @@ type ToolResult = Extract<ConversationPiece, { kind: 'result' }>;
  */
 const SEARCHED_LENGTH = { call: 2_048, result: 32_768 };
 
-/** A step of this length takes at most about a tenth of a millisecond. */
+/** The number of characters hashed per step, which takes at most about a tenth of a millisecond. */
 const HASH_STEP_LENGTH = 64 * 1_024;
 
 /** Caches `hashOfItem`, because every call in a conversation repeats its first messages. */
@@ -96,7 +96,10 @@ function* lastTurn(history: History): Steps<LastTurn | undefined> {
   return { answer, added, response, unread: 0 };
 }
 
-/** A call is identified by the last response in its history, and a first call by its `opening`. */
+/**
+ * Links a call to the previous call in its conversation. A call is identified by the last response in its history, and
+ * a first call by its `opening`.
+ */
 function* linkOf(history: History, { response, unread }: LastTurn, opening: number): Steps<TurnLink> {
   if (response === undefined) return { own: opening, previous: undefined };
   // The position is part of the link, so a history that was trimmed or compacted is a new conversation.
@@ -105,7 +108,7 @@ function* linkOf(history: History, { response, unread }: LastTurn, opening: numb
     const previous = yield* responseHashAt(history, at);
     if (previous !== undefined) return { own, previous: mix(previous, at) };
   }
-  // Without a first message, the provider keeps the history, and any conversation could come before.
+  // Without a first message, the history is stored at the provider, so the previous call is unknown.
   return { own, previous: opening === SEED || unread > MAX_PIECES ? undefined : opening };
 }
 
@@ -151,7 +154,7 @@ function* toNews(
     const next = texts.shift();
     return (id === '' ? next : byId.get(id)) ?? id.slice(0, SEARCHED_LENGTH.call);
   };
-  // A message replies to what the model said, unless it only accompanies results.
+  // Treat a message as a reply to the model's text, unless it only accompanies tool results.
   const said = calls.length === 0 ? yield* saidIn(answer) : undefined;
   const news: NewItem[] = [];
   for (const piece of added) {
@@ -167,14 +170,20 @@ function* ofResult(call: string, { content, isFailure = false }: ToolResult): St
   return isApprovalWait(text) ? [] : [fingerprintOf({ call, text, isFailure })];
 }
 
-/** Alongside results, clients add tagged reminders with a changing token or turn count. */
+/**
+ * Fingerprints a message. Numbers are ignored in the tagged reminders that clients add alongside tool results, because
+ * their token or turn counts change.
+ */
 function ofMessage(said: string | undefined, text: string): NewItem {
   const isReminder = said === undefined && text.startsWith('<');
   const counted = isReminder ? text.replace(/\d+/g, '') : text;
   return fingerprintOf({ call: said ?? '', text: counted, isFailure: false });
 }
 
-/** An agent without tool calls writes its thoughts, and then its action. If there is one, only the action counts. */
+/**
+ * Returns the model's text, or only its action if it has one. An agent without tool calls writes its thoughts first,
+ * and then its action.
+ */
 function* saidIn(answer: readonly ConversationPiece[]): Steps<string> {
   const text = answer.flatMap((piece) => (piece.kind === 'answer' ? textsOf(piece.content) : [])).join('\n');
   const action = text.slice(Math.max(0, text.search(/^(?:```|Action:)/m)));

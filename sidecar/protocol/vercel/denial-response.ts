@@ -20,7 +20,7 @@ const ERROR_TYPES: Readonly<Record<DenyClass, string>> = {
   UNAVAILABLE: 'internal_server_error',
 };
 
-/** The body is JSON of at most 2 KiB, and never quotes the request. */
+/** Renders a denial for the AI SDK. The body is JSON of at most 2 KiB, and never quotes the request. */
 export function toDenialResponse(denial: Denial, context: DenialContext): HttpResponse {
   return renderDenial(denial, context, {
     status: httpStatusOf(denial),

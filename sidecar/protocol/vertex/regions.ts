@@ -2,7 +2,10 @@
 
 const GLOBAL_ORIGIN = 'https://aiplatform.googleapis.com';
 
-/** The first group is a multi-region, the second a region. Neither can end the host name. */
+/**
+ * Extracts the location from a path. The first group is a multi-region, and the second a region. Neither can contain a
+ * character that would end the host name.
+ */
 const LOCATION =
   /^\/v1\w*\/projects\/[^/?]+\/locations\/(?:(us|eu)|([a-z]{2,20}-[a-z]{2,20}\d{1,2}))(?:[/?:]|$)/;
 

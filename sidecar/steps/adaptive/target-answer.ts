@@ -21,7 +21,7 @@ const LIMITS = [
 
 const NUMBER = /^\d{1,15}(\.\d+)?$/;
 
-/** Invalid headers are treated as absent. */
+/** Parses the status and rate limit headers of an upstream's response. Invalid headers are treated as absent. */
 export function toTargetAnswer(status: number, fields: Fields, wallMs: number): TargetAnswer {
   const limits = LIMITS.flatMap(({ name, limit, remaining: left }): ProviderLimit[] => {
     const perMinute = numberOf(fields, limit);

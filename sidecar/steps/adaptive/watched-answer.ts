@@ -19,7 +19,10 @@ export class WatchedAnswer {
   readonly #clock: Clock;
   readonly #isModelStream: boolean;
 
-  /** Call this when the request is sent. Returns undefined if none of its calls is watched. */
+  /**
+   * Starts observing a request's response; call it when the request is sent. Returns undefined if no adaptive limit
+   * observes any of its calls.
+   */
   static of(calls: readonly MaybeWatched[], clock: Clock, isModelStream: boolean): WatchedAnswer | undefined {
     if (!calls.some(isWatched)) return undefined;
     const watched = calls.flatMap(({ allowed }) => allowed.watched ?? []);
@@ -42,7 +45,10 @@ export class WatchedAnswer {
       for (const call of this.#calls) call.served(this.#clock.nowMs());
   }
 
-  /** Call this after the reader has seen new bytes. A model's first events come before any output, and do not count. */
+  /**
+   * Call this after the reader has consumed new bytes. A model's first events do not count as progress, because they
+   * precede any output.
+   */
   data(reader: UsageReader | undefined): void {
     if (this.#isModelStream && reader?.outputBytes === 0) return;
     for (const call of this.#calls) call.served(this.#clock.nowMs());

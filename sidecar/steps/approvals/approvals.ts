@@ -1,10 +1,10 @@
-// The step that requests a person's approval: for a tool call before any limit is checked, and for a budget after it
+// The step that requests human approval: for a tool call before any limit is checked, and for a budget after the budget
 // has denied a call.
 //
 // Invariant: a call owns an approval only during the pass that allows it, or during a lookup before that pass. While
-// held for any other reason, it releases the approval so that a person can still withdraw it, and reclaims it once it
-// has its reservations. The one exception: it keeps the approval while an identical call in the same request is waiting
-// for a person, because that call would claim it.
+// held for any other reason, the call releases the approval so that it can still be withdrawn, and reclaims it once it
+// has its reservations. There is one exception: the call keeps the approval while an identical call in the same request
+// is awaiting approval, because that call would claim it.
 
 import type { ApprovalVerdict, Question } from '../../../core/approvals/approval.ts';
 import {
@@ -49,7 +49,7 @@ type ApprovalParts = {
   readonly approvedInAnswers: CountedCalls;
 };
 
-/** The approval request that a request is waiting on. */
+/** The approval request that an admission is waiting for. */
 type Asked = {
   readonly call: PendingCall;
   readonly subject: string;
@@ -190,7 +190,7 @@ class Asking implements StepRun {
     return detail !== undefined;
   }
 
-  /** `ofBudget` is the budget denial that the approval request is about. */
+  /** Waits for the verdict on an approval request. For a budget approval, `ofBudget` is the denial that it concerns. */
   #waitFor(
     call: PendingCall,
     question: Question,

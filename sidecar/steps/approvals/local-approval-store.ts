@@ -13,8 +13,8 @@ import { appendLines, parseJsonLines } from '../../../lib/state-file/json-lines.
 const RECORD = 'approvals.jsonl';
 
 /**
- * Every verdict that this user's processes recorded in the state folder, oldest first. The record is only a history and
- * approves nothing. Never rejects.
+ * Returns every verdict that this user's processes recorded in the state folder, oldest first. These records are only a
+ * history, and grant no approval. Never rejects.
  */
 export async function readAnswers(folder: string | undefined): Promise<Approval[]> {
   const text = folder === undefined ? '' : await readFile(join(folder, RECORD), 'utf8').catch(() => '');

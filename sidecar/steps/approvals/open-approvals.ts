@@ -17,7 +17,10 @@ type ApprovalsContext = Pick<KeeperParts, 'budgets'> & {
   readonly metrics: Metrics;
 };
 
-/** With a control plane, `keeper` stays empty, because verdicts are not submitted to a sidecar. */
+/**
+ * Creates the approval service. With a control plane, `keeper` stays empty, because verdicts are not submitted to a
+ * sidecar.
+ */
 export function openApprovals(
   parts: Pick<HostProgram, 'log' | 'recordFolder' | 'onEvent'> & { readonly team?: object | undefined },
   { clock, metrics, budgets }: ApprovalsContext,

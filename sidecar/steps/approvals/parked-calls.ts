@@ -14,13 +14,16 @@ import type { Clock } from '../../../lib/runtime/clock.ts';
 /** The polling interval for verdicts. */
 const POLL_MS = 250;
 
-/** `verdict` is undefined if the lookup failed. `giveBack` releases a tool approval, which only this call gets. */
+/**
+ * Receives the result of a lookup. `verdict` is undefined if the lookup failed. `giveBack` releases a tool approval,
+ * and is passed only to the call that claimed it.
+ */
 type ParkedCall = (verdict: ApprovalVerdict | undefined, giveBack?: () => void) => void;
 
 type Group = {
   /** The approval request of the newest call, because the period of a budget may have changed. */
   question: Question;
-  /** In order of arrival. */
+  /** The waiting calls, in order of arrival. */
   readonly calls: Set<ParkedCall>;
   /**
    * The claim id. It is reused until it has claimed an approval, so that a retry finds an approval whose reply was
@@ -65,7 +68,8 @@ export class ParkedCalls {
     group.question = question;
     group.calls.add(call);
     this.#timer ??= setInterval(() => this.#poll(), POLL_MS).unref();
-    // Until a tool call has a verdict, its request keeps the approvals of its other calls, and nobody can withdraw them.
+    // Look up a tool call immediately. Until it has a verdict, its request keeps the approvals of its other calls,
+    // which then cannot be withdrawn.
     const isDue = known === undefined || (question.budget === undefined && !group.isConsulting);
     if (isDue) void this.#consult(subject, group);
     return () => group.calls.delete(call);
@@ -108,7 +112,7 @@ export class ParkedCalls {
   #handOver(group: Group, yes: ApprovalVerdict): void {
     const { question, claim, calls } = group;
     group.claim = randomUUID();
-    // If this fails, the person is asked again.
+    // If releasing the approval fails, approval is requested again.
     const giveBack = (): void => {
       const given = this.#service.giveBack(question.namespace, claim).catch(() => undefined);
       this.#givingBack = this.#givingBack.then(() => given);

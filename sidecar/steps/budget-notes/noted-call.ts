@@ -33,7 +33,10 @@ import type { RecordStore } from '../model-tools/record-store.ts';
 import { findNotes, type KeptNote, replaceNote } from './kept-notes.ts';
 import { type SentPlace, SentPlaces } from './sent-places.ts';
 
-/** A note changes the call's estimate, which could in turn change the note. */
+/**
+ * Maximum number of times that a request is rewritten. A note changes the call's estimate, which could in turn change
+ * the note.
+ */
 const MAX_REWRITES = 4;
 
 type NoteMemory = { readonly store: RecordStore; readonly sent: SentPlaces };
@@ -163,8 +166,8 @@ export class NotedCall implements StepRun {
     const places = this.#conversation?.places ?? (turn?.link && history && findPlaces(history));
     const own = history === undefined ? [] : findNotes(this.#memory.store, key, history, user);
     const last = own.at(-1);
-    // If there is no position for a withdrawal, a stale note would make the model stop working. Removing an unsigned
-    // note costs only a cache miss.
+    // If there is no position for a retraction, remove the stale note, because it would make the model stop working.
+    // Removing an unsigned note costs only a cache miss.
     const isRemovable =
       last !== undefined &&
       isInLastTurn(last, places) &&
@@ -230,7 +233,7 @@ export class NotedCall implements StepRun {
     if (this.#conversation?.places === undefined) return;
     const { key, places, earlier, attempted } = this.#conversation;
     const { store, sent } = this.#memory;
-    // The request that added such a note is unknown here, and may have succeeded.
+    // This process did not see the request that added such a note, so assume that it succeeded.
     for (const note of earlier)
       if (isInLastTurn(note, places) && sent.countAt(note) === undefined) sent.add(note, 1);
     this.#sentAt = [places.reply, toTurnEnd(places)];

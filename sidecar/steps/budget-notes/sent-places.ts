@@ -6,7 +6,10 @@ import type { KeptNote } from './kept-notes.ts';
 
 export type SentPlace = Pick<KeptNote, 'digest' | 'needsTurnEnd'>;
 
-/** A fork follows its parent's request closely, so only recent requests matter. */
+/**
+ * Maximum number of positions tracked. Only recent requests matter, because a fork follows its parent's request
+ * closely.
+ */
 const MAX_PLACES = 8_192;
 
 export class SentPlaces {

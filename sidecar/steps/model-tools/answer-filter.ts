@@ -21,11 +21,17 @@ export type Withholding = { readonly notice: ToolNotice | undefined };
 export interface ToolJudge {
   /** True if no tool rule is enforced, as in Shadow mode. */
   readonly isWatching: boolean;
-  /** Calls `decided` once, synchronously or later, with a `Withholding` for each call that is not allowed. */
+  /**
+   * Decides the calls. Calls `decided` once, synchronously or later, with a `Withholding` for each call that is not
+   * allowed.
+   */
   decide(calls: readonly ToolCall[], decided: (withholdings: (Withholding | undefined)[]) => void): void;
 }
 
-/** Operates on latin1 strings. Until a call is withheld, the output equals the input. */
+/**
+ * Removes withheld tool calls from a response. It operates on latin1 strings. Until a call is withheld, the output
+ * equals the input.
+ */
 export class AnswerFilter {
   readonly #dialect: ToolDialect;
   readonly #judge: ToolJudge;
@@ -74,7 +80,7 @@ export class AnswerFilter {
     return this.#passages.length === 0 && !this.#incoming.isKeeping && this.#rewritten === undefined;
   }
 
-  /** See `EventFraming.keepAlive`. Undefined before a response has started. */
+  /** The keep-alive text for this stream (see `EventFraming.keepAlive`). Undefined until a response has started. */
   get keepAlive(): string | undefined {
     return this.#incoming.framing?.keepAlive;
   }
@@ -89,7 +95,10 @@ export class AnswerFilter {
     return this.#incoming.assemble();
   }
 
-  /** Adds a chunk of the response. Throws UnreadableAnswer. */
+  /**
+   * Adds a chunk of the response.
+   * @throws UnreadableAnswer if the response cannot be parsed.
+   */
   push(piece: string, isLast: boolean): void {
     const passages = this.#incoming.push(piece);
     for (const passage of isLast ? [...passages, ...this.#incoming.end()] : passages) {
@@ -98,7 +107,10 @@ export class AnswerFilter {
     }
   }
 
-  /** Removes and returns all output that can go to the agent now. Throws UnreadableAnswer. */
+  /**
+   * Removes and returns all output that can be sent to the agent now.
+   * @throws UnreadableAnswer if the response cannot be parsed.
+   */
   take(): string {
     let output = '';
     for (let next = this.#passages[0]; next !== undefined && this.#decide(next); next = this.#passages[0]) {
@@ -126,7 +138,7 @@ export class AnswerFilter {
     this.#incoming.close();
   }
 
-  /** True when the calls of the passage are decided. */
+  /** Submits the calls of a passage for a decision. Returns true once they are all decided. */
   #decide({ calls }: Passage): boolean {
     if (this.#isHeld || this.#verdicts.length === calls.length) return !this.#isHeld;
     let isLater = false;
@@ -205,17 +217,23 @@ class RewrittenAnswer {
     return this.#write(this.#rewriter.rewrite(events, calls, notices)) + others;
   }
 
-  /** See `AnswerRewriter.next`. If the next response has no event, the previous one ends the body. */
+  /**
+   * Starts the next response (see `AnswerRewriter.next`). If that response has no event, the previous one ends the
+   * body.
+   */
   next(): void {
     this.#awaitsAnswer = true;
   }
 
-  /** See `AnswerRewriter.end`. */
+  /** Returns the text that ends the response. See `AnswerRewriter.end`. */
   end(hasCalls: boolean): string {
     return this.#write(this.#rewriter.end(hasCalls)) + this.#lastFrame;
   }
 
-  /** An unparsed frame with a marker repeats finished calls, one of which may have been withheld. */
+  /**
+   * Parses a frame. One with a marker is parsed strictly, because it repeats finished calls, and one of those may have
+   * been withheld.
+   */
   #parse(frame: string): JsonObject | undefined {
     const data = this.#framing.dataOf(frame);
     return this.#marker.test(data) ? parseMarked(data) : parseEvent(data);

@@ -35,11 +35,12 @@ export interface ResponseGuard extends ToolJudge {
 type Head = { readonly status: number; readonly fields: Fields; readonly reason: string | undefined };
 
 /**
- * - waiting: for the head of the first response.
- * - asking: waiting for the head of a later response.
- * - passing: a provider error, or a response that cannot be parsed, passes through unchanged.
+ * The state of a guarded response.
+ * - waiting: waiting for the headers of the first response.
+ * - asking: waiting for the headers of a follow-up response.
+ * - passing: a provider error, or a response that cannot be parsed, is forwarded unchanged.
  * - reading: a response is arriving.
- * - read: the entire response has arrived, and a call is held or there is no memory to decode it.
+ * - read: the entire response has arrived, and either a call is held or there is no memory to decode it.
  */
 type State = 'waiting' | 'passing' | 'reading' | 'read' | 'asking' | 'done';
 
@@ -51,7 +52,7 @@ export class GuardedResponse implements ResponseWriter {
   #state: State = 'waiting';
   /** The response head, buffered until it is sent. */
   #head: Head | undefined;
-  /** The body from a server that compresses although asked not to. It is decoded when it is complete. */
+  /** The compressed body from a server that ignored `accept-encoding: identity`. It is decoded once it is complete. */
   #packed: { readonly coding: Coding; text: string } | undefined;
   /** The bytes received but not yet sent. Kept only while the response may still be passed through unparsed. */
   #unsent: string | undefined;
@@ -224,7 +225,8 @@ export class GuardedResponse implements ResponseWriter {
       this.#room.keepAnswer(COPIES * maxBytes);
       if (!this.#mayGrow()) return undefined;
       body = decodeAnswer(packed.coding, bytes, maxBytes, { isLarge: true });
-      // Otherwise the largest size would count, and pause other responses, for as long as a tool call is held.
+      // Release the reservation. Otherwise the maximum size would stay counted, and pause other responses, for as long
+      // as a tool call is held.
       this.#room.keepAnswer(0);
     }
     if (body === undefined) throw new UnreadableAnswer(UNDECODABLE);

@@ -28,12 +28,15 @@ export type Passage = {
   readonly events: [frame: string, event: JsonObject][];
 };
 
-/** Parses a response incrementally, from latin1 strings. `push` and `end` throw UnreadableAnswer. */
+/**
+ * Parses a response incrementally, from latin1 strings.
+ * @throws UnreadableAnswer from `push` and `end` if the response cannot be parsed.
+ */
 export class IncomingAnswer {
   readonly providerCalls = new ProviderCalls();
   readonly #dialect: ToolDialect;
   readonly #maxBytes: number;
-  /** The JSON of each call so far, if the dialect lists them again. */
+  /** The JSON of each finished call, kept if the dialect repeats finished calls in a list. */
   readonly #finished: string[] = [];
   #framing: EventFraming | undefined;
   #finder: ToolCallReader | undefined;
@@ -186,7 +189,10 @@ export class IncomingAnswer {
   }
 }
 
-/** Parses an event that has a marker. Throws UnreadableAnswer where a more lenient client might find a call. */
+/**
+ * Parses an event that has a marker.
+ * @throws UnreadableAnswer if parsing fails but a more lenient client might find a call in the event.
+ */
 export function parseMarked(data: string): JsonObject | undefined {
   const event = parseEvent(data);
   if (event === undefined && data.trimStart().startsWith('{'))

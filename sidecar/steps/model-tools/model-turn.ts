@@ -36,7 +36,7 @@ export type TurnContext = AdmissionContext & {
   readonly maxBodyBytes: number;
 };
 
-/** The exchange that a turn belongs to. */
+/** The exchange that a `ModelTurn` belongs to. */
 export type TurnHost = {
   readonly agent: string;
   readonly response: ResponseWriter;
@@ -253,7 +253,7 @@ export class ModelTurn implements ResponseGuard {
       offers,
       toolSet: restrictsActions ? readToolSet(this.#host.agent, offers, hasForced) : undefined,
     };
-    // After a denied tool, a dialect may leave others unread.
+    // Cache only if no tool was removed, because a dialect may stop reading tools after a denied one.
     if (this.#removed.size === 0) offerCache.add(scope, this.#request, read);
     this.#learn(read);
     return denial;
@@ -303,7 +303,7 @@ export class ModelTurn implements ResponseGuard {
     callsBefore: number,
     recorded: RecordedDenial,
   ): Withholding {
-    // A notice cannot contain brackets.
+    // Rewrite `[N]` as `.N`, because a notice cannot contain brackets.
     const detail = recorded.denial.detail.replace(/\[(\d+)\]/, '.$1');
     const notice =
       (this.#wantsJson ?? this.dialect.wantsJson(this.#request))

@@ -6,7 +6,10 @@ import type { DocumentReads, RequestDocument } from '../../protocol/tool-calls/r
 import type { Offer } from '../../protocol/tool-calls/tool-dialect.ts';
 import type { ToolSet } from './tool-set.ts';
 
-/** Subagents and side requests have tools of their own. */
+/**
+ * Maximum number of tool lists per scope. More than one is needed, because subagents and side requests offer different
+ * tools.
+ */
 const MAX_ENTRIES_PER_SCOPE = 4;
 /** Maximum cache size in JSON characters, or about 5,000 tools. */
 const MAX_WEIGHT = 2 ** 20;

@@ -162,7 +162,7 @@ export class RecordStore {
   }
 }
 
-/** Writes the file atomically. On a full disk, each attempt would otherwise leave an empty file. */
+/** Writes the file atomically. Otherwise each attempt on a full disk would leave an empty file. */
 function writeWhole(file: string, text: string): void {
   const draft = `${file}.${process.pid}`;
   try {

@@ -3,7 +3,7 @@
 
 import { freeBuffer } from '../../../lib/runtime/spent-buffers.ts';
 
-/** Shorter strings are not worth allocating a buffer for. */
+/** Text up to this size is kept as a string, because a buffer is not worth allocating for it. */
 const MAX_STRING_BYTES = 4 * 1_024;
 const BLOCK_BYTES = 32 * 1_024;
 

@@ -49,7 +49,8 @@ export class ToolCatalog {
     const onCall = this.#unrecognized.check(agent, toolSet);
     return (names) => {
       onCall?.();
-      // The last name is the one that the model wrote. OpenClaw repairs it, and runs the tool with an earlier one.
+      // The last name is the one that the model wrote. OpenClaw corrects it, and runs the tool under one of the earlier
+      // names.
       const parameters = names
         .map((name) => keyOf(agent, [name]))
         .map((key) => toolSet.parameters.get(key) ?? this.#parameters.get(key))

@@ -20,7 +20,10 @@ import { type NamedCall, unwrap } from '../../protocol/tool-calls/wrappers.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import type { ParameterLookup } from './tool-catalog.ts';
 
-/** The sidecar cannot see how long such a tool runs, so it charges no time. */
+/**
+ * The cost of a tool call in a model's response. It includes no compute time, because the sidecar cannot see how long
+ * the tool runs.
+ */
 const COST = createToolCost({ learnedMs: 0, strictMs: 0 });
 
 const HANDED_OVER: CallSettlement = {
@@ -54,7 +57,7 @@ export type ModelCaller = {
 type AnsweredCall = {
   readonly toolCall: ToolCall;
   denied?: RecordedDenial | undefined;
-  /** Set once it is allowed: its calls, each with the limits that have counted it. */
+  /** Set once the tool call is allowed: the calls that it makes, each with the limits that counted it. */
   counted?: readonly CallRequest[];
   /** The calls in `counted` that a person approved. */
   approved?: readonly CallRequest[];
@@ -139,7 +142,8 @@ export class ToolDecisions {
       ...request,
       countedBy: [...(request.countedBy ?? []), ...(allowed[at]?.chain.rules ?? []).map(({ id }) => id)],
     }));
-    // The person may have approved only a budget. Then no rule holds the call once it is counted.
+    // Keep only the calls that a rule would still hold. If the approval was only for a budget, no rule holds the call
+    // once it is counted.
     answered.approved = answered.counted.filter(
       (request, at) => allowed[at]?.decided.waited.heldFor && admissions.preview(request).kind === 'hold',
     );

@@ -3,7 +3,7 @@
 export const MAX_REMEMBERED_TOOLS = 512;
 /** Maximum number of warnings of each kind. */
 const MAX_WARNED = 256;
-/** Providers allow 128 characters. */
+/** Maximum length of a stored tool name. Providers allow 128 characters. */
 const MAX_NAME_LENGTH = 256;
 
 /** Identifies a tool of an agent. */

@@ -11,9 +11,9 @@ import type { ToolSet } from './tool-set.ts';
 const MAX_NAMED = 8;
 
 /**
- * Reports each set of tools once, unless all its tools were reported or were offered alongside a recognized one, as
- * those of a subagent are. A single tool is often the output format of a side request, such as one for a title. So it
- * is reported only if the model chooses to call it, or if the agent offers it twice in a row.
+ * Reports each set of tools once, unless all of its tools were already reported or were offered alongside a recognized
+ * tool, as a subagent's tools are. A single tool is often just the output format of a side request, such as generating
+ * a title, so it is reported only if the model chooses to call it or the agent offers it twice in a row.
  */
 export class UnrecognizedTools {
   readonly #log: Pick<Log, 'warn'>;

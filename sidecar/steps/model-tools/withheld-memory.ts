@@ -26,7 +26,10 @@ export type DeniedToolCall = WithheldCall & {
   readonly lacksErrorResult: boolean;
 };
 
-/** The records are separate for each API, because one API would not accept the calls of another. */
+/**
+ * The withheld calls of one agent. Records are kept separately for each API, because one API would not accept another's
+ * calls.
+ */
 export class WithheldMemory implements WithheldCalls {
   readonly #store: RecordStore;
   readonly #dialect: ToolDialect;
@@ -34,7 +37,7 @@ export class WithheldMemory implements WithheldCalls {
   readonly #given = new Set<string>();
   #hasUnmarked: boolean | undefined;
 
-  /** Create one for each request. */
+  /** Create one instance per request. */
   constructor(store: RecordStore, dialect: ToolDialect, agent: string) {
     this.#store = store;
     this.#dialect = dialect;
@@ -55,7 +58,10 @@ export class WithheldMemory implements WithheldCalls {
     return signature !== '' && this.hasUnmarked ? this.#takeCalls(this.#keyOf('behind', signature)) : [];
   }
 
-  /** `id` is the id of a response or a conversation, as the agent knows it. */
+  /**
+   * Returns how the provider's stored conversation differs from the agent's view. `id` is the response or conversation
+   * id that the agent knows.
+   */
   continuationOf(id: string): Continuation | undefined {
     const record = this.#store.get(this.#keyOf('after', id));
     return isMap(record) ? { answerId: textOf(record.answerId), results: mapsOf(record.results) } : undefined;

@@ -38,7 +38,10 @@ function linkOf({ turn, previousAnswer }: EditableModelCall): TurnLink | undefin
   return { ...turn.link, previous: hashString(previousAnswer) };
 }
 
-/** A separate function, so that the closure does not retain the request. */
+/**
+ * Returns the listener that counts a call's cache usage. It is a separate function, so that the closure does not retain
+ * the request.
+ */
 function toCounter(
   watch: RunawayWatch,
   call: Call,

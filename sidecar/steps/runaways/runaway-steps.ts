@@ -135,13 +135,16 @@ class JudgedConversation implements StepRun {
     this.#headerText = treatment.note;
     if (treatment.kind === 'note') return undefined;
     this.#headerText ??= treatment.cause.detail;
-    // Earlier holds count. Otherwise a client that times out and retries would never get through.
+    // Subtract earlier holds. Otherwise a client that times out and retries would never get through.
     this.#hold.start(call, deadline.leftForRule(call.request.hold) - treatment.waitedMs, treatment.cause);
     return undefined;
   }
 }
 
-/** A separate function, so that the closure does not retain the request. */
+/**
+ * Returns the listener that counts a call's spend. It is a separate function, so that the closure does not retain the
+ * request.
+ */
 function toSpendCounter(watch: RunawayWatch, seen: HashedCall): (end: CallEnd) => void {
   return (end) => {
     if (end !== 'abandoned') watch.spent(seen, end.spendMicros ?? 0);
@@ -208,7 +211,7 @@ function toHashed({ request: { call } }: PendingCall, turn: EditableModelCall['t
   return {
     conversation: mix(caller, turn?.opening ?? 0),
     target: hashString(`${call.upstream}\n${call.model}`),
-    // A copy, because the parsed turn holds the body.
+    // Copy these fields, because the parsed turn references the body.
     turn: turn && { length: turn.length, news: turn.news },
     lineage,
   };

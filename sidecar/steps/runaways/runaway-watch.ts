@@ -129,7 +129,7 @@ export class RunawayWatch {
     return act === 'hold' ? { forMs, cause } : { denial: denyFor('LOOPING', forMs, cause) };
   }
 
-  /** Counts an allowed call of any kind to detect low-and-slow usage, which is only reported, never enforced. */
+  /** Counts an allowed call of any kind, to detect slow but sustained usage. That is only reported, never enforced. */
   allowed(call: Call): void {
     const { plan } = this;
     const { clock, metrics, onEvent, reported } = this.#parts;
@@ -166,12 +166,15 @@ export class RunawayWatch {
     this.#rules.answered(seen, status, waitMs > 0 ? waitMs : undefined, clock.nowMs());
   }
 
-  /** See `RunawayRules.spent`. */
+  /** Records the spend of a finished call. See `RunawayRules.spent`. */
   spent(seen: HashedCall, micros: number): void {
     this.#rules.spent(seen, micros);
   }
 
-  /** Counts and reports a verdict. Returns the message for people, or '' for a note. */
+  /**
+   * Counts and reports a runaway verdict. Returns the human-readable message, or '' if the action is a note to the
+   * model.
+   */
   #report({ agent }: Call, verdict: RunawayVerdict, { action, policy }: AnomalyPlan): string {
     const { metrics, clock, stops, onEvent, reported } = this.#parts;
     const { rule, act } = verdict;

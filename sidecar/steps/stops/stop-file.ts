@@ -24,14 +24,15 @@ export class StopFile {
   readonly path: string;
   readonly #sparePath: string;
 
-  /** `folder`: the user's state folder. */
+  /** `folder` is the user's state folder. */
   constructor(folder: string) {
     this.path = join(folder, 'stops.jsonl');
     this.#sparePath = join(MEMORY, `flyball-stops-${process.getuid?.()}-${hashString(this.path)}.jsonl`);
   }
 
   /**
-   * Every action, oldest first; none if the file is missing. Corrupt lines are skipped. Rejects on file system errors.
+   * Returns every action, oldest first, or none if the file is missing. Corrupt lines are skipped.
+   * @throws Error (as a rejection) from the file system if the file cannot be read.
    */
   async read(): Promise<StopAction[]> {
     const { saved, unsaved } = await this.#texts();
@@ -39,7 +40,8 @@ export class StopFile {
   }
 
   /**
-   * Appends an action and resolves to where it was written. A write to disk is durable. Rejects on file system errors.
+   * Appends an action and resolves to where it was written. A write to disk is durable.
+   * @throws Error (as a rejection) from the file system if the write fails.
    */
   async append(action: StopAction): Promise<'disk' | 'memory'> {
     const { saved, unsaved } = await this.#texts();
@@ -95,7 +97,10 @@ export class StopFile {
     return { saved, unsaved: saved.includes(spare) ? '' : spare };
   }
 
-  /** Finds the spare file. Another user could create a file with that name, and it must not stop or resume anything. */
+  /**
+   * Finds the spare file. A file of that name that another user created is ignored, so that it cannot stop or resume
+   * anything.
+   */
   async #findSpare(): Promise<Stats | undefined> {
     const found = await lstat(this.#sparePath).catch(() => undefined);
     const isOwn = found?.isFile() && found.uid === process.getuid?.() && (found.mode & 0o077) === 0;

@@ -62,9 +62,9 @@ export class StopSources {
   }
 
   /**
-   * Starts a quarantine immediately, and sends it to the control plane or the stop file. There `flyball stops` lists it
-   * and `resume` lifts it. If sending fails, it stays active here until it expires. A process that saves nothing keeps
-   * it in memory, where `resume` lifts it too.
+   * Starts a quarantine immediately, and sends it to the control plane or the stop file, where `flyball stops` lists it
+   * and `resume` lifts it. If sending fails, it stays active in this process until it expires. A process without
+   * persistence keeps it in memory, where `resume` can also lift it.
    */
   quarantine(quarantine: Quarantine): Stop {
     const { workload, recordFolder, log } = this.#parts;
@@ -119,8 +119,9 @@ export class StopSources {
   }
 
   /**
-   * Stores an action that a person has confirmed. It is active here when this resolves. Rejects with a Problem or the
-   * system's error. A process that saves nothing writes only to lift a stop that is in the file.
+   * Stores an action that a person has confirmed. The action is active in this process once the promise resolves. A
+   * process without persistence writes only to lift a stop that is in the file.
+   * @throws Problem or a system error (as a rejection) if the action cannot be stored.
    */
   async actConfirmed(action: StopAction): Promise<void> {
     const { stopFolder, recordFolder } = this.#parts;
@@ -171,7 +172,10 @@ export class StopSources {
     );
   }
 
-  /** Whether the stop can match a call of this process. Lifting it should not need the code of an unaffected run. */
+  /**
+   * Whether the stop can match a call of this process. Lifting a stop should not require the confirmation code of an
+   * unaffected run.
+   */
   #appliesHere({ target: { namespace = '*', agent = '*' } }: StopAction): boolean {
     const { tenant, agents } = this.#parts.workload;
     return (

@@ -3,7 +3,7 @@
 export type Preferences = {
   /** Whether `respond-async` is present. */
   readonly isAsync: boolean;
-  /** `wait=N`; an hour at most. */
+  /** The `wait=N` preference in milliseconds, capped at one hour. */
   readonly waitMs: number | undefined;
   /** The other preferences, for the upstream; '' for none. */
   readonly others: string;
@@ -16,7 +16,10 @@ const PREFERENCE = /(?:[^,"]|"(?:[^"\\]|\\.)*"?)+/g;
 const ASYNC = /^respond-async\s*(?:;|$)/i;
 const WAIT = /^wait\s*=\s*("?)(\d+)\1\s*(?:;|$)/i;
 
-/** Unparsable preferences go into `others`. If there are two waits, the first counts. */
+/**
+ * Parses a Prefer header. Preferences that cannot be parsed go into `others`. If `wait` is repeated, the first value is
+ * used.
+ */
 export function parsePrefer(header = ''): Preferences {
   const all = (header.match(PREFERENCE) ?? []).map((each) => each.trim()).filter((each) => each !== '');
   const [seconds] = all.flatMap((each) => WAIT.exec(each)?.[2] ?? []);

@@ -1,4 +1,4 @@
-// A call of a plain HTTP tool that asks for a task: `Prefer: respond-async`, or `wait=N`.
+// The task protocol for plain HTTP tools. A call requests a task with `Prefer: respond-async` or `wait=N`.
 
 import { hash } from 'node:crypto';
 import type { Task } from '../../../core/tasks/task.ts';
@@ -33,7 +33,7 @@ export const httpTasks: TaskProtocol = ({ tasks, governor, messages: { request }
   const toRequest = (body: Buffer | undefined): TaskRequest => {
     if (body === undefined) throw new Problem('TOO_LARGE', TOO_LARGE);
     return {
-      // The other segments of its path may be arguments.
+      // Use the path segment that a policy names as the tool, because the other segments may be arguments.
       tool: cleanId(
         names.find((name) => governor.active.policies.toolPolicies.longRunningOf([name]) !== undefined),
       ),
@@ -53,7 +53,9 @@ export const httpTasks: TaskProtocol = ({ tasks, governor, messages: { request }
   return (body) => ({ kind: 'submit', toRequest: () => toRequest(body), toProblemAnswer });
 };
 
-/** A request that gets 401 "has not been applied" (RFC 9110, 15.5.2). */
+/**
+ * Derives a task's outcome from the response. A 401 means that the request "has not been applied" (RFC 9110, 15.5.2).
+ */
 function toOutcome(response: WholeResponse): TaskOutcome {
   const state = response.status < 400 ? 'succeeded' : 'tool_failed';
   return toNotTaken(response, [401]) ?? { state, executed: true, response };

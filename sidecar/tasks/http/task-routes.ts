@@ -26,7 +26,10 @@ const ID_IN_PATH = /(?<=^\/v1\/tasks\/)[^/:]+/;
 const MAX_INLINE_BYTES = 64 * 1_024;
 const HEARTBEAT_MS = 15_000;
 
-/** Handles a task request. Rejects with a Problem that can be shown to the caller. */
+/**
+ * Handles a task request.
+ * @throws Problem (as a rejection) whose message can be shown to the caller.
+ */
 export async function answerTaskRoute(
   context: ViewContext,
   messages: Messages,

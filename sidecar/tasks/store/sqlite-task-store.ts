@@ -100,7 +100,7 @@ export class SqliteTaskStore implements TaskStore {
   /** Deletes expired data. */
   async sweep(): Promise<void> {
     const nowMs = this.#clock.wallMs();
-    // No task expires before this, and reading all of them would delay calls.
+    // Select only the tasks that may have expired, because reading all of them would delay calls.
     const old = this.#select(`(json ->> 'updatedMs') + (json ->> 'ttlMs') <= ?`, nowMs);
     const revisionsOf = (retention: 'expired' | 'gone'): string =>
       old.flatMap(({ task, revision }) => (retentionOf(task, nowMs) === retention ? revision : [])).join();
@@ -118,7 +118,8 @@ export class SqliteTaskStore implements TaskStore {
     const used = this.#sizeOf('true');
     if (!fits(used, added, NAMESPACE_BOUNDS))
       throw new Problem('EXHAUSTED', `the store of tasks is full; ${fix}`);
-    // Finding a member's tasks parses all tasks. It is not needed while the member could hold all that is used.
+    // Finding a member's tasks requires parsing all tasks. Skip that if the member's share would fit even if it owned
+    // all current usage.
     if (member === undefined || fitsShare(used, used, added)) return;
     if (!fitsShare(used, this.#sizeOf(`json ->> 'member' = ?`, member), added))
       throw new Problem('EXHAUSTED', `your share of the store of tasks is full; ${fix}`);
@@ -157,7 +158,7 @@ export class SqliteTaskStore implements TaskStore {
 }
 
 function open(file: string | undefined): DatabaseSync {
-  // SQLite gives its write-ahead log the mode of this file.
+  // Create the file with private permissions. SQLite gives its write-ahead log the same mode.
   if (file !== undefined) appendFileSync(file, '', { mode: 0o600 });
   const database = new (process.getBuiltinModule('node:sqlite').DatabaseSync)(file ?? ':memory:');
   try {

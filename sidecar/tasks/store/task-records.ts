@@ -32,7 +32,10 @@ type Change = (task: Task, nowMs: number) => Task | undefined;
 
 const WARNING_GAP_MS = 60_000;
 
-/** Methods reject with the underlying store's errors. */
+/**
+ * Reads and updates task records with compare-and-set.
+ * @throws Problem (as a rejection) from any method if the underlying store fails.
+ */
 export class TaskRecords {
   readonly storage: TaskStorage;
   /** Events for this process's writes: `ended`, and each change under the id of its task. */
@@ -62,7 +65,10 @@ export class TaskRecords {
     }
   }
 
-  /** Applies a change to the newest state of a task. Resolves to the stored result; undefined if the task is gone. */
+  /**
+   * Applies a change to the newest state of a task. Resolves to the stored result, or to undefined if the task no
+   * longer exists.
+   */
   async change(
     write: TaskWrite,
     known: StoredTask,
@@ -143,7 +149,7 @@ export class Spool {
   keep(id: string, body: Buffer, ttlMs: number): void {
     this.#drop(id);
     const expiry = setTimeout(() => this.#drop(id), ttlMs).unref();
-    // A copy: the body may be a small part of its buffer.
+    // Copy the body, because it may be a small slice of a large buffer.
     this.#kept.set(id, { body: Buffer.from(body), expiry });
     this.#bytes += body.length;
     for (const oldest of this.#kept.keys()) {

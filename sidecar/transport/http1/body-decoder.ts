@@ -5,7 +5,10 @@ import { ChunkDecoder } from './chunk-decoder.ts';
 import { NO_FIELDS } from './fields.ts';
 import type { BodyFraming } from './head.ts';
 
-/** For a body that ends with its connection, the decoder never returns a `last` piece. */
+/**
+ * Creates the decoder for a body. If the body ends when its connection closes, the decoder never returns a `last`
+ * piece.
+ */
 export function createBodyDecoder(framing: BodyFraming): BodyDecoder {
   if (framing === 'chunked') return new ChunkDecoder();
   return new LengthDecoder(framing === 'until-close' ? Number.POSITIVE_INFINITY : framing);

@@ -28,7 +28,7 @@ const DIGITS = Int8Array.from({ length: 256 }, (_, byte) =>
 /** What the decoder expects next. */
 type State = 'size' | 'extensions' | 'size-lf' | 'data' | 'data-cr' | 'data-lf' | 'trailers' | 'malformed';
 
-/** Extensions are checked and dropped. */
+/** Decodes one chunked body. Chunk extensions are validated and dropped. */
 export class ChunkDecoder implements BodyDecoder {
   #state: State = 'size';
   #missingBytes = 0;
@@ -53,7 +53,7 @@ export class ChunkDecoder implements BodyDecoder {
     return this.#toPiece(bytes.subarray(start, end), bytes, at);
   }
 
-  /** The unread bytes start at `at`. */
+  /** Builds the result of a read. The unread bytes start at `at`. */
   #toPiece(data: Buffer, bytes: Buffer, at: number): BodyPiece {
     if (this.#state === 'trailers') return this.#readTrailers(data, bytes.subarray(at));
     return { kind: this.#state === 'malformed' ? 'malformed' : 'more', data };
@@ -89,7 +89,7 @@ export class ChunkDecoder implements BodyDecoder {
     return byte === SEMICOLON ? 'extensions' : 'malformed';
   }
 
-  /** Returns the offset at which to continue. */
+  /** Skips chunk extensions, and returns the offset at which to continue. */
   #readExtensions(bytes: Buffer, from: number): number {
     const cr = bytes.indexOf(CR, from);
     this.#extensions += bytes.toString('latin1', from, cr < 0 ? bytes.length : cr);

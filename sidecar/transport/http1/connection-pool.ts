@@ -20,7 +20,9 @@ const CLOSING_MS = 1_000;
 export type PoolOptions = {
   /** The timeout for DNS, connecting and the TLS handshake together. */
   readonly connectMs: number;
-  /** An older connection gets no more requests, so that a busy pool picks up a DNS change. */
+  /**
+   * The maximum connection age. An older connection gets no more requests, so that a busy pool picks up DNS changes.
+   */
   readonly maxAgeMs: number;
   readonly maxHeadBytes: number;
   /** All certificates to trust, in PEM; undefined for Node's defaults. */
@@ -68,8 +70,8 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
   }
 
   takeIdle(): PooledConnection | undefined {
-    // A call that takes the slot of an aborted call would arrive together with the close, and the upstream would count
-    // both as open. A new connection's handshake gives the close a lead of one round trip.
+    // A call that takes the slot of an aborted call would reach the upstream together with the close, and the upstream
+    // would count both as open. Opening a new connection lets the close arrive one round trip earlier.
     const closingUntilMs = this.#closingUntilMs.pop();
     if (closingUntilMs !== undefined && closingUntilMs > uptimeMs()) return undefined;
     for (let connection = this.#idle.pop(); connection !== undefined; connection = this.#idle.pop()) {

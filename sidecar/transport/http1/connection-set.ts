@@ -21,7 +21,7 @@ export interface TimedConnection {
   onDeadline(): void;
 }
 
-/** Runs its timer only while it has connections. */
+/** A set of connections with deadlines. Its timer runs only while the set is not empty. */
 export class ConnectionSet<Connection extends TimedConnection> {
   readonly #connections = new Set<Connection>();
   #timer: NodeJS.Timeout | undefined;
@@ -43,7 +43,7 @@ export class ConnectionSet<Connection extends TimedConnection> {
 
   #check(): void {
     const nowMs = uptimeMs();
-    // After the process has stalled, first read the data that arrived in time.
+    // If the process has stalled, read the data that arrived in time before enforcing deadlines.
     setImmediate(() => {
       for (const connection of this.#connections) if (connection.deadlineMs <= nowMs) connection.onDeadline();
     });

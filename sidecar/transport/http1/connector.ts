@@ -1,4 +1,4 @@
-// Opens sockets to one origin. Its name is resolved again for each of them.
+// Opens sockets to one origin. The host name is resolved again for each socket.
 
 import { connect, isIP, type LookupFunction, type OnReadOpts, type Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
@@ -41,7 +41,7 @@ export class Connector {
   }
 
   #openTls(ready: () => void, onread: OnReadOpts): Socket {
-    // An `import` would read all root certificates into the heap.
+    // Load `node:tls` without `import`, which would read all root certificates into the heap.
     const tls = process.getBuiltinModule('node:tls');
     const { host } = this.#address;
     this.#context ??= secureContextOf(this.#ca);

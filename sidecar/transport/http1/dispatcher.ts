@@ -38,8 +38,8 @@ export type Switched = {
 };
 
 /**
- * Receives one response, up to `onEnd` or `onError`. It owns the buffers. An error that it throws during a response is
- * passed to `onError`.
+ * Receives one response, up to `onEnd` or `onError`. The handler owns the buffers that it receives. If it throws during
+ * a response, the error is passed to `onError`.
  */
 export interface ResponseHandler {
   /** Called as soon as the upstream may have received the request. */

@@ -30,7 +30,7 @@ export function parseFields(text: string): Fields | undefined {
   return fields;
 }
 
-/** `trim` would also remove 0xa0, which is the last byte of many UTF-8 characters. */
+/** Trims ASCII whitespace. `trim` would also remove 0xa0, which is the last byte of many UTF-8 characters. */
 function withoutSpaces(text: string, from: number, to: number): string {
   let start = from;
   let end = to;

@@ -8,7 +8,7 @@ export type BodyFraming = number | 'chunked' | 'until-close';
 
 export type RequestHead = {
   readonly method: string;
-  /** Printable ASCII; not checked further. */
+  /** The request target. It is printable ASCII, and is not validated further. */
   readonly target: string;
   /** Whether the client speaks HTTP/1.0, which has no chunked encoding or informational responses. */
   readonly isHttp10: boolean;
@@ -37,13 +37,13 @@ export type FramedResponseHead = ResponseHead & {
 const KNOWN_METHODS: ReadonlySet<string> = new Set(METHODS);
 const REQUEST_LINE = /^([A-Z-]+) ([\x21-\x7e]+) HTTP\/1\.([01])\r\n/;
 const STATUS_LINE = /^HTTP\/1\.([01]) ([1-9]\d\d)(?: ([\t\x20-\x7e\x80-\xff]*))?\r\n/;
-/** A number with up to fifteen digits is exact. */
+/** Matches a content length of up to fifteen digits, which a double represents exactly. */
 const LENGTH = /^0*\d{1,15}$/;
 const CLOSE = listing('close');
 const KEEP_ALIVE = listing('keep-alive');
 const UPGRADE = listing('upgrade');
 
-/** `text` ends with the empty line. Returns undefined if it is malformed. */
+/** Parses a request head, or returns undefined if it is malformed. `text` must end with the empty line. */
 export function parseRequestHead(text: string): RequestHead | undefined {
   const [, method = '', target = '', minor] = REQUEST_LINE.exec(text) ?? [];
   const fields = KNOWN_METHODS.has(method) ? parseFields(text) : undefined;
@@ -97,8 +97,8 @@ export function declaredFraming(fields: Fields): number | 'chunked' | 'malformed
 }
 
 /**
- * Faulty gateways send `chunked` twice, or `identity`. Node's clients accept both, and neither makes the end of the
- * body ambiguous.
+ * Returns the framing of a response. Faulty gateways send `chunked` twice, or `identity`. Node's clients accept both,
+ * and neither makes the end of the body ambiguous.
  */
 function responseFraming(fields: Fields): ReturnType<typeof declaredFraming> {
   const declared = declaredFraming(fields);

@@ -32,7 +32,10 @@ export class HttpServer {
     return this.#server.listening;
   }
 
-  /** Resolves to the bound port. Rejects with a system error such as EADDRINUSE or EACCES. */
+  /**
+   * Starts listening and resolves to the bound port.
+   * @throws Error (as a rejection) if listening fails, for example with EADDRINUSE or EACCES.
+   */
   listen(host: string, port: number): Promise<number> {
     return listen(this.#server, host, port);
   }

@@ -8,9 +8,12 @@ import type { RequestHead } from './head.ts';
 /** How many bytes are read from a client before a consumer asks for the body. */
 export const READ_AHEAD_BYTES = 64 * 1_024;
 
-/** This many pieces are joined into one, so that a body in one-byte pieces takes no more memory than its bytes. */
+/**
+ * The number of pieces after which they are joined, so that a body in one-byte pieces uses no more memory than its
+ * size.
+ */
 const MAX_PIECES = 1_024;
-/** Pieces with this many bytes in total are not joined, because that would block other calls. */
+/** Pieces are not joined once they total this many bytes, because that would block other calls. */
 const MAX_JOINED_BYTES = 1_024 * 1_024;
 
 /** The connection that delivers a body. */
@@ -41,7 +44,7 @@ export class IncomingBody {
    * Consulted before a watcher with a limit above `READ_AHEAD_BYTES` receives more than that, or the end of the body.
    */
   gate: BodyGate | undefined;
-  /** Whether something besides its exchange refers to the body until the response has ended. */
+  /** Whether something other than the exchange references the body until the response has ended. */
   isRetained = false;
   readonly #source: BodySource;
   #pieces: Buffer[] = [];

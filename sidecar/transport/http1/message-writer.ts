@@ -1,4 +1,5 @@
-// Writes one HTTP message. System calls are the most expensive part of a call, so head, framing and data go out in one.
+// Writes one HTTP message. System calls are the most expensive part of a call, so the head, framing and data are sent
+// in a single write.
 
 import type { Socket } from 'node:net';
 import { type Fields, toFieldLines } from './fields.ts';
@@ -13,7 +14,7 @@ export class MessageWriter {
   readonly #isChunked: boolean;
   #unsentHead: string;
 
-  /** `head` ends with the empty line, and is sent with the first write. */
+  /** `head` must end with the empty line, and is sent with the first write. */
   constructor(socket: Socket, head: string, isChunked: boolean) {
     this.#socket = socket;
     this.#unsentHead = head;

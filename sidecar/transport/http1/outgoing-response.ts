@@ -19,13 +19,14 @@ export interface ResponseSink {
 }
 
 /**
- * - close: the response is sent, or the client has disconnected. Fires once, never from within a method of the
+ * The events of a response.
+ * - close: the response was sent, or the client has disconnected. It fires once, and never from within a method of the
  *   response.
  * - drain: `isBehind` has become false.
  */
 type ResponseEvent = 'close' | 'drain';
 
-/** After the client has disconnected, all writes are dropped. */
+/** Writes the response to one request. After the client has disconnected, all writes are dropped. */
 export class OutgoingResponse {
   /** Whether another request may follow. Set it to false before the head to close the connection. */
   keepsAlive: boolean;
@@ -65,7 +66,7 @@ export class OutgoingResponse {
     else this.#onDrain = listener;
   }
 
-  /** Called by the connection. */
+  /** Invokes the listener of an event. Called by the connection. */
   notify(event: ResponseEvent): void {
     (event === 'close' ? this.#onClose : this.#onDrain)?.();
   }

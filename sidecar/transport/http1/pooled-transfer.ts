@@ -181,7 +181,7 @@ export class PooledTransfer implements Transfer, ConnectionUser {
     else if (this.#connection !== undefined) throw new TransferError('MALFORMED_RESPONSE');
   }
 
-  /** `keptAfter` is undefined if the connection must not be reused. */
+  /** Ends the transfer. `keptAfter` is the response head if the connection may be reused, and undefined otherwise. */
   #finish(data: Buffer, trailers: Fields, keptAfter: FramedResponseHead | undefined): void {
     const connection = this.#detach();
     try {

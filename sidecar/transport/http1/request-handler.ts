@@ -24,9 +24,9 @@ export type Messages = {
    */
   readonly switchProtocols?: (fields: Fields) => Duplex;
   /**
-   * Only for a CONNECT or an upgrade without a body. Like `switchProtocols`, but writes nothing. `isHttp` later gets the
-   * client's first bytes. If it returns true, the stream must be dropped: `response` reports `close`, and the
-   * connection serves these bytes as its next request.
+   * Set only for a CONNECT, or an upgrade without a body. Like `switchProtocols`, but writes nothing. `isHttp` later
+   * receives the client's first bytes. If it returns true, the stream must be dropped: `response` reports `close`, and
+   * the connection serves these bytes as its next request.
    */
   readonly handOver?: (isHttp: (first: Buffer) => boolean) => Duplex;
 };

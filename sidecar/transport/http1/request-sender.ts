@@ -52,7 +52,7 @@ export class RequestSender {
     return this.#keepsAlive && this.#hasEnded;
   }
 
-  /** See `Transfer.isFlushed`. */
+  /** Whether the entire request was flushed to the OS. See `Transfer.isFlushed`. */
   get isFlushed(): boolean {
     return this.#hasEnded && this.#socket.writableLength === 0;
   }

@@ -6,15 +6,15 @@ import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net';
 const SHARED = Buffer.allocUnsafeSlow(64 * 1_024);
 
 /**
- * Small reads share a slab. A held call retains its whole slab, so it is smaller than the slabs of
- * `Buffer.allocUnsafe`.
+ * The size of the slab that small reads share. It is smaller than the slabs of `Buffer.allocUnsafe`, because a held
+ * call retains its entire slab.
  */
 const SLAB_BYTES = 8 * 1_024;
 
 let slab = new ArrayBuffer(SLAB_BYTES);
 let slabUsedBytes = 0;
 
-/** Replaces `data` events, and owns the bytes that it gets. */
+/** Receives a socket's bytes in place of `data` events. It owns the buffers that it receives. */
 type OnBytes = (bytes: Buffer) => void;
 
 /** Called after each read. May return a non-empty buffer that the next read fills directly, without a copy. */
@@ -52,7 +52,7 @@ export function takeOverAfter(accepted: Socket, first: Buffer): OpenSocket {
  * The server no longer counts the connection.
  */
 export function takeOver(accepted: Socket, onBytes: OnBytes, nextRoom?: NextRoom): Socket {
-  // Node's server has no `onread` option. It creates its own sockets from a handle in this way.
+  // Node's server has no `onread` option, so create a new socket from the handle, as the server does internally.
   const owner = accepted as Socket & { _handle: SocketConstructorOpts['handle'] | null };
   const handle = owner._handle ?? undefined;
   owner._handle = null;

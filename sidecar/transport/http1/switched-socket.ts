@@ -8,12 +8,12 @@ import { breakOff, writeInBatch } from './write-batch.ts';
 /** A WebSocket writes two pieces for each frame. Up to this size, a copy costs less than a write for each. */
 const MAX_JOINED_BYTES = 16 * 1_024;
 
-/** The owner of the socket must pass all bytes that it reads to `receive`. */
+/** A socket after a protocol switch. Its owner must pass all bytes that it reads to `receive`. */
 type SwitchedSocket = { readonly stream: Duplex; receive(bytes: Buffer): void };
 
 /**
- * The stream starts with `rest`, applies backpressure in both directions, and closes with the socket. It writes text as
- * latin1.
+ * Wraps a socket in a stream that starts with `rest`, applies backpressure in both directions, and closes with the
+ * socket. Strings are written as latin1.
  */
 export function switchSocket(socket: Socket, rest: Buffer): SwitchedSocket {
   const stream = new Duplex({

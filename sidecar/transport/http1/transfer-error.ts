@@ -7,7 +7,7 @@ type TransferErrorCode =
   | 'HEAD_TOO_LARGE'
   | 'CONNECTION_CLOSED';
 
-/** Has a `code`, as the errors of sockets do. */
+/** A transfer failure. Like socket errors, it has a `code`. */
 export class TransferError extends Error {
   readonly code: TransferErrorCode;
 

@@ -4,7 +4,7 @@
 import { writeSync, writevSync } from 'node:fs';
 import type { Socket } from 'node:net';
 
-/** With larger batches, peers and the sidecar end up waiting for each other. */
+/** Maximum number of writes in a batch. With larger batches, peers and the sidecar end up waiting for each other. */
 const MAX_WAITING = 16;
 
 /** Consecutive pending writes to one socket are coalesced up to about this size. */

@@ -13,7 +13,7 @@ import { StreamResponse } from './stream-response.ts';
 
 /** Maximum concurrent streams. Beyond it, a client queues requests or opens another connection. */
 const MAX_STREAMS = 256;
-/** With the default of 64 KiB, a long prompt would take many round trips. */
+/** The flow control window. With the default of 64 KiB, a long prompt would take many round trips. */
 const WINDOW_BYTES = 256 * 1_024;
 
 const ignore = (): void => undefined;
@@ -97,7 +97,10 @@ export class Http2Connection implements TakenConnection {
   }
 }
 
-/** Node has checked the names and values of the fields, and checks the declared length. Undefined if malformed. */
+/**
+ * Converts HTTP/2 headers to a request head, or returns undefined if they are malformed. Node has already validated the
+ * names and values, and enforces the declared length.
+ */
 function toRequestHead(raw: readonly string[], hasNoBody: boolean): RequestHead | undefined {
   const pseudo = new Map<string, string>();
   const fields: string[] = [];

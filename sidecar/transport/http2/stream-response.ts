@@ -11,7 +11,7 @@ const OF_CONNECTION =
 /** Discards the rest of the request. Returns true if more data is expected and is known to be finite. */
 type DropRequest = () => boolean;
 
-/** After the client has reset the stream, all writes are dropped. */
+/** Writes the response on one HTTP/2 stream. After the client has reset the stream, all writes are dropped. */
 export class StreamResponse implements ResponseWriter {
   /** Has no effect: no other request depends on this stream. */
   keepsAlive = true;
@@ -93,7 +93,10 @@ export class StreamResponse implements ResponseWriter {
     if (this.#stream.writable) this.#stream.end(data);
   }
 
-  /** Node throws for a stream that has closed, and for a status or a field that HTTP/2 does not allow. */
+  /**
+   * Runs `send`, and destroys the response if it throws. Node throws for a closed stream, and for a status or header
+   * that HTTP/2 does not allow.
+   */
   #attempt(send: () => void): void {
     try {
       send();
@@ -103,7 +106,7 @@ export class StreamResponse implements ResponseWriter {
   }
 }
 
-/** Node accepts many fields only once, so the values of a repeated field are joined. */
+/** Converts fields to Node's header object. Repeated fields are joined, because Node accepts many headers only once. */
 function toHeaders(fields: Fields): OutgoingHttpHeaders {
   const values = new Map<string, string[]>();
   for (let at = 0; at + 1 < fields.length; at += 2) {

@@ -70,8 +70,10 @@ export class AwsSigner {
   }
 
   /**
-   * `request` must be signed, and `body` must be complete. With `isForUpstream`, the signature is already valid
-   * upstream, so keys are needed only if the request is edited. Rejects only if a module fails to load.
+   * Verifies the signature of a request, and returns an upstream that re-signs it. `request` must be signed, and `body`
+   * must be complete. With `isForUpstream`, the signature is already valid upstream, so keys are needed only if the
+   * request is edited.
+   * @throws Error (as a rejection) only if a module fails to load.
    */
   async admit(
     request: RequestHead,
@@ -120,7 +122,7 @@ export class AwsSigner {
    */
   async #chooseKeys(parts: SignedParts, signature: ClientSignature): Promise<KeySource | string> {
     const written = this.#written.find(({ accessKeyId }) => accessKeyId === signature.accessKeyId);
-    // With `any`, the keys of a container may be dummies.
+    // With `any`, a container's keys may be placeholders.
     if (written !== undefined && !this.#signsAny)
       return isSignedWith(written, parts, signature) ? () => Promise.resolve(written) : PROBLEMS.wrong;
     this.#chain ??= openChain(signature.region);
@@ -136,7 +138,8 @@ export class AwsSigner {
 /** Extracts the region and service from the host name, where it includes them. */
 const readOrigin = rememberLast((origin: string) => {
   const { host } = new URL(origin);
-  // OpenAI's SDK takes the service from the host, and signs for Mantle at a host that it does not know.
+  // OpenAI's SDK derives the service name from the host, and signs for Bedrock Mantle at any host that it does not
+  // recognize.
   const service = RUNTIME_HOST.test(host) ? 'bedrock' : undefined;
   return { host, region: REGION_IN_HOST.exec(host)?.[1], service };
 });
@@ -184,7 +187,7 @@ type Signing = {
 
 const LOST_KEYS = 'The AWS credentials of the sidecar could not be renewed: log in again, or check its role.';
 
-/** A body that the sidecar has not read must have arrived completely. */
+/** A dispatcher that signs requests. A body that the sidecar has not read must already have arrived completely. */
 class SigningDispatcher implements Dispatcher {
   readonly #inner: Dispatcher;
   readonly #signing: Signing;

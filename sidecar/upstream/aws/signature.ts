@@ -24,7 +24,7 @@ export type ClientSignature = SigningScope & {
   /** The signing time, in `x-amz-date` format. */
   readonly time: string;
   readonly wallMs: number;
-  /** 64 hexadecimal digits. */
+  /** The signature, as 64 hexadecimal digits. */
   readonly value: string;
 };
 
@@ -46,7 +46,7 @@ const AUTHORIZATION =
 const TIME = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/;
 const NOT_NORMAL = /\/[./]/;
 
-/** A larger body is hashed on another thread. */
+/** The largest body that is hashed synchronously. A larger one is hashed on another thread. */
 const MAX_HASHED_AT_ONCE_BYTES = 256 * 1_024;
 
 /** Parses the client's signature. Returns undefined if it is missing or malformed. */
@@ -107,7 +107,7 @@ function signingKey(keys: AwsKeys, purpose: string): KeyObject {
   return key;
 }
 
-/** `own` replaces the request's headers of the same names. */
+/** Returns the canonical headers. `own` replaces the request's headers of the same names. */
 function toCanonicalHeaders(request: SignedParts, covered: readonly string[], own: Fields) {
   const values = valuesOf(request.fields, covered);
   for (const name of covered) {

@@ -9,7 +9,7 @@ const { join } = require('path');
 const tls = require('tls');
 const util = require('util');
 
-/** Returns the settings, or undefined after the run. For their path, see lib/agent-env/capture-variables.ts. */
+/** Returns the settings, or undefined once the run has ended. lib/agent-env/capture-variables.ts defines their path. */
 function readSettings() {
   const options = [process.env.NODE_OPTIONS, process._preload_modules].join(' ');
   const encoded = /flyball-capture-([\da-f]+)[/\\]\.\./.exec(options);
@@ -38,7 +38,7 @@ const MAX_REPORTED = 1000;
 /** A report must fit in a file name. */
 const MAX_PATH_LENGTH = 100;
 
-/** cli/run/summary/hook-reports.ts describes the format. */
+/** Reports a host or request to `flyball run`. The format is described in cli/run/summary/hook-reports.ts. */
 function report(text) {
   if (reported.has(text)) return;
   if (reported.size >= MAX_REPORTED) reported.clear();
@@ -46,7 +46,7 @@ function report(text) {
   try {
     writeFileSync(join(reports.folder, text.replace(/[/\\]/g, '+')), '', { flag: 'wx' });
   } catch {
-    // Another process has reported it, the run has ended, or a sandbox forbids it.
+    // Another process has already written this report, the run has ended, or a sandbox forbids the write.
   }
 }
 
@@ -84,7 +84,7 @@ function watchRequests() {
   }
 }
 
-/** As in a certificate, `*` matches the first label. */
+/** Whether the host is in the set. As in a certificate, `*` matches the first DNS label. */
 function isIn(set, host, ending = '') {
   const name = String(host).toLowerCase().replace(/\.$/, '');
   return set.has(name + ending) || set.has(name.replace(/^[^.]+/, '*') + ending);
@@ -178,7 +178,7 @@ function restoreEnvFileOptions() {
     try {
       process.execve(process.execPath, words, { ...process.env, NODE_OPTIONS: `${own} ${lost}` });
     } catch {
-      // Windows and the permission model do not allow it.
+      // Re-executing is not possible on Windows or under Node's permission model.
     }
   }
   process.stderr.write(
@@ -186,7 +186,10 @@ function restoreEnvFileOptions() {
   );
 }
 
-/** Mocks such as nock miss a request that axios sends to a proxy. This process is captured without one. */
+/**
+ * Unsets the sidecar's proxy in test runners, because mocks such as nock miss requests that axios sends to a proxy. The
+ * process is still captured by this hook.
+ */
 function hideProxyFromTests() {
   const isTestRunner =
     process.env.NODE_TEST_CONTEXT ||

@@ -25,11 +25,11 @@ const NO_REPORT =
 
 export type EnvoyCall = {
   /**
-   * - request: it has hits of `requests`. It is decided, and charged only if it is allowed.
-   * - report: it has hits of other units. They were used already, so they are always charged.
-   * - total: it has only hits of `total_tokens`. It is a report if one is pending, and otherwise an estimate before a
-   *   call.
-   * - check: it has no hits, and is charged nothing.
+   * The kind of call, by the units of its descriptors' hits.
+   * - request: has `requests` hits. It is decided, and charged only if it is allowed.
+   * - report: has hits in other units. These were already consumed, so they are always charged.
+   * - total: has only `total_tokens` hits. It is a report if one is pending, and otherwise an estimate before a call.
+   * - check: has no hits, and is not charged.
    */
   readonly kind: 'request' | 'report' | 'total' | 'check';
   readonly wanted: Pick<CallRequest, 'call' | 'cost' | 'metering' | 'isUnbounded' | 'why'>;
@@ -40,7 +40,7 @@ type InvalidCall = { readonly kind: 'invalid'; readonly denial: Denial };
 
 const NAME_KEYS: readonly string[] = ['agent', 'user', 'session', 'tool', 'model', 'upstream'];
 
-/** An entry `tag:NAME` has the value of that tag. */
+/** The key prefix for tags: the descriptor entry `tag:NAME` sets the tag NAME. */
 const TAG = 'tag:';
 
 /** The values of the entry `unit`, which specifies what the hits of its descriptor count. */
@@ -125,7 +125,7 @@ function kindOf(hits: Hits): EnvoyCall['kind'] {
 
 /**
  * Converts hits to usage, or returns undefined if no descriptor counts tokens or dollars. Any unattributed part of a
- * total counts as output, the most expensive kind.
+ * token total counts as output tokens, which are the most expensive.
  */
 function toUsage({ requests: _, compute_ms: __, ...hits }: Hits): Usage | undefined {
   if (Object.keys(hits).length === 0) return undefined;
@@ -135,7 +135,10 @@ function toUsage({ requests: _, compute_ms: __, ...hits }: Hits): Usage | undefi
   return { inputTokens, cacheReadTokens, cacheWriteTokens, outputTokens };
 }
 
-/** A cost of 0 would pass a limit that is used up. So each amount reserves at least 1, which `use` then refunds. */
+/**
+ * Builds the call to check. Each amount is at least 1, because a cost of 0 would pass an exhausted limit. The excess is
+ * refunded when `use` is charged.
+ */
 function toCallMessage({ names, hits }: DescribedCall, usage: Usage | undefined): CallMessage {
   const message = create(CallSchema, { ...names, kind: CallKind.HTTP, estimated: true });
   for (const [key, value] of Object.entries(names))
@@ -166,7 +169,8 @@ function withRequests(one: CallCost, requests: number): CallCost {
   return cost;
 }
 
-// Reads Envoy's descriptors. Together they describe one call: their entries name it, and their hits are its amounts.
+// Parses Envoy's descriptors. Together they describe one call: their entries identify it, and their hits are its
+// amounts.
 
 /**
  * Entries with unknown keys are ignored. If several descriptors share a unit, the largest value is used, because a
@@ -196,7 +200,10 @@ function addNames(names: DescribedCall['names'], { entries }: RateLimitDescripto
   }
 }
 
-/** A refund counts as 0: there is no proof that its hits were ever charged. */
+/**
+ * Returns a descriptor's hits. Negative hits (a refund) count as 0, because there is no proof that they were ever
+ * charged.
+ */
 function hitsOf({ hitsAddend, isNegativeHits }: RateLimitDescriptor, request: RateLimitRequest): bigint {
   return isNegativeHits ? 0n : (hitsAddend ?? BigInt(Math.max(1, request.hitsAddend)));
 }

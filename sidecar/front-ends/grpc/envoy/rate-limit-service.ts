@@ -69,16 +69,17 @@ export function createRateLimitService(context: LimitsContext): Handlers<typeof 
   };
 }
 
-/** A report counts even if its connection has closed. */
+/** A placeholder for a closed connection. A usage report is charged even if its connection has closed. */
 const CLOSED: CallerConnection = { id: 0, isOpen: false };
 
 /** Maximum number of callers tracked for pending reports. Callers choose their own names, so this must be bounded. */
 const MAX_CALLERS = 10_000;
 
 /**
- * Counts, for each agent and user, the allowed calls whose tokens are not reported yet. agentgateway sends an estimate
- * before a call in the same form as the report after it, and only this count tells them apart. A count that is too high
- * charges a denied call. One that is too low, as after a restart, loses a total that no longer fits.
+ * Counts, for each agent and user, the allowed calls whose tokens have not been reported yet. agentgateway sends its
+ * estimate before a call in the same format as its report afterwards, and only this count tells them apart. If the
+ * count is too high, a denied call is charged. If it is too low, as after a restart, a reported total that exceeds the
+ * limit is not charged.
  */
 class DueReports {
   readonly #counts = new RecentTable<number, string>(MAX_CALLERS);
@@ -211,7 +212,7 @@ class RateLimitRpc {
 
 // Responses to Envoy. Envoy adds their headers to its own response, and sends a denial body with its own status code.
 
-/** The status of each descriptor shows the tightest enforced limit of the call. */
+/** Builds the response for an allowed call. Each descriptor's status shows the call's tightest enforced limit. */
 function toAllowedResponse(
   descriptors: number,
   standings: readonly Standing[],
@@ -264,7 +265,7 @@ function toStatus(code: Code, limit: ShownLimit | undefined): Status {
     code,
     currentLimit: { name, requestsPerUnit: toUint32(quota), unit },
     limitRemaining: toUint32(remaining),
-    // Envoy drops fractions of a second, and a client that waits less is denied again.
+    // Round up to whole seconds, because Envoy truncates fractions and a client that retries too early is denied again.
     ...(Number.isFinite(resetMs) && {
       durationUntilReset: durationFromMs(Math.ceil(resetMs / 1_000) * 1_000),
     }),

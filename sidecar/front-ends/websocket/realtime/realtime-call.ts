@@ -16,7 +16,10 @@ type KnownSocket = Pick<Handshake, 'context' | 'request'>;
 /** The requested model, the served model and the previous response id, where known. */
 type KnownCall = { readonly [Name in 'model' | 'served' | 'previous']?: string | undefined };
 
-/** No cap bounds the audio that the provider has buffered, so strict limits deny these calls. */
+/**
+ * The endpoint for realtime calls. They are marked unbounded, because nothing caps the audio that the provider has
+ * buffered, so strict limits deny them.
+ */
 const REQUESTS = changeFacts(responses, ({ calls, body }) => ({
   body,
   stream: true,
@@ -75,7 +78,7 @@ function isReadable({ context, request }: KnownSocket, { model, served }: KnownC
 }
 
 /**
- * A token of output is 50 ms of audio, which is 3,200 characters of 24 kHz PCM in base64. The estimate assumes about
+ * One output token is 50 ms of audio, or 3,200 characters of base64-encoded 24 kHz PCM. The estimator assumes about
  * four bytes of text per token.
  */
 const AUDIO_BYTES_PER_TEXT_BYTE = 800;
@@ -146,7 +149,7 @@ function toTokens(input: unknown, cached: unknown, output: unknown): MediaTokens
   return { inputTokens: countOf(input) - cacheReadTokens, cacheReadTokens, outputTokens: countOf(output) };
 }
 
-/** More than any call uses, and small enough for exact sums. */
+/** Maximum plausible usage count. It exceeds any real call, and is small enough for exact sums. */
 const MAX_COUNT = 2 ** 31;
 
 function countOf(value: unknown): number {

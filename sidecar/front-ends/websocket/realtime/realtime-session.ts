@@ -80,7 +80,7 @@ export class RealtimeSession implements Session {
   }
 
   tick(): void {
-    // A stop interrupts running responses by itself.
+    // Check only idle sessions, because a stop already interrupts running responses.
     if (this.#running.size === 0) closeIfForbidden(this.#socket, this.#toCall());
   }
 
@@ -103,7 +103,7 @@ export class RealtimeSession implements Session {
     });
   }
 
-  /** Later events of the agent wait for the decision, so that their order is kept. */
+  /** Decides a `response.create`. Later events from the agent wait for the decision, to preserve their order. */
   #create(message: Message, eventId: string): void {
     const socket = this.#socket;
     const metered = this.#toCall();
@@ -204,7 +204,10 @@ export class RealtimeSession implements Session {
     this.#adopt(metered, (call) => queueMicrotask(() => call.receive(NO_BYTES, true)));
   }
 
-  /** If the error is about another event after all, the response is decided again when it is announced. */
+  /**
+   * Fails the unannounced response that an error event refers to. If the provider starts that response anyway, it is
+   * decided again when it is announced.
+   */
   #reject(error: JsonObject, event: Buffer): void {
     const at = this.#unannounced.findIndex(({ eventId }) => eventId === textOf(error.event_id));
     if (at >= 0) this.#unannounced.splice(at, 1)[0]?.call.reject(400, NO_FIELDS, event);

@@ -1,5 +1,5 @@
-// Decides the tool calls of realtime responses before the agent sees them. From the first event of a tool call until
-// its response is done, all events wait here. A denied call is removed, and the model gets an error as its result.
+// Decides the tool calls of realtime responses before the agent sees them. All events are buffered from the first event
+// of a tool call until its response is done. A denied call is removed, and the model receives an error as its result.
 
 import { type JsonObject, mapOf, mapsOf, parseJson, textOf } from '../../../protocol/json/json.ts';
 import { isUnknownCall } from '../../../protocol/openai/responses/tool-types.ts';
@@ -78,7 +78,7 @@ export class ToolGate {
       this.#isCompleted = response.status === 'completed';
   }
 
-  /** Decides the calls. Later events of the upstream wait. */
+  /** Decides the buffered tool calls. Later upstream events are queued in the meantime. */
   #decide(): void {
     const { context, caller, upstream } = this.#socket;
     const decisions = new ToolDecisions(context, caller.toModelCaller({ ...NO_FACTS, model: this.#model }));

@@ -33,7 +33,7 @@ export function previewDenialOf(
   return preview.kind === 'deny' ? preview.denial : undefined;
 }
 
-/** Ends the session if such a call is forbidden, by a stop or by a policy that came later. */
+/** Ends the session if this call is now forbidden, by a stop or by a policy that was added after the session opened. */
 export function closeIfForbidden(socket: ProxiedSocket, call: RealtimeCall): void {
   if (socket.isClosing) return;
   const found = previewDenialOf(socket, call);

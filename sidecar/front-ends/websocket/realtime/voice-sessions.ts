@@ -34,13 +34,16 @@ function modelOf({ kind, target: { pathAndQuery } }: SocketRequest): string | un
   return isPlain && model !== '' ? model : undefined;
 }
 
-/** A voice session whose cost cannot be read. It is one call from open to close, and its messages pass as they are. */
+/**
+ * A voice session that cannot be metered. It counts as one call from open to close, and its messages are forwarded
+ * unchanged.
+ */
 class UnreadSession implements Session {
   readonly #socket: ProxiedSocket;
   readonly #unread: RealtimeCall;
   readonly #call: SocketCall;
 
-  /** No message passes until the call is allowed. */
+  /** No message is forwarded until the call is allowed. */
   constructor(socket: ProxiedSocket) {
     const peers = [socket.agent, socket.upstream];
     this.#socket = socket;

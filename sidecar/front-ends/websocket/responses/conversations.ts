@@ -1,5 +1,5 @@
-// The conversations on open sockets. On a socket an agent sends only what is new, with the id of the last response.
-// Runaway detection, tool rules and cheaper models need the whole history, so the sidecar keeps it in memory.
+// The conversations on open WebSockets. On a WebSocket, an agent sends only the new items and the id of the previous
+// response. Runaway detection, tool rules and cheaper models need the full history, so the sidecar keeps it in memory.
 
 import type { BodyMemory, Claim, Claimant } from '../../http/body-memory.ts';
 
@@ -9,13 +9,13 @@ export type KeptConversation = {
   readonly id: string;
   /** The conversation items as seen by the agent, as comma-separated JSON objects. */
   readonly items: Buffer;
-  /** The JSON value of `previous_response_id` for what precedes these items. */
+  /** The JSON value of `previous_response_id` that refers to the history before these items. */
   readonly root: string;
   /** The model used upstream; undefined if the response was modified before the agent received it. */
   readonly model: string | undefined;
 };
 
-/** Keeps the latest conversation of each lane, until its memory is needed for another body. */
+/** Keeps the latest conversation of each lane (`stream_id`), until its memory is needed for another body. */
 export class Conversations {
   /** Maximum size of one conversation. */
   readonly maxBytes: number;

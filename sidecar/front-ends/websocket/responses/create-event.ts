@@ -1,4 +1,5 @@
-// A `response.create` in two forms: with its whole history, for the decision, and as short as the upstream allows.
+// A `response.create` event in two forms: with its full history, for the decision, and in the shortest form that the
+// upstream accepts.
 
 import { type JsonObject, mapsOf } from '../../../protocol/json/json.ts';
 import { RequestDocument } from '../../../protocol/tool-calls/request-document.ts';
@@ -14,7 +15,7 @@ const PREVIOUS = 'previous_response_id';
 export class CreateEvent {
   /** The event as an agent would send it over HTTP. */
   readonly whole: Buffer;
-  /** See `KeptConversation`. */
+  /** The `previous_response_id` that precedes the known history. See `KeptConversation.root`. */
   readonly root: string;
   readonly #given: EventFields;
   /** The conversation that `whole` starts with. */
@@ -48,7 +49,7 @@ export class CreateEvent {
     const fields = decided === this.whole ? given : EventFields.of(decided);
     const model = fields?.text('model') ?? '';
     if (earlier === undefined) return { message: decided, model };
-    // An agent that changes the model itself gets what it asked for.
+    // If the agent changed the model itself, forward its event unchanged.
     const hasModel = earlier.model === model || (earlier.model !== undefined && fields === given);
     if (fields === undefined || isFollowUp || !hasModel) return { message: toReplayed(decided), model };
     if (fields === given) return { message: given.bytes, model };
@@ -108,7 +109,10 @@ function withInput(
   return Buffer.concat([...parts, event.bytes.subarray(from)]);
 }
 
-/** Reasoning that is neither stored nor returned encrypted cannot be sent back, nor can ids that depend on it. */
+/**
+ * Prepares a full history for resending. Removes reasoning items that are neither stored nor encrypted, and the ids
+ * that depend on them, because they cannot be sent back.
+ */
 function toReplayed(event: Buffer): Buffer {
   if (!event.includes('"reasoning"')) return event;
   const request = new RequestDocument(event);

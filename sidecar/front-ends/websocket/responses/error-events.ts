@@ -1,4 +1,5 @@
-// The error events of Responses over WebSocket. They carry the status and the headers that HTTP would have had.
+// The error events of the Responses API over WebSocket. They carry the status and headers that an HTTP response would
+// have had.
 
 import { CODEX } from '../../../../lib/agent-env/clients.ts';
 import { type JsonObject, mapOf, numberOf, parseJson } from '../../../protocol/json/json.ts';
@@ -7,11 +8,11 @@ import type { Fields } from '../../../transport/http1/fields.ts';
 import type { EventFields } from '../event-fields.ts';
 
 /**
- * Renders a denial. Codex reads `headers` next to the error, and the SDKs declare them within it.
+ * Renders a denial as an error event. Codex reads `headers` next to the error, whereas the SDKs declare them inside it.
  *
- * Codex (seen with 0.177) needs two other forms. It gives up after an error with 429, but waits after a response that
- * has failed with the same error. It retries a call twelve times after 403, and not at all after 400, whose whole event
- * it prints.
+ * Codex (observed with 0.177) needs two special cases. It gives up after an error event with status 429, but waits
+ * after a failed response with the same error. It retries a call twelve times after 403, and never after 400, for which
+ * it prints the entire event.
  */
 export function toErrorEvent({ status, headers: given, body }: HttpResponse, userAgent = ''): string {
   const headers = Object.fromEntries(given);
@@ -53,8 +54,8 @@ export function readErrorEvent(event: Buffer): {
 }
 
 /**
- * Declines a `response.steer` as a model without steering does. The upstream would start a response of its own for it,
- * which could be neither held nor capped.
+ * Rejects a `response.steer` in the same way as a model that does not support steering. Otherwise the upstream would
+ * start a new response, which could be neither held nor capped.
  */
 export function toSteerFailure(steer: EventFields): string {
   const error = {

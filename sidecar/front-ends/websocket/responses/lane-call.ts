@@ -20,7 +20,7 @@ const CONTINUABLE = /^response\.(?:completed|incomplete|done)$/;
 /** How long to wait after a mid-response error for `response.failed`, which carries the usage. */
 const AFTER_ERROR_MS = 500;
 
-/** The lane of a call. */
+/** The lane that a call runs in: the sequence of calls with the same `stream_id`. */
 type CallLane = {
   /** Called before each request to the upstream. */
   sending(): void;
@@ -127,7 +127,7 @@ export class LaneCall {
     this.#id = /^(?:failed|cancelled)$/.test(response?.text('status') ?? '')
       ? ''
       : (response?.text('id') ?? '');
-    // Some servers send items only here.
+    // Some servers send the output items only in the final event.
     if (response !== undefined && this.#outputBytes === 0)
       this.#keep(listItems(response.value('output')) ?? NO_BYTES);
   }

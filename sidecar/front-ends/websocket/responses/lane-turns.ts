@@ -42,7 +42,7 @@ export class LaneTurns {
 
   #isOfEnded(type: string, id: string, event: EventFields | undefined): boolean {
     if (id !== '') return type !== 'response.created' && this.#ids.includes(id);
-    // Any other error rejects the new request, or is about the socket.
+    // Any other error applies to the new request, or to the socket itself.
     if (ERROR_TYPE.test(type)) return numberOf(event) === this.#nextNumber && !event?.span('status');
     return this.#wasAnnounced && NEVER_FIRST.test(type);
   }

@@ -38,7 +38,9 @@ type Lane = {
   call: LaneCall | undefined;
 };
 
-/** The response to a skipped warm-up. Codex shows nothing, and sends its real call on a new socket. */
+/**
+ * The response to a skipped warm-up request. Codex displays nothing for it, and sends its real call on a new socket.
+ */
 const WARM_UP_SKIPPED = JSON.stringify({
   type: 'error',
   status: 400,
@@ -58,7 +60,10 @@ export class ResponsesSession implements Session {
   /** Totals of the queued events across all lanes. */
   readonly #waiting = { events: 0, bytes: 0 };
   #hasNamedLanes = false;
-  /** Text events of one call that came in one read. They pass through its `Exchange` together, as they do over HTTP. */
+  /**
+   * The text events of one call that arrived in one read. They are passed to its `Exchange` together, as they are over
+   * HTTP.
+   */
   #text: { readonly call: LaneCall; readonly events: Buffer[] } | undefined;
 
   constructor(socket: ProxiedSocket, conversations: Conversations) {
@@ -111,7 +116,7 @@ export class ResponsesSession implements Session {
     else if (!OF_ANSWER.test(type)) this.#socket.toAgent(message);
     else if (call?.isRunning) call.receive(type, data);
     else if (ERROR_TYPE.test(type)) this.#socket.toAgent(message);
-    // Nothing has decided this output, or the tool calls in it.
+    // Close the socket, because this output and its tool calls were never submitted for a decision.
     else this.#socket.close(CLOSE.failed, 'The upstream sent a response that no call asked for.');
   }
 
@@ -149,7 +154,7 @@ export class ResponsesSession implements Session {
     this.#advance(lane);
   }
 
-  /** Starts the next call of a free lane. */
+  /** Starts the next queued call of an idle lane. */
   #advance(lane: Lane): void {
     const socket = this.#socket;
     const event = lane.call === undefined && !socket.isClosing ? lane.waiting.shift() : undefined;
@@ -175,7 +180,7 @@ export class ResponsesSession implements Session {
     lane.call.start(this.#endpoint);
   }
 
-  /** A lane may continue from the response of another. */
+  /** Builds the event with its history. A call may continue a response from a different lane. */
   #toCreateEvent(event: EventFields): CreateEvent {
     const conversations = this.#conversations;
     const previous = event.text('previous_response_id');
@@ -206,7 +211,8 @@ function laneOf(event: Buffer): string {
   return EventFields.of(event)?.text('stream_id') ?? '';
 }
 
-// Codex opens each socket with a warm-up, a `response.create` that generates nothing. It works as well without one.
+// Codex opens each socket with a warm-up: a `response.create` that generates nothing. Codex works equally well if it is
+// skipped.
 
 /** Whether this is a Codex warm-up that would take request quota or a queue position from the next call. */
 function isCostlyWarmUp(

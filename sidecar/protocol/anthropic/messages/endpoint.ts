@@ -26,7 +26,7 @@ export const turns: TurnDialect = {
       : blocks.map((block) => ofCaller(block, role === 'user'));
   },
   note: { kind: 'added', toItem: (content) => ({ role: 'user', content }) },
-  // While a provider tool is waiting for results, the API accepts no other content.
+  // No note can be added while a provider tool is waiting for results, because the API then accepts no other content.
   barsNote: ({ messages }) => {
     const blocks = blocksOf(messages);
     const answered = new Set(blocks.flatMap((block) => block.tool_use_id ?? []));
@@ -37,7 +37,7 @@ export const turns: TurnDialect = {
     blocksOf(messages).some(({ type }) => textOf(type).endsWith('thinking')),
 };
 
-/** A `fallback` block has a `trigger`. */
+/** The shape of a content block. Only the `trigger` of a `fallback` block is read. */
 const BLOCK = { trigger: 'detail' } as const;
 
 /** A non-streaming response. */
@@ -94,7 +94,6 @@ function ofCaller(block: JsonObject, isOfUser: boolean): ConversationPiece {
     : { kind: 'message', content: block, isOfUser };
 }
 
-/** Creates a usage reader for one response, streamed or not. */
 function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   const report = new MessageUsage();
   return createEitherReader(asked, head, (isStream) =>

@@ -31,7 +31,10 @@ type ReportedFields = { [Name in (typeof COUNTS)[number]]?: number | undefined }
   [Name in (typeof WORDS)[number]]?: string | undefined;
 };
 
-/** Far more than a request can have. It bounds the memory used for a faulty stream. */
+/**
+ * Maximum number of model fallbacks tracked. It far exceeds any real request, and bounds the memory used for a faulty
+ * stream.
+ */
 const MAX_HANDOVERS = 64;
 
 /** An entry of `usage.iterations`. */
@@ -105,8 +108,8 @@ export class MessageUsage implements UsageCollector, Attempts {
 }
 
 /**
- * Counts are cumulative, so the last one wins. An absent or null field keeps its earlier value. So does an input count
- * of 0, which some servers send for counts that they do not repeat.
+ * Merges a usage report into the earlier ones. Counts are cumulative, so the last one wins. An absent or null field
+ * keeps its earlier value. So does an input count of 0, which some servers send for counts that they do not repeat.
  */
 function merge(known: ReportedFields, reported: ReportedFields): ReportedFields {
   const merged: ReportedFields = {};
@@ -179,7 +182,10 @@ function toUsage(reported: ReportedFields): Usage {
 // model's refusal reports its tokens whether or not it is billed. It is free only before any output, and only in some
 // categories (`build-with-claude/refusals-and-fallback/pricing` and `server-side-fallback/pricing` in Claude's docs).
 
-/** Consumes `stop_details` or a `trigger`. True for a model's refusal that is free if it comes before any output. */
+/**
+ * Consumes `stop_details` or a `trigger`. Returns true for a model refusal that is not billed if it occurs before any
+ * output.
+ */
 function readIsFreeRefusal(scan: JsonScan): boolean {
   const fields: { type?: string | undefined; category?: string | undefined } = {};
   readFieldsIfObject(scan, REFUSAL_KEYS, (name) => {
@@ -189,8 +195,8 @@ function readIsFreeRefusal(scan: JsonScan): boolean {
 }
 
 /**
- * The usage of a message with these top-level counts. Its counts are those of the last attempt and of every other billed
- * prompt. Searches count for the total, and not for any part.
+ * Returns the billed usage of a message with these top-level counts: the last attempt, plus every other billed prompt.
+ * Web searches are counted in the total only, not per attempt.
  */
 function billedUsage(message: Usage, { iterations, freeHandovers, isFreeStop }: Attempts): Usage {
   if (iterations.length === 0 && !isFreeStop) return message;
@@ -216,7 +222,10 @@ function billedUsage(message: Usage, { iterations, freeHandovers, isFreeStop }: 
   };
 }
 
-/** The billed prompts before the last one of a fallback. A model has several if it runs the provider's tools. */
+/**
+ * Returns the usage of the billed prompts that precede a fallback's final prompt. A model has several prompts if it
+ * runs provider tools.
+ */
 function billedBefore(iterations: readonly Iteration[], freeHandovers: readonly boolean[]): Usage[] {
   const prompts = iterations.flatMap(({ type, usage }) => (type === 'message' ? [usage] : []));
   return [...Map.groupBy(prompts, ({ model }) => model).values()]

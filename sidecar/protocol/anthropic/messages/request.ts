@@ -61,7 +61,6 @@ export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new MessagesRequest(scan));
 }
 
-/** The fields read so far. */
 class MessagesRequest implements RequestReader<Field> {
   private readonly scan: JsonScan;
   private readonly input: InputMeter;
@@ -160,7 +159,10 @@ class MessagesRequest implements RequestReader<Field> {
     return this.listsFallbacks ? { ...facts, isTiedToModel: true } : facts;
   }
 
-  /** Other models may run the call again, each with its own cap and price, and each attempt may be billed. */
+  /**
+   * Reads `fallbacks`. Each fallback model may rerun the call with its own cap and price, and each attempt may be
+   * billed.
+   */
   private *readFallbacks(): Steps {
     const { scan } = this;
     const isList = scan.peek() === OPEN_ARRAY;

@@ -37,7 +37,6 @@ const ANSWER = shapeOf({
   trace: shapeOf({ promptRouter: shapeOf({ invokedModelId: 'model' }) }),
 });
 
-/** Creates a usage reader for one response, streamed or not. */
 function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   return readerFor(
     head,

@@ -10,7 +10,7 @@ export const turns: TurnDialect = {
           { kind: 'answer', content: mapsOf(content).map(({ text }) => text) },
           ...mapsOf(content).flatMap(toCalls),
         ]
-      : // Cache points move from call to call.
+      : // Skip cache points, which move between calls.
         mapsOf(content).flatMap((block) => (block.cachePoint === undefined ? ofCaller(block) : [])),
   // Some models require roles to alternate.
   note: {

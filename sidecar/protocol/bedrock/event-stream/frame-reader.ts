@@ -5,7 +5,7 @@ import type { AnswerEnd, UsageReader } from '../../protocol.ts';
 import { CHECKSUM_BYTES, eventTypeOf, FAILURE, PRELUDE_BYTES, payloadAt } from './frame.ts';
 import { FrameCursor } from './frame-cursor.ts';
 
-/** Maximum size of a fragmented frame that is buffered. */
+/** Maximum size of a frame that is buffered when it spans several chunks. */
 const MAX_KEPT_BYTES = 65_536;
 const EMPTY = Buffer.alloc(0);
 
@@ -64,7 +64,7 @@ export class FrameReader implements UsageReader {
   }
 
   end(): Buffer {
-    // Usage reported before the final event is only the initial count.
+    // If the stream ends before its final event, any usage reported so far is only the initial count.
     this.#hasFailed ||= this.usage() !== undefined;
     return EMPTY;
   }

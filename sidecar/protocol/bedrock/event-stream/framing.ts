@@ -8,9 +8,9 @@ import { CHECKSUM_BYTES, eventTypeOf, FAILURE, PRELUDE_BYTES, payloadAt, toFrame
 import { FrameCursor } from './frame-cursor.ts';
 
 /**
- * How events are put into frames.
- * - typed: the frame names the type. The dialect sees `{TYPE: payload}`, as the users of an AWS SDK do.
- * - chunks: each frame is a chunk, and the dialect sees the event in it.
+ * How events are packed into frames.
+ * - typed: the frame names the type. The dialect sees `{TYPE: payload}`, as users of an AWS SDK do.
+ * - chunks: each frame is a chunk, and the dialect sees the event that it contains.
  */
 type Packing = 'typed' | 'chunks';
 

@@ -8,7 +8,7 @@ import { jsonParsers } from '../../read-request/request-reader.ts';
 import { TokenUsage } from '../token-usage.ts';
 import { parseBatchInSteps, parseInSteps } from './request.ts';
 
-/** The vectors do not count as output, because the model generates no text. */
+/** The shape of an embeddings response. The vectors do not count as output, because the model generates no text. */
 const ANSWER = shapeOf({
   embedding: 'result',
   embeddings: 'result',

@@ -70,7 +70,7 @@ export function generate(model: string, stream: boolean): Endpoint {
   };
 }
 
-// Clients invent ids for results whose calls have none. So calls and results are paired by order, as the API does.
+// Calls and results are paired by order, as the API does, because clients invent ids for results whose calls have none.
 
 function toCalls(part: JsonObject): ConversationPiece[] {
   const call = fieldOf(part, 'functionCall');

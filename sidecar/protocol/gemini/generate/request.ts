@@ -66,7 +66,6 @@ export function parseInSteps(scan: JsonScan, model: string, stream: boolean): St
   return parseBody(scan, FIELDS, new GenerateRequest(scan, model, stream));
 }
 
-/** The fields read so far. */
 class GenerateRequest implements RequestReader<Field> {
   private readonly scan: JsonScan;
   private readonly input: InputMeter;

@@ -55,7 +55,6 @@ function endpointOf(cap: number | undefined): Endpoint {
   return { ...jsonParsers(parseInSteps), createUsageReader };
 }
 
-/** The fields read so far. */
 class InteractionRequest implements RequestReader<Field> {
   private readonly scan: JsonScan;
   private readonly input: InputMeter;

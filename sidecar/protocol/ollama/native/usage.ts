@@ -34,7 +34,10 @@ const KEYS = new JsonKeyTable([
 ]);
 type Key = (typeof KEYS.names)[number];
 
-/** Buffers at most one key, however long an object is. It does not validate: a malformed one reports what was seen. */
+/**
+ * Reads usage from JSON lines. It buffers at most one key, however long an object is. It does not validate: for a
+ * malformed object it reports the counts seen so far.
+ */
 export class LinesReader implements UsageReader {
   outputBytes = 0;
   ending: AnswerEnd = 'open';

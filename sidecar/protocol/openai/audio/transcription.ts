@@ -26,7 +26,7 @@ const NO_CAP =
   'No field bounds the tokens of a transcript, and the limit is strict: use a model that is billed by the second, or give the limit `reserve: Learned`.';
 
 export const transcriptions = audioEndpoint((format) => format.endsWith('json'));
-/** A translation reports no usage in any format. */
+/** The translations endpoint, which reports no usage in any response format. */
 export const translations = audioEndpoint(() => false);
 
 function audioEndpoint(reportsUsage: (format: string) => boolean): Endpoint {
@@ -48,7 +48,7 @@ function audioEndpoint(reportsUsage: (format: string) => boolean): Endpoint {
   });
 }
 
-/** Partial seconds are rounded up. */
+/** Returns the price quote for a recording. Partial seconds are rounded up. */
 function quoteOf(file: Buffer, promptBytes: number, isReported: boolean): Quote {
   const ms = audioMsOf(file);
   const secondsAt = (bytesPerS: number): number =>

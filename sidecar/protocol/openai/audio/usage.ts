@@ -25,10 +25,13 @@ const STREAM: StreamShape = {
 
 /** Mistral reports `prompt_audio_seconds` alongside its tokens. */
 const SECONDS = new JsonKeyTable(['seconds', 'prompt_audio_seconds']);
-/** Far longer than any recording that an API accepts. */
+/** The maximum plausible duration. It far exceeds any recording that an API accepts. */
 const MAX_SECONDS = 10_000_000;
 
-/** Audio, plain text and subtitles report no usage. `spoken` is the side of the call that is audio. */
+/**
+ * Creates a usage reader for the audio API. Audio, plain text and subtitle responses report no usage. `spoken` says
+ * whether the call's input or its output is audio.
+ */
 export function createAudioReader(head: AnswerHead, spoken: 'inputTokens' | 'outputTokens'): UsageReader {
   const report = new LastUsage((scan) => readUsage(scan, spoken));
   const type = head.contentType.toLowerCase();

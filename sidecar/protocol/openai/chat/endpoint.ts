@@ -34,7 +34,10 @@ const CHUNK = { ...OUTERMOST, choices: shapeOf(REPORT), x_groq: shapeOf(REPORT) 
 /** The text fields of a delta. Images and audio are in other fields. */
 const DELTA = shapeOf({ content: 'text', reasoning: 'text', reasoning_content: 'text', tool_calls: 'text' });
 
-/** A delta with one text field, and its choice. Tokens in `logprobs` may reveal a tool call, so they do not match. */
+/**
+ * Matches a choice whose delta has one text field. A choice with `logprobs` tokens does not match, because they may
+ * reveal a tool call.
+ */
 const TEXT_DELTA = objectWith(
   `"(?:content|reasoning|reasoning_content)":${TEXT}`,
   '(?:"role":"assistant"|"(?:content|reasoning|reasoning_content|refusal|tool_calls)":null)',
@@ -93,9 +96,9 @@ class ChoiceUsage implements UsageCollector {
     this.#choices = choices;
   }
 
-  /** A choice without a report is assumed to have the average input of the others. */
+  /** The total usage. A choice without a report is assumed to have the average input of the others. */
   get usage(): Usage | undefined {
-    // More reports than choices can only be cumulative.
+    // If there are more reports than choices, the reports must be cumulative.
     if (this.#last === undefined || !this.#hasTimings || this.#reports > this.#choices) return this.#last;
     const scale = this.#choices / this.#reports;
     return {

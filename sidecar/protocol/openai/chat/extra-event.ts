@@ -1,4 +1,5 @@
-// Removes from a stream the usage event that only the sidecar asked for. All other bytes keep their order and timing.
+// Removes the usage event from a stream if the sidecar requested it and the client did not. All other bytes keep their
+// order and timing.
 
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
@@ -10,7 +11,10 @@ import type { EventFilter } from '../../read-answer/stream-reader.ts';
 
 const LOWER_N = 0x6e;
 
-/** All but the first two fields carry response content, which a server sends whether or not usage was requested. */
+/**
+ * The fields that identify a usage-only chunk. All but the first two carry response content, which a server sends
+ * whether or not usage was requested.
+ */
 const FIELDS = new JsonKeyTable([
   'choices',
   'usage',
@@ -25,7 +29,7 @@ const FIELDS = new JsonKeyTable([
   'web_search',
 ]);
 
-/** A bit for each field, by its index. */
+/** A bitmask of the required fields, by their index in FIELDS. */
 const NEEDED = (1 << FIELDS.names.indexOf('choices')) | (1 << FIELDS.names.indexOf('usage'));
 
 const OPEN_ARRAY = 0x5b;
@@ -38,9 +42,9 @@ const EMPTY = Buffer.alloc(0);
 const MAX_HELD_BYTES = MAX_EVENT_BYTES;
 
 /**
- * Removes the extra events from one stream. Complete events are passed on with the chunk in which they arrived. An
- * incomplete event is buffered only while it could be the extra one: until a non-empty `choices`, and for at most 64
- * KiB. That delays no client, because an event takes effect only at its empty line.
+ * Removes the extra usage events from one stream. Complete events are forwarded with the chunk in which they arrived.
+ * An incomplete event is buffered only while it could be a usage event: until a non-empty `choices` appears, and for at
+ * most 64 KiB. This delays no client, because an event takes effect only at its terminating empty line.
  */
 export class ExtraEventFilter implements EventFilter {
   /** The start and end offsets, in the stream, of this chunk's extra events. */
@@ -93,7 +97,7 @@ export class ExtraEventFilter implements EventFilter {
     return total;
   }
 
-  /** False if the incomplete event is certainly not the extra one. */
+  /** Whether the incomplete event could still be the extra usage event. */
   private couldBeExtra({ bytes, start, end, from, isLong }: SseEvents): boolean {
     if (isLong) return false;
     const json = spaceEnd(bytes, start, end);
@@ -130,8 +134,9 @@ export class ExtraEventFilter implements EventFilter {
   }
 }
 
-// Recognizes the chunks that a stream has only because usage was requested. Servers add fields of their own to them,
-// such as llama-server's `timings`. Clients that did not ask fail on such a chunk, because they read `choices[0]`.
+// Recognizes the chunks that appear in a stream only because usage was requested. Servers may add their own fields to
+// them, such as llama-server's `timings`. Clients that did not request usage fail on such a chunk, because they read
+// `choices[0]`.
 
 /**
  * True if `choices` is empty, `usage` is an object, and the chunk has no error, content filter results or sources.

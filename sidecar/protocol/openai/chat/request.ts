@@ -70,7 +70,6 @@ export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new ChatRequest(scan));
 }
 
-/** The fields read so far. */
 class ChatRequest implements RequestReader<Field> {
   private readonly scan: JsonScan;
   private readonly input: InputMeter;
@@ -163,7 +162,7 @@ class ChatRequest implements RequestReader<Field> {
 
   facts(closingBrace: number): RequestFacts {
     const { cap } = this;
-    // Ollama reads 0 as no cap. Other servers accept it only to score the prompt that they echo.
+    // Ollama treats a cap of 0 as no cap. Other servers accept 0 only for scoring an echoed prompt.
     const scores = this.echoes && this.isCompletion && !cap.hasOverride;
     const tokens = scores ? cap.tokens : cap.tokens || undefined;
     const answers = Math.max(1, Math.min(this.choices * this.prompts, Number.MAX_SAFE_INTEGER));

@@ -27,12 +27,11 @@ import { LastUsage, readInputMedia } from '../token-usage.ts';
 const FIELDS = new JsonKeyTable(['model', 'input', 'user']);
 type Field = (typeof FIELDS.names)[number];
 
-/** The vectors do not count as output, because the model generates no text. */
+/** The shape of an embeddings response. The vectors do not count as output, because the model generates no text. */
 const ANSWER = shapeOf({ data: 'result', usage: 'usage', model: 'model', error: 'error' });
 
 const COUNTS = new JsonKeyTable(['prompt_tokens', 'total_tokens', 'prompt_tokens_details', ...COST_FIELDS]);
 
-/** The fields read so far. */
 class EmbeddingsRequest implements RequestReader<Field> {
   private readonly scan: JsonScan;
   private readonly input: InputMeter;
@@ -83,7 +82,7 @@ function createUsageReader(_asked: Asked, head: AnswerHead): UsageReader {
   return readerFor(head, new AnswerReader(ANSWER, new LastUsage(readUsage)), false);
 }
 
-/** All tokens are input, and some servers report only their total. */
+/** Reads the usage of an embeddings response. All tokens are input, and some servers report only the total. */
 function readUsage(scan: JsonScan): Usage | undefined {
   let inputTokens = -1;
   let media: Usage['media'];

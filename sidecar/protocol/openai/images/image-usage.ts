@@ -30,7 +30,6 @@ export function readSvgUsage(scan: JsonScan): Usage | undefined {
 /** The field that names the model of an SVG, in the request and in the report. */
 export const MODEL = new JsonKeyTable(['model']);
 
-/** Consumes an object, and returns its `model`. */
 function modelIn(scan: JsonScan): string | undefined {
   let model: string | undefined;
   readFieldsIfObject(scan, MODEL, () => {

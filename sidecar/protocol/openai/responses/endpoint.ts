@@ -44,7 +44,6 @@ function toPiece(item: JsonObject): ConversationPiece {
   return { kind: 'message', content: content ?? item, isOfUser: role === 'user' };
 }
 
-/** Creates a usage reader for one response, streamed or not. */
 function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   const report = new ResponseUsage();
   return createEitherReader(asked, head, (isStream) =>
@@ -107,7 +106,7 @@ export class ResponseUsage implements UsageCollector {
   }
 }
 
-/** Far more than a response has. It bounds the memory used for a faulty stream. */
+/** Maximum number of SVGs tracked. It far exceeds any real response, and bounds the memory used for a faulty stream. */
 const MAX_SVGS = 256;
 
 /** Adds the tokens of other models, which are priced separately. */
@@ -133,8 +132,8 @@ const STATE = {
 } as const;
 
 /**
- * `tool_usage` does not include file searches, and may be absent. Then each web search call is billed, except those
- * that only read a page.
+ * Counts the searches among the output items, because `tool_usage` omits file searches and may be absent. In that case
+ * each web search call is billed, except those that only read a page.
  */
 const countItem: SearchCount = (type, searches) => {
   if (type === 'web_search_call') searches.webSearches += 1;

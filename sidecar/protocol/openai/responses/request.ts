@@ -59,7 +59,6 @@ export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new ResponsesRequest(scan));
 }
 
-/** The fields read so far. */
 class ResponsesRequest implements RequestReader<Field> {
   private readonly scan: JsonScan;
   private readonly input: InputMeter;
@@ -178,7 +177,7 @@ class ResponsesRequest implements RequestReader<Field> {
   private *readTools(): Steps {
     const { scan } = this;
     const isRunByCaller = (type: string, from: number): boolean => {
-      // A request with a shell counts as bounded, wherever the shell runs.
+      // A shell tool does not make the cost unbounded, wherever the shell runs.
       if (type === 'shell' || runnerOfTool(type) === 'agent') return true;
       if (scan.pos - from > MAX_TOOL_BYTES) return false;
       return isAgentTool(mapOf(parseExactly(scan.bytes.toString('utf8', from, scan.pos))));

@@ -26,7 +26,10 @@ export function isHosted({ environment }: JsonObject): boolean {
   return textOf(mapOf(environment).type).startsWith('container');
 }
 
-/** Whether the agent runs this tool. A tool of an unknown type is the provider's, unless it says otherwise. */
+/**
+ * Whether the agent runs this tool. A tool of an unknown type is assumed to run at the provider, unless its definition
+ * says otherwise.
+ */
 export function isAgentTool(tool: JsonObject): boolean {
   if (tool.type === 'shell') return !isHosted(tool);
   const runner = runnerOfTool(tool.type) ?? 'either';

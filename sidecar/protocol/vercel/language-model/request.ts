@@ -79,12 +79,12 @@ class LanguageModelRequest implements RequestReader<Field> {
       body: this.#scan.bytes,
       itemBounds: this.#input.itemBounds,
       output: this.#cap,
-      // The sidecar does not rewrite headers.
+      // The model cannot be switched, because it is in a header and the sidecar does not rewrite headers.
       isTiedToModel: true,
     };
   }
 
-  /** The type of a provider-defined tool does not say who runs it, so each may add to the cost. */
+  /** Reads the tools. Every provider-defined tool may add to the cost, because its type does not say who runs it. */
   *#readTools(): Steps {
     const scan = this.#scan;
     const start = scan.pos;

@@ -43,7 +43,7 @@ class SummedUsage implements UsageCollector {
   }
 
   read(scan: JsonScan): (() => void) | undefined {
-    // A scan that failed has committed nothing, and its counts are read again.
+    // Discard the counts of a failed scan, because they are read again.
     if (scan !== this.#scan) this.#scanned = this.#committed;
     this.#scan = scan;
     const media = structuredClone(this.#scanned?.media ?? {});

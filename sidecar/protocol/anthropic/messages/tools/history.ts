@@ -27,7 +27,8 @@ export const history: ToolHistory = {
     const lastRole = (): unknown => mapOf(listOf(request.get('messages')).at(-1)).role;
     const isTurnOpen = isResumption(request) && lastRole() === 'assistant';
     restoreMessages(request, withheld, FORMS);
-    // A resumed request must end with the content so far. The results follow in the request after the turn.
+    // A resumed request must end with the assistant's content so far. The tool results are sent in the next request,
+    // after the turn ends.
     if (isTurnOpen && lastRole() === 'user')
       request.set('messages', listOf(request.get('messages')).slice(0, -1));
   },

@@ -19,7 +19,10 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   return isNoChoiceLeft;
 }
 
-/** The tools that `tool_addition` blocks define. Only system messages have those, so no other is parsed. */
+/**
+ * Returns the tools that `tool_addition` blocks define. Only system messages contain such blocks, so other messages are
+ * not parsed.
+ */
 function toolsInMessages(request: RequestDocument): JsonObject[] {
   if (!request.includes('"tool_definition"')) return [];
   return mapsOf(request.get('messages'))
@@ -56,7 +59,7 @@ function mendRest(request: RequestDocument, removed: ReadonlySet<string>): void 
   if (request.includes('_reference"'))
     for (const field of ['tools', 'messages'])
       removeReferences(request, field, isGone, { type: 'text', text: NO_TOOL });
-  // The API rejects a list in which every tool is deferred, and no tool would be left to search it.
+  // The API rejects a list in which every tool is deferred, and no search tool would be left to load them.
   const tools = mapsOf(request.get('tools'));
   if (tools.length > 0 && tools.every(({ defer_loading }) => defer_loading))
     request.set(
@@ -84,7 +87,7 @@ function narrowOffers(request: RequestDocument, keeps: OfferFilter): boolean {
   return narrowTools(request, narrow, ['tool_choice']) && choice.type === 'any';
 }
 
-/** Only the tools that the request names can be checked. */
+/** Disables the tools of an MCP toolset that `keeps` rejects. Only tools that the request names can be checked. */
 function narrowToolset(toolset: JsonObject, keeps: OfferFilter): JsonObject {
   const configs = mapOf(toolset.configs);
   const server = textOf(toolset.mcp_server_name);

@@ -43,7 +43,7 @@ export class MessageReader extends BlockReader {
     if (runner === 'provider') this.providerCalls?.see(namesAtProvider(block));
     if (runner === 'provider' || runner === 'agent') return [{ ...block }, runner];
     if (!isUnknownCall(block)) return [{ ...block }];
-    // The agent may run it, so it is decided like the agent's calls.
+    // The agent may run a call of an unknown type, so it is decided like the agent's own tool calls.
     this.providerCalls?.seeUnknown(textOf(block.type));
     return [{ ...block }, 'agent'];
   }
@@ -57,9 +57,9 @@ export class MessageReader extends BlockReader {
   }
 
   /**
-   * An incomplete block is not part of the message, and a resumed response sends it again from its start. Such a call
-   * is marked as stray, and counts only once it is complete. It must not be forwarded: the SDK would join it with
-   * whatever block comes next, even with the notice of its denial.
+   * Discards an incomplete block. It is not part of the message, and a resumed response resends it from the start. Its
+   * call is marked as stray, and counts only once it is complete. It must not be forwarded, because the SDK would merge
+   * it with the next block, even if that is the denial notice.
    */
   #discard(index: unknown, event: JsonObject): ToolCall[] {
     const part = this.at(index) ?? {};
@@ -70,7 +70,7 @@ export class MessageReader extends BlockReader {
     return this.stop(index, event).map((call) => ({ ...call, names: [], args: undefined }));
   }
 
-  /** Calls that the model's own code makes arrive complete in message_start. */
+  /** Reads the message in `message_start`. Tool calls made by the model's own code arrive complete in that event. */
   #readMessage({ id, stop_reason, usage, content, container }: JsonObject): ToolCall[] {
     this.id ||= textOf(id);
     this.#container = container ?? this.#container;

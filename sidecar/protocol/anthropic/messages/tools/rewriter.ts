@@ -6,7 +6,7 @@ import { PieceRewriter, type Texts } from '../../../tool-calls/call-rewriter.ts'
 export class MessageRewriter extends PieceRewriter {
   /** The content blocks of non-streaming responses. */
   readonly #content: JsonObject[] = [];
-  /** The usage in a later message_start, an event that the agent does not get. */
+  /** The usage from a later `message_start` event, which is not forwarded to the agent. */
   #startUsage: JsonObject = {};
 
   protected rewriteEvent(event: JsonObject, texts: Texts): JsonObject[] {
@@ -69,7 +69,7 @@ export class MessageRewriter extends PieceRewriter {
   }
 }
 
-/** Clients show only the text of deltas. */
+/** Converts a block to stream events. Text is sent as a delta, because clients display only the text of deltas. */
 function toEvents(index: number, block: JsonObject): JsonObject[] {
   const isText = block.type === 'text';
   return [

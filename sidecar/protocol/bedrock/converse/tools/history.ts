@@ -36,7 +36,7 @@ function signatureOf({ reasoningContent }: JsonObject): string {
   return textOf(redactedContent ?? mapOf(reasoningText).signature);
 }
 
-/** A block has exactly one member. */
+/** Removes the added `id` from a tool call, because a Converse block must have exactly one member. */
 function toBlock(part: JsonObject): JsonObject {
   return isMap(part.toolUse) ? { ...part, id: undefined } : part;
 }

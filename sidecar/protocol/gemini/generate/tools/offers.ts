@@ -75,7 +75,7 @@ function offerOfFunction(tool: JsonObject): Offer {
 
 function offerOfField(name: string): Offer {
   if (name === 'mcp_servers') return { names: ['remote_mcp'], isRunByProvider: true };
-  // The agent runs it, but its calls look like those of any function. So it is checked now, like a provider's tool.
+  // The agent runs this tool, but its calls look like any other function call. Check it up front, like a provider tool.
   if (name === 'computer_use') return { names: [name, 'computer'], isRunByProvider: true };
   return {
     names: namesOfProviderTool(name),

@@ -4,9 +4,11 @@ import { type JsonObject, mapOf, mapsOf } from '../../../json/json.ts';
 import { PieceRewriter, type Texts, withTexts } from '../../../tool-calls/call-rewriter.ts';
 import { partsOf } from './reader.ts';
 
-/** A response ends with the event that has the finishReason. */
+/** Rewrites Gemini responses, each of which ends with the event that has `finishReason`. */
 export class ContentRewriter extends PieceRewriter {
-  /** The candidates of the previous response's closing events. Their parts and sources go with the next event. */
+  /**
+   * The candidates from the previous response's closing events. Their parts and sources are sent with the next event.
+   */
   #carried: JsonObject[] = [];
 
   protected rewriteEvent(given: JsonObject, texts: Texts): JsonObject[] {

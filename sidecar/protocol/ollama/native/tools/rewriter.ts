@@ -5,7 +5,7 @@ import { addMessage, merge } from '../../../openai/chat/tools/deltas.ts';
 import { hasSilentTokens } from '../../../openai/chat/tools/logprobs.ts';
 import { PieceRewriter, type Texts } from '../../../tool-calls/call-rewriter.ts';
 
-/** A response ends with the line that has `done`. */
+/** Rewrites Ollama chat responses, each of which ends with the line that has `done`. */
 export class NativeChatRewriter extends PieceRewriter {
   /** The message in the previous response's closing line. It is sent with the next line. */
   #carried: Record<string, unknown> | undefined;

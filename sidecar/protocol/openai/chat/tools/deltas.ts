@@ -18,7 +18,7 @@ export const THINKING_FIELDS = [
   'thinking_blocks',
 ];
 
-/** See `ModelAnswer.thinkingLengths`. */
+/** Returns the length of each thinking field in a message. See `ModelAnswer.thinkingLengths`. */
 export function thinkingLengthsOf(message: JsonObject): Record<string, number> {
   return Object.fromEntries(
     THINKING_FIELDS.map((field) => [field, (textOf(message[field]) || listOf(message[field])).length]),
@@ -72,12 +72,12 @@ function joined(field: string, known: unknown, added: unknown): unknown {
   return isMap(added) && isMap(known) ? merged(known, added) : (added ?? known);
 }
 
-/** Mistral's content is a list in some deltas, and text in others. */
+/** Normalizes content to a list, because Mistral sends a list in some deltas and a string in others. */
 function toList(value: unknown): readonly unknown[] {
   return textOf(value) ? [{ type: 'text', text: value }] : listOf(value);
 }
 
-/** Lists that this file created. They belong to no event, so they can grow in place. */
+/** The lists created in this file. No event references them, so they can be mutated in place. */
 const OWN_LISTS = new WeakSet<readonly unknown[]>();
 
 function appended(known: readonly unknown[], added: readonly unknown[]): unknown[] {
@@ -87,7 +87,7 @@ function appended(known: readonly unknown[], added: readonly unknown[]): unknown
   const isSameItem = ['type', 'index', 'id'].every(
     (key) => (last[key] ?? first[key]) === (first[key] ?? last[key]),
   );
-  // A signature ends an item: OpenRouter may give all of them the index 0.
+  // A signature ends an item. The index cannot be relied on, because OpenRouter may give every item the index 0.
   const continues = isSameItem && SPLIT_ITEM.test(textOf(first.type)) && list.length > 0 && !last.signature;
   if (continues) list[list.length - 1] = merged(last, first);
   for (const item of added.slice(continues ? 1 : 0)) list.push(item);

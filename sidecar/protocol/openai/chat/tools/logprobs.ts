@@ -1,8 +1,12 @@
-// The tokens in `logprobs` also reveal a tool call. Ollama streams them before the call, in events without text.
+// Detects tool calls that leak through the tokens in `logprobs`. Ollama streams those tokens before the call, in events
+// without text.
 
 import { type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 
-/** Matches these Ollama events. The pattern starts with a rare word, which is faster to search for than a quote. */
+/**
+ * Matches Ollama events that have `logprobs` but no text. The pattern starts with a rare word, which is faster to
+ * search for than a quote.
+ */
 export const SILENT_TOKENS = /logprobs":[[{](?<=""\},"\w+":\w+,"logprobs":.)/;
 
 /** Whether `logprobs` has tokens that are not the text of this message or delta. */

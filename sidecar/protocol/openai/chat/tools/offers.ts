@@ -26,10 +26,10 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
 
 /** Passes the tools that a request offers outside of `tools` to the filter. */
 function showOtherOffers(request: RequestDocument, keeps: OfferFilter): void {
-  // The models that accept this field always search.
+  // Models that accept this field always run a web search.
   if (isMap(request.get('web_search_options')))
     keeps({ names: ['web_search'], isRunByProvider: true, isAlwaysRun: true }, true);
-  // The predecessor of `tools`.
+  // `functions` is the legacy form of `tools`.
   for (const legacy of mapsOf(request.get('functions')))
     keeps({ ...offerOf({ function: legacy }), isFixed: true }, false);
 }

@@ -22,7 +22,10 @@ export const LEGACY = 'function_call';
 
 const WHOLE: ReadonlySet<unknown> = new Set(['tool_calls', 'function_call', 'stop']);
 
-/** The parts of the assembled response are the message without its calls, and then each call. */
+/**
+ * Reads the tool calls of a chat completion. The assembled parts are the message without its calls, followed by each
+ * call.
+ */
 export class ChatReader extends CallReader {
   /** All calls in a choice stay unfinished until the choice ends, and no fragments are retained. */
   protected override readonly maxUnfinished = MAX_CALLS;
@@ -95,8 +98,8 @@ export class ChatReader extends CallReader {
   }
 
   /**
-   * An id takes precedence over an index, unless the delta names a tool. A delta with neither continues the last call
-   * without an index, else the last call.
+   * Finds the open call that a delta continues. An id takes precedence over an index, unless the delta names a tool. A
+   * delta with neither continues the last call without an index, or else the last call.
    */
   #openCallOf(choice: number, key: unknown, delta: JsonObject): UnfinishedCall | undefined {
     const own = this.unfinished(choice).filter((open) => (open.key === LEGACY) === (key === LEGACY));

@@ -16,7 +16,7 @@ export class ChatRewriter extends CallRewriter {
 
   constructor(id: string, callsBefore: number, details = 0) {
     super(id);
-    // The indexes of `reasoning_details` continue across responses, because clients join the items by them.
+    // Continue the indexes of `reasoning_details` across responses, because clients merge the items by index.
     this.numbers.of(details - 1);
     this.#callCounts.set(0, callsBefore);
   }
@@ -101,7 +101,7 @@ export class ChatRewriter extends CallRewriter {
     return rest.length > 0 || (choices.length === 0 && !isUsage) ? [this.#toChunk(event, rest)] : [];
   }
 
-  /** Clients concatenate a repeated role like text, so only the first response sends it. */
+  /** Omits the role from later responses, because clients concatenate a repeated role like text. */
   #restOf(delta: JsonObject): JsonObject {
     const renumbered = (item: JsonObject) =>
       typeof item.index === 'number' ? { ...item, index: this.numbers.of(item.index) } : item;
@@ -120,8 +120,9 @@ function withoutTokens(choice: JsonObject, message: unknown, notices: Notices): 
 }
 
 /**
- * If the server gives two calls the same id and index, malformed arguments may contain fragments of a withheld call.
- * They are kept malformed, so that the agent does not run the tool without them.
+ * Returns the part to forward for an allowed call. If the server gives two calls the same id and index, malformed
+ * arguments may contain fragments of a withheld call. They are replaced with other invalid JSON, so that the agent does
+ * not run the tool with no arguments.
  */
 function toOwn(call: ToolCall, notices: Notices): JsonObject {
   const { part, args } = call;

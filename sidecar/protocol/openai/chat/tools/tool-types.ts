@@ -2,7 +2,7 @@
 
 import { type Classifier, toClassifier } from '../../../tool-calls/tool-types.ts';
 
-/** The provider tools listed here are Groq's. */
+/** Classifies who runs a tool. The provider tools listed here are Groq's. */
 export const runnerOfTool: Classifier = toClassifier({
   agent: 'function custom',
   provider: 'browser_search code_interpreter',

@@ -19,7 +19,7 @@ type CallItem = {
   readonly blank?: JsonObject;
 };
 
-/** One transparent pixel: the result of a computer call can only be an image. */
+/** A single transparent pixel, used as the error result of a computer call, whose result must be an image. */
 const NO_SCREEN =
   'data:image/png;base64,iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAQAAAC1HAwCAAAAC0lEQVR42mNkYAAAAAYAAjCB0C8AAAAASUVORK5CYII=';
 
@@ -94,7 +94,7 @@ function formOf({ type }: JsonObject): CallItem {
   return CALL_ITEMS.get(type) ?? UNKNOWN_CALL;
 }
 
-/** More than any model writes in one response. */
+/** Maximum length of a program that is parsed. No model writes this much in one response. */
 const MAX_PROGRAM_LENGTH = 1_000_000;
 
 export function toCall(part: JsonObject, index: number): ToolCall {
@@ -105,7 +105,7 @@ export function toCall(part: JsonObject, index: number): ToolCall {
   return formOf(part).lacksErrorResult ? { ...call, lacksErrorResult: true } : call;
 }
 
-/** See `ToolCall.args`. An item that is not a call has no arguments. */
+/** Returns the arguments of a call (see `ToolCall.args`), or undefined if the item is not a call. */
 export function argumentsOf(item: JsonObject): ToolCall['args'] {
   return toArguments(isCall(item) ? formOf(item).argumentsOf(item) : undefined);
 }
@@ -113,7 +113,7 @@ export function argumentsOf(item: JsonObject): ToolCall['args'] {
 /** The names of a tool or call. Codex puts the tools of an MCP server into the namespace `mcp__SERVER`. */
 export function namesOf({ type, name, namespace }: JsonObject): string[] {
   const server = /^mcp__(.+?)(?:__)?$/.exec(textOf(namespace))?.[1];
-  // The tool `video_read` makes both kinds of call.
+  // The `video_read` tool also makes `video_metadata` calls.
   if (type === 'video_metadata_call') return ['video_metadata', 'video_read'];
   return namesOfTool(textOf(name) || textOf(type).replace(/_call$|_use_preview$/, ''), server);
 }

@@ -38,7 +38,8 @@ export const history: ToolHistory = {
     const choice = mapOf(request.get('tool_choice'));
     if (request.get('tool_choice') !== 'auto')
       request.set('tool_choice', choice.type === 'allowed_tools' ? { ...choice, mode: 'auto' } : undefined);
-    // Reasoning that is neither stored nor returned encrypted cannot be sent back, nor can ids that depend on it.
+    // Reasoning that is neither stored nor returned encrypted cannot be sent back, and neither can the ids that depend
+    // on it.
     const isLost =
       request.get('store') === false && parts.some((item) => isReasoning(item) && !item.encrypted_content);
     const output = isLost
@@ -85,7 +86,10 @@ function restoreItem(item: JsonObject, withheld: WithheldCalls): Piece[] {
   });
 }
 
-/** A function call with an id requires the reasoning of its response. Some clients drop that, so remove the id then. */
+/**
+ * Removes the id from a function call if the client has dropped the reasoning of its response. The API requires that
+ * reasoning for a call with an id.
+ */
 function fitCall(call: JsonObject, input: readonly JsonObject[]): JsonObject {
   const isOutput = (item: JsonObject): boolean =>
     isCall(item) || item.role === 'assistant' || item.type === 'item_reference';

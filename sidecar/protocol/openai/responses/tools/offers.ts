@@ -41,7 +41,7 @@ function narrowInput(request: RequestDocument, narrow: Narrow): void {
   if (!request.includes('"additional_tools"') && !request.includes('"tool_search_output"')) return;
   const narrowItem = (item: unknown): unknown => {
     if (!isMap(item)) return [item];
-    // The result of a search stays even if it is empty, because its call needs it.
+    // Keep a tool search result even if it is empty, because its call requires a result.
     if (item.type === 'tool_search_output')
       return narrowGroup(item, 'tools', narrow) ?? { ...item, tools: [] };
     return item.type === 'additional_tools' ? (narrowGroup(item, 'tools', narrow) ?? []) : item;
@@ -51,8 +51,8 @@ function narrowInput(request: RequestDocument, narrow: Narrow): void {
 }
 
 /**
- * The API rejects deferred tools without a tool search, and a hosted tool search without deferred tools. See
- * `narrowTools` for the result.
+ * Keeps deferred tools and the tool search consistent. The API rejects deferred tools without a tool search, and a
+ * hosted tool search without deferred tools. For the return value, see `narrowTools`.
  */
 function fitSearch(request: RequestDocument): boolean {
   const tools = mapsOf(request.get('tools'));
@@ -67,7 +67,10 @@ function fitSearch(request: RequestDocument): boolean {
   ]);
 }
 
-/** `tool_choice` does not specify who runs the tool. */
+/**
+ * Returns the offer for a forced tool. `tool_choice` does not specify who runs the tool, so that is looked up in
+ * `tools`.
+ */
 function offerOfChoice(choice: JsonObject, request: RequestDocument): Offer {
   const { execution } = mapsOf(request.get('tools')).find(({ type }) => type === choice.type) ?? {};
   return { ...offerOf({ execution, ...choice }), unknownType: undefined };
@@ -93,7 +96,7 @@ function offerOf(tool: JsonObject): Offer {
   return { names, isRunByProvider: true };
 }
 
-/** Only the tools that the request names can be checked. */
+/** Restricts an MCP server to the tools that `keeps` accepts. Only tools that the request names can be checked. */
 function narrowServer(server: JsonObject, keeps: OfferFilter): JsonObject | undefined {
   const narrow = (tool: JsonObject): JsonObject | undefined =>
     keeps(offerOf({ ...server, name: tool.name }), false) ? tool : undefined;

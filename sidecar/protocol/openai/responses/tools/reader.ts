@@ -16,7 +16,10 @@ function isRunning({ status }: JsonObject): boolean {
   return status === 'queued' || status === 'in_progress';
 }
 
-/** Until something other than arguments arrives, the part of an unfinished call contains only an id. */
+/**
+ * Reads the tool calls of a Responses API response. The part of an unfinished call contains only an id until an event
+ * other than arguments arrives.
+ */
 export class ResponseReader extends CallReader {
   readonly #closedIds = new Set<unknown>();
 
@@ -33,7 +36,10 @@ export class ResponseReader extends CallReader {
     return [];
   }
 
-  /** Arguments without a call, and a repeated start of a finished call, are reported as stray calls. */
+  /**
+   * Returns the unfinished calls. Arguments without a call, and a repeated start of a finished call, are reported as
+   * stray calls.
+   */
   override end(): ToolCall[] {
     return this.unfinished().flatMap(({ part, index, pieces }): ToolCall[] =>
       isCall(part) && !this.#closedIds.has(part.call_id ?? part.id)
@@ -76,7 +82,7 @@ export class ResponseReader extends CallReader {
     );
   }
 
-  /** Reads a whole response object. Some servers send items only there. */
+  /** Reads a complete response object. Some servers send output items only there. */
   #readResponse(event: JsonObject): ToolCall[] {
     const response = mapOf(event.response ?? event);
     this.id ||= textOf(response.id);
@@ -96,7 +102,9 @@ export class ResponseReader extends CallReader {
     );
   }
 
-  /** If a call has no arguments, fills in the streamed ones, because some clients read only those. */
+  /**
+   * Closes a call. If its final item has no arguments, uses the streamed ones, because some clients read only those.
+   */
   #close(given: JsonObject, index: unknown, last: readonly JsonObject[]): ToolCall {
     const call = this.#begunAs(given, index) ?? this.open(index, given);
     const isEmpty = given.type === 'function_call' && !given.arguments && call.input !== '';

@@ -1,5 +1,5 @@
-// Rewrites a response, replacing each withheld call with a message. It keeps its first id, because clients stop at a
-// different one.
+// Rewrites a response, replacing each withheld call with a message. The first response id is kept throughout, because
+// clients stop reading when the id changes.
 
 import { isMap, type JsonObject, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
 import { CallRewriter } from '../../../tool-calls/call-rewriter.ts';

@@ -12,7 +12,7 @@ const TEXT_EVENT = /^(text|reasoning)-(?:start|delta|end)$/;
 /** The other parts that a later prompt repeats. */
 const REPEATED: ReadonlySet<unknown> = new Set(['text', 'reasoning', 'file', 'reasoning-file', 'custom']);
 
-/** Assembles the parts in the form that a prompt needs. */
+/** Reads the tool calls of a response, and assembles its parts in the format of a prompt. */
 export class PartReader extends CallReader {
   /** The unfinished text parts, by type and id. */
   readonly #texts = new Map<string, Record<string, unknown>>();
