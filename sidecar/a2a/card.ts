@@ -76,7 +76,7 @@ function routeAll(interfaces: unknown, bindingField: string, route: CardRoute): 
 }
 
 const UNROUTED =
-  'no URL of an agent card is below an upstream, so its clients call the agent directly, where no limit applies: give the URL of the card to --upstream';
+  'none of the URLs in an agent card is under an upstream, so clients call the agent directly and bypass all limits: pass the URL in the card to --upstream';
 
 export type CardParts = {
   readonly upstreams: ReadonlyMap<string, Upstream>;

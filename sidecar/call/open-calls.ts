@@ -37,7 +37,7 @@ export class OpenCalls<Call extends OpenCall> {
 
   /** Removes a call, which must currently be in the collection. */
   remove(call: Call): void {
-    if (!this.has(call)) throw new Error('removed a call that is not open');
+    if (!this.has(call)) throw new Error('cannot remove a call that is not open');
     const last = this.#calls.pop();
     if (last === undefined || last === call) return;
     this.#calls[call.place] = last;

@@ -40,7 +40,7 @@ export class ControlApprovals implements ApprovalService {
     this.#unanswered.set(subject, claim);
     const { verdict, id, by } = await this.#request(JSON.stringify(question), claim);
     const kind = KINDS.find((known) => known === verdict);
-    if (kind === undefined) throw new Problem('UNAVAILABLE', 'the verdict of the replica is not known here');
+    if (kind === undefined) throw new Problem('UNAVAILABLE', 'the control replica returned an unknown verdict');
     this.#unanswered.delete(subject);
     return { kind, id, by };
   }
@@ -71,6 +71,6 @@ export class ControlApprovals implements ApprovalService {
     this.#sent.delete(number);
     if (reply?.problem === '') return reply;
     this.#choice = choice + 1;
-    throw new Problem('UNAVAILABLE', reply?.problem ?? 'no replica answers about approvals');
+    throw new Problem('UNAVAILABLE', reply?.problem ?? 'no control replica replied to the approval request');
   }
 }

@@ -33,19 +33,19 @@ export function checkReplicas(
 }
 
 function effectOf(revision: number, saved: SavedStart | undefined): string {
-  if (revision === 0) return 'the log says why';
+  if (revision === 0) return 'see the log for the cause';
   return revision === saved?.revision
-    ? 'the policies that were kept from an earlier start are active'
-    : 'policies stay as they are';
+    ? 'using the policies saved by a previous run'
+    : 'the current policies remain active';
 }
 
 /** Checks that the newest policies are active. `active` is the revision that is enforced, fully or partially. */
 export function checkNewest({ revision, problem }: AppliedPolicies, active: number): ReadinessCheck {
   const state =
-    active === revision ? 'is active without the policies that cannot be read' : 'is not active here';
+    active === revision ? 'is active except for the policies that failed to parse' : 'is not active in this sidecar';
   const detail =
     problem === ''
-      ? 'They are active.'
+      ? 'The newest policies are active.'
       : `Revision ${revision} ${state}, and calls under limits that it has removed or renamed are denied. Is this flyball older than the control plane? ${problem}`;
   return report('newest policies', problem === '', detail);
 }
@@ -58,8 +58,8 @@ export type OwnerlessLimit = {
 
 /** The description of each effect, most severe first. */
 const EFFECTS: readonly (readonly [OwnerlessLimit['effect'], string])[] = [
-  ['refused', 'calls under them are denied'],
-  ['unshared', 'this sidecar enforces them alone'],
+  ['refused', 'calls under these limits are denied'],
+  ['unshared', 'this sidecar enforces these limits locally'],
   ['part', 'this sidecar uses its fallback allowance'],
 ];
 
@@ -70,16 +70,16 @@ const EFFECTS: readonly (readonly [OwnerlessLimit['effect'], string])[] = [
 export function checkOwners(revision: number, ownerless: readonly OwnerlessLimit[]): ReadinessCheck {
   const name = 'shared limits';
   if (revision === 0)
-    return report(name, false, 'They are not known before a control replica has sent policies.');
+    return report(name, false, 'Shared limits are unknown until a control replica sends policies.');
   for (const [effect, words] of EFFECTS) {
     const rules = ownerless.filter((limit) => limit.effect === effect).map(({ rule }) => rule);
-    if (rules.length > 0) return report(name, false, `No owner answers for ${namesOf(rules)}: ${words}.`);
+    if (rules.length > 0) return report(name, false, `No owner is available for ${namesOf(rules)}: ${words}.`);
   }
   // A replica that has lost etcd stays connected but does not reply.
   return report(
     name,
     true,
-    'No shared limit is known to lack an owner: an owner that stops answering is noticed only when a request to it times out.',
+    'No owner of a shared limit is known to be unavailable. An unresponsive owner is detected only when a request to it times out.',
   );
 }
 

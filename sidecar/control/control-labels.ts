@@ -70,7 +70,7 @@ export class ControlLabels {
    */
   async take({ pod, namespace }: Labels): Promise<AppliedLabels> {
     if (pod === undefined || namespace === undefined)
-      throw new Problem('INVALID', 'labels lack the pod or the namespace');
+      throw new Problem('INVALID', 'the pod labels or the namespace labels are missing');
     const before = this.#newest;
     this.#newest = { pod: newer(before?.pod, pod), namespace: newer(before?.namespace, namespace) };
     this.#file?.keep(format(this.#newest));
@@ -110,13 +110,13 @@ function format({ pod, namespace }: PodLabels): string {
 /** Parses the saved labels. Throws if the text was not written by `format`. */
 function parse(text: string): PodLabels {
   const data = mapOf(JSON.parse(text));
-  if (data.format !== FORMAT) throw new Problem('INVALID', `it is no file of format ${FORMAT}`);
+  if (data.format !== FORMAT) throw new Problem('INVALID', `unsupported file format: expected format ${FORMAT}`);
   return { pod: parseLabels(data.pod), namespace: parseLabels(data.namespace) };
 }
 
 function parseLabels(data: unknown): VersionedLabels {
   const { labels, version } = mapOf(data);
-  if (!isLabelSet(labels) || !/^\d+$/.test(String(version))) throw new Problem('INVALID', 'it is damaged');
+  if (!isLabelSet(labels) || !/^\d+$/.test(String(version))) throw new Problem('INVALID', 'the file is corrupt');
   return { labels, version: BigInt(String(version)) };
 }
 

@@ -179,7 +179,7 @@ export class ControlPlane {
       }, START_TIMEOUT_MS).unref();
     });
     if (governor.active.policies.revision === 0)
-      this.#options.log.error('no policies of the control plane are active: every call is denied');
+      this.#options.log.error('no policies from the control plane are active: denying all calls');
   }
 
   /** Requests that the control plane store this quarantine as a stop. Does nothing while no replica is reachable. */
@@ -243,7 +243,7 @@ export class ControlPlane {
   }
 
   #sharesOf(shard: number): ShareHolder | undefined {
-    if (this.#governor === undefined) throw new Error('nothing is shared before there are policies');
+    if (this.#governor === undefined) throw new Error('cannot access shares before policies are loaded');
     const shares = this.#governor.sharesOf(shard);
     const file = this.#savedShares;
     if (file !== undefined) shares?.saveWith((saved) => file.write(shard, saved));
@@ -256,7 +256,7 @@ export class ControlPlane {
   #resume(policies: ControlPolicies, saved: SavedRevision | undefined): string {
     if (saved === undefined) return '';
     if (!policies.resume(saved)) {
-      this.#saved?.reportUnusable(new Problem('INVALID', 'this version cannot read some of them'));
+      this.#saved?.reportUnusable(new Problem('INVALID', 'this version of flyball cannot parse some of the saved policies'));
       return '';
     }
     this.#savedRevision = saved.revision;
@@ -269,7 +269,7 @@ export class ControlPlane {
     const revision = this.#revision;
     const { connected, foreign } = this.#replicas;
     if (revision > 0 && revision === this.#savedRevision && connected + foreign === 0)
-      this.#options.log.warn('no control replica can be reached: kept policies are active', { revision });
+      this.#options.log.warn('no control replica is reachable: using the saved policies', { revision });
   }
 
   /** Applies received policies, and saves them if they became active. */
@@ -340,9 +340,9 @@ export class ControlPlane {
     const isWithoutOwners = outcome === 'unavailable' || outcome === 'alone';
     if (isWithoutOwners === this.#isWithoutOwners) return;
     if (isWithoutOwners)
-      log.error('shared limits have no owner that answers: failureMode decides about their calls');
+      log.error('owners of shared limits are unavailable: applying failureMode to calls under these limits');
     else if (this.#ownerless.length > 0) return;
-    else log.warn('shared limits have owners again');
+    else log.warn('owners of shared limits are available again');
     this.#isWithoutOwners = isWithoutOwners;
   }
 }

@@ -41,7 +41,7 @@ export class ControlPrices {
       this.#apply(update);
       this.#file?.keep(update.text);
     } catch (error) {
-      this.#log.error('the prices of the control plane cannot be used: upgrade this sidecar', { error });
+      this.#log.error('failed to apply prices from the control plane: upgrade this sidecar', { error });
     }
   }
 

@@ -53,7 +53,7 @@ export class ControlStops {
   /** Returns false if the list is neither newer nor newly signed. */
   #apply(text: string): boolean {
     const list = parseStopList(text);
-    if (list === undefined) throw new Problem('INVALID', 'it is no list of stops');
+    if (list === undefined) throw new Problem('INVALID', 'invalid list of stops');
     // The same list may be resent with an additional signature, for example during an upgrade.
     const hasNewSignature = list.signatures?.some((signature) => !this.#text.includes(signature)) === true;
     if (list.revision < this.#revision || (list.revision === this.#revision && !hasNewSignature))

@@ -17,8 +17,8 @@ import type { ReplicaStream } from './link/replica-stream.ts';
 type Operation = NonNullable<MessageInitShape<typeof TaskStoreRequestSchema>['operation']>;
 
 const NO_REPLICA =
-  'the control plane is away, and tasks are stored there; try again later. If /readyz shows it connected, upgrade older replicas';
-const NO_ANSWER = 'the control plane does not answer in time about tasks; try again';
+  'the control plane, which stores tasks, is unavailable; try again later. If /readyz shows that it is connected, upgrade older replicas';
+const NO_ANSWER = 'the control plane did not reply to a task request in time; try again';
 
 export class ControlTaskStore implements TaskStore {
   readonly #requests: ReplicaRequests<Operation, TaskStoreReply>;

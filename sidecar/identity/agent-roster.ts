@@ -7,10 +7,10 @@ import { SharedCapacity } from '../../core/common/member-share.ts';
 /** Maximum number of unlisted names that one process accepts in its lifetime. */
 export const MAX_UNLISTED_AGENTS = 256;
 
-const UNLISTED = 'This agent is not governed here; name further agents with --agents.';
-const FULL = `This sidecar governs ${MAX_UNLISTED_AGENTS} agents already; list the names that may call with --agents.`;
+const UNLISTED = 'This sidecar does not govern this agent; add it with --agents.';
+const FULL = `This sidecar already governs the maximum of ${MAX_UNLISTED_AGENTS} agents; list the allowed agent names with --agents.`;
 const SHARE_USED =
-  'You have used your share of the agent names of this team server: use a name that has called before, or ask the owner to list the names with --agents.';
+  'You have reached your maximum number of agent names on this team server: reuse an existing name, or ask the administrator to list the names with --agents.';
 
 /** The agents that one sidecar accepts: those in its list or, without a list, the first ones to call. */
 export class AgentRoster {

@@ -9,13 +9,13 @@ import { CODE_HEADER, type Confirmation, isConfirmed } from './confirmation.ts';
 const PROOFS = { code: 'code', hash: 'code', none: 'none', unseen: 'never' } as const;
 
 const DENIALS = {
-  host: { status: 403, detail: 'This page is for this machine alone: open it as 127.0.0.1 or localhost.' },
+  host: { status: 403, detail: 'This page is available only from this machine: open it at 127.0.0.1 or localhost.' },
   unseen: {
     status: 403,
-    detail: 'This process has no terminal, and so no confirmation code: the page is read-only.',
+    detail: 'The page is read-only: no confirmation code is available, because this process has no terminal.',
   },
-  missing: { status: 401, detail: 'Only a person can do this: enter the confirmation code.' },
-  wrong: { status: 401, detail: 'That is not the confirmation code.' },
+  missing: { status: 401, detail: 'This action requires the confirmation code.' },
+  wrong: { status: 401, detail: 'Incorrect confirmation code.' },
 } as const satisfies Record<string, AccessDenial>;
 
 /** Creates the access check. Changes made with the confirmation code are attributed to `name`. */

@@ -7,7 +7,7 @@ import type { TokenSettings, UserTokens } from './user-tokens.ts';
 const REJECTED = {
   kind: 'refused',
   detail:
-    'User tokens cannot be verified here: set --user-keys. In a cluster that is the value sidecar.userKeys of the chart.',
+    'This sidecar has no keys to verify user tokens: set --user-keys, or the chart value sidecar.userKeys in a cluster.',
 } as const;
 
 /**
@@ -21,9 +21,9 @@ export async function openUserTokens(
   const { userKeys, userIssuer, userAudience } = settings;
   if (userKeys === undefined) {
     if (userIssuer !== undefined || userAudience !== undefined)
-      throw new Problem('INVALID', '--user-issuer and --user-audience have no effect without --user-keys');
+      throw new Problem('INVALID', '--user-issuer and --user-audience require --user-keys');
     if (settings.userRequiredClaims !== undefined)
-      throw new Problem('INVALID', '--user-required-claim has no effect without --user-keys');
+      throw new Problem('INVALID', '--user-required-claim requires --user-keys');
     return { header: settings.userTokenHeader, check: () => REJECTED };
   }
   const { ownKeysUrl, readUserKeys } = await import('./user-keys.ts');

@@ -8,7 +8,7 @@ export type UserProof = { readonly kind: 'unproven' } | TokenCheck;
 const UNPROVEN: UserProof = { kind: 'unproven' };
 const CONTRADICTION: UserProof = {
   kind: 'refused',
-  detail: 'The header flyball-user names another user than the user token.',
+  detail: 'The flyball-user header does not match the user in the user token.',
 };
 
 /**

@@ -22,14 +22,13 @@ const MAX_BYTES = 2 ** 20;
 const NO_KEYS: TokenCheck = {
   kind: 'refused',
   detail:
-    'The user token cannot be verified: the keys of the identity provider could not be fetched yet. ' +
-    "The fault is the server's, not the token's: its log and /readyz give the cause.",
+    "The user token cannot be verified: the identity provider's keys have not been fetched yet. " + "This is a server problem, not a token problem: see the server's log and /readyz for the cause.",
   lacksKey: true,
 };
 
 /** Replaces Node's message, which recommends a Node.js flag. */
 const UNTRUSTED =
-  'its certificate is not trusted; name its CA with --upstream-ca, in a pod with the annotation flyball.dev/upstream-ca';
+  "the server's certificate is not trusted; specify its CA with --upstream-ca or, in a pod, with the annotation flyball.dev/upstream-ca";
 
 export type ProviderContext = {
   readonly egress: Egress;
@@ -70,7 +69,7 @@ export class ProviderTokens implements UserTokens {
     const check = { name: 'user keys', ok: false, advisory: true } as const;
     if (this.#problem !== undefined) {
       const effect =
-        this.#current === undefined ? 'Every user token is rejected' : 'The last keys stay in use';
+        this.#current === undefined ? 'Every user token is rejected' : 'Using the last fetched keys';
       return { ...check, detail: `${effect}: ${this.#problem}.` };
     }
     return this.#current === undefined
@@ -101,8 +100,8 @@ export class ProviderTokens implements UserTokens {
       .catch((error: Error) => {
         const message =
           this.#current === undefined
-            ? 'user keys cannot be fetched: every user token is rejected until they are'
-            : 'user keys cannot be fetched: the last ones stay';
+            ? 'failed to fetch user keys: rejecting all user tokens until a fetch succeeds'
+            : 'failed to fetch user keys: using the last fetched keys';
         if (error.message !== this.#problem && !this.#context.signal.aborted)
           this.#context.log.warn(message, { problem: error.message });
         this.#problem = error.message;
@@ -119,7 +118,7 @@ export class ProviderTokens implements UserTokens {
     const source = this.#url.origin + this.#url.pathname;
     const text = await read(egress, this.#url, signal).catch((error: NodeJS.ErrnoException) => {
       const cause = isUntrustedCertificate(error) ? UNTRUSTED : error.message;
-      throw new Error(`the user keys ${source} cannot be fetched: ${cause}`);
+      throw new Error(`failed to fetch user keys from ${source}: ${cause}`);
     });
     if (text !== this.#current?.text)
       this.#current = {
@@ -135,5 +134,5 @@ async function read(egress: Egress, url: URL, closed: AbortSignal): Promise<stri
   const response = await sendRequest(egress, url, { signal });
   if (response.statusCode === 200) return decodeText(await collect(response, MAX_BYTES));
   response.destroy();
-  throw new Error(`its status is ${response.statusCode}`);
+  throw new Error(`unexpected HTTP status ${response.statusCode}`);
 }

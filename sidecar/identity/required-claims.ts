@@ -22,12 +22,12 @@ export function requiredClaims(): SettingParser<RequiredClaims> {
         if (name === undefined || glob === undefined)
           return {
             kind: 'invalid',
-            problem: `is not of the form CLAIM=GLOB; write for example ${EXAMPLE}, and repeat the claim for a second value`,
+            problem: `must have the form CLAIM=GLOB, such as ${EXAMPLE}; repeat the claim to allow a second value`,
           };
         if (name.startsWith('claim:'))
           return {
             kind: 'invalid',
-            problem: `has the prefix "claim:"; write only the name, as in ${EXAMPLE}`,
+            problem: `must not have the prefix "claim:"; use only the claim name, as in ${EXAMPLE}`,
           };
         required.getOrInsert(name, []).push(glob);
       }
@@ -44,11 +44,11 @@ export function findUnmetClaim(claims: Claims, required: RequiredClaims | undefi
   for (const [name, globs] of required ?? []) {
     const { members, gap } = readClaim(claims, name);
     if (members.some((member) => matchesAny(globs, member))) continue;
-    if (gap === 'omitted') return `lacks the required claim ${name}, which the identity provider left out.`;
-    if (gap === 'unreadable') return `has a required claim ${name} that cannot be read.`;
+    if (gap === 'omitted') return `is missing the required claim ${name}, which the identity provider omitted.`;
+    if (gap === 'unreadable') return `has an unreadable value in the required claim ${name}.`;
     return members.length === 0
-      ? `has no claim ${name}.`
-      : `does not have a required value in its claim ${name}.`;
+      ? `is missing the claim ${name}.`
+      : `does not have an allowed value in the claim ${name}.`;
   }
   return undefined;
 }

@@ -37,7 +37,7 @@ export interface UserKeys {
  */
 export async function readUserKeys(file: string): Promise<UserKeys> {
   const text = await readTextFile(file).catch((error: unknown) => {
-    throw new Problem('INVALID', `the user keys ${file} cannot be read`, error);
+    throw new Problem('INVALID', `failed to read user keys ${file}`, error);
   });
   return parseUserKeys(text, file);
 }
@@ -51,11 +51,11 @@ export function toKeysUrl(text: string, audience: string | undefined, names: rea
   const url = URL.parse(text);
   const isLocal = url?.protocol === 'http:' && isLoopback(url.hostname.replace(/^\[|]$/g, ''));
   if (url === null || !(url.protocol === 'https:' || isLocal))
-    throw new Problem('INVALID', `${names[0]}: write an https URL; http is accepted only for loopback`);
+    throw new Problem('INVALID', `${names[0]}: must be an https URL; http is allowed only for loopback addresses`);
   if (audience === undefined)
     throw new Problem(
       'INVALID',
-      `${names[0]}: the provider signs tokens for other programs too; give ${names[1]}`,
+      `${names[0]}: a URL requires ${names[1]}, because the provider also signs tokens for other applications`,
     );
   return url;
 }
@@ -142,7 +142,7 @@ function toPublicKey(text: string, file: string): { key: KeyObject; algorithms: 
   if (blocks.length !== 1)
     throw unfit(
       file,
-      `has ${blocks.length} PEM blocks: keep one public key, or write a JSON Web Key Set${oddCharacterHint(text)}`,
+      `contains ${blocks.length} PEM blocks: provide a single public key, or a JSON Web Key Set${oddCharacterHint(text)}`,
     );
   if (blocks[0]?.includes('PRIVATE')) throw unfit(file, PRIVATE);
   try {
@@ -150,7 +150,7 @@ function toPublicKey(text: string, file: string): { key: KeyObject; algorithms: 
   } catch (error) {
     throw error instanceof Problem
       ? error
-      : unfit(file, `is no public key in PEM and no JSON Web Key Set${oddCharacterHint(text)}`, error);
+      : unfit(file, `is neither a PEM public key nor a JSON Web Key Set${oddCharacterHint(text)}`, error);
   }
 }
 
@@ -163,16 +163,16 @@ function toKeySet(text: string, file: string): JSONWebKeySet {
   }
   const { keys, jwks_uri: keysUrl } = mapOf(set);
   if (keys === undefined && keysUrl !== undefined)
-    throw unfit(file, 'is an OpenID discovery document: give the URL in its "jwks_uri" instead');
+    throw unfit(file, 'is an OpenID discovery document: use the URL in its "jwks_uri" instead');
   if (!Array.isArray(keys) || keys.length === 0 || keys.length > MAX_KEYS)
-    throw unfit(file, `must have in "keys" a list of 1 to ${MAX_KEYS} keys`);
+    throw unfit(file, `must have a "keys" list with 1 to ${MAX_KEYS} keys`);
   for (const [position, key] of keys.entries()) checkWebKey(key, file, position);
   return { keys }; // The cast is safe because Node has parsed each entry as a public key.
 }
 
 function checkWebKey(key: unknown, file: string, position: number): void {
   const where = `in keys[${position}]`;
-  if (!isMap(key)) throw unfit(file, `has no key ${where}`);
+  if (!isMap(key)) throw unfit(file, `has an invalid key ${where}`);
   if (key.kty === 'oct') throw unfit(file, `has a shared secret ${where}: use keys of kty RSA, EC or OKP`);
   if (key.d !== undefined) throw unfit(file, `${where} ${PRIVATE}`);
   try {
@@ -180,7 +180,7 @@ function checkWebKey(key: unknown, file: string, position: number): void {
   } catch (error) {
     throw error instanceof Problem
       ? error
-      : unfit(file, `has no public key ${where} that can be read`, error);
+      : unfit(file, `has an invalid public key ${where}`, error);
   }
 }
 
@@ -189,15 +189,15 @@ function checked(key: KeyObject, file: string): { key: KeyObject; algorithms: re
     (name): name is keyof typeof ALGORITHMS => name === key.asymmetricKeyType,
   );
   if (type === undefined)
-    throw unfit(file, `is a key of type ${key.asymmetricKeyType}: use RSA, EC or Ed25519`);
+    throw unfit(file, `has the unsupported key type ${key.asymmetricKeyType}: use RSA, EC or Ed25519`);
   const bits = key.asymmetricKeyDetails?.modulusLength;
   if (bits !== undefined && bits < MIN_RSA_BITS)
-    throw unfit(file, `is an RSA key of ${bits} bits: use at least ${MIN_RSA_BITS}`);
+    throw unfit(file, `is a ${bits}-bit RSA key: use at least ${MIN_RSA_BITS} bits`);
   return { key, algorithms: ALGORITHMS[type] };
 }
 
-const PRIVATE = 'holds a private key: use the public key, which is enough to verify tokens';
+const PRIVATE = 'contains a private key: use the public key, which is sufficient to verify tokens';
 
 function unfit(file: string, what: string, cause?: unknown): Problem {
-  return new Problem('INVALID', `the user keys ${file} ${what}`, cause);
+  return new Problem('INVALID', `the user key source ${file} ${what}`, cause);
 }

@@ -137,10 +137,10 @@ class VerifiedTokens implements UserTokens {
     const problem = audienceProblem(claims, this.#audience) ?? findUnmetClaim(claims, this.#required);
     if (problem !== undefined) return rejected(problem);
     const named = findClaim(claims, this.#claim);
-    if (named === undefined) return rejected(`has no claim ${this.#claim}.`);
+    if (named === undefined) return rejected(`is missing the claim ${this.#claim}.`);
     const user = typeof named === 'string' ? toMember(named) : undefined;
     if (user === undefined)
-      return rejected(`must have in its claim ${this.#claim} a text of 1 to 256 characters.`);
+      return rejected(`must have a string of 1 to 256 characters in the claim ${this.#claim}.`);
     const { exp = 0 } = result.payload;
     const verified = { kind: 'verified', user, claims } as const;
     const weight = Math.ceil(token.length / CHARACTERS_PER_ENTRY);
@@ -158,26 +158,26 @@ class VerifiedTokens implements UserTokens {
         return this.#claimReason(claim, reason);
       case 'ERR_JOSE_ALG_NOT_ALLOWED':
       case 'ERR_JOSE_NOT_SUPPORTED':
-        return 'is signed with an algorithm that is not accepted.';
+        return 'is signed with an unsupported algorithm.';
       case 'ERR_JWKS_NO_MATCHING_KEY':
         return 'is signed with a key that is not among the user keys.';
       case 'ERR_JWKS_MULTIPLE_MATCHING_KEYS':
-        return 'must say in kid which of the user keys it is signed with.';
+        return 'must have a kid header that identifies its signing key.';
       case 'ERR_JWS_SIGNATURE_VERIFICATION_FAILED':
-        return 'has a signature that is not of the user keys.';
+        return 'has an invalid signature.';
       default:
-        return 'is no JSON Web Token that can be read.';
+        return 'is not a valid JSON Web Token.';
     }
   }
 
   #claimReason(claim: unknown, reason: unknown): string {
     const known = ['exp', 'nbf', 'iss'].find((name) => name === claim);
-    if (known === undefined) return 'has a claim that cannot be read.';
-    if (reason === 'missing') return `has no claim ${known}.`;
+    if (known === undefined) return 'has an invalid claim.';
+    if (reason === 'missing') return `is missing the claim ${known}.`;
     if (known === 'nbf') return 'is not valid yet.';
     return known === 'iss'
       ? `is from another issuer. Expected iss "${this.#issuer}".`
-      : `has a claim ${known} that cannot be read.`;
+      : `has an invalid ${known} claim.`;
   }
 }
 
@@ -187,7 +187,7 @@ function audienceProblem(
   audience: string | undefined,
 ): string | undefined {
   if (audience === undefined) return undefined;
-  if (aud === undefined && clientId === undefined) return 'has no claim aud.';
+  if (aud === undefined && clientId === undefined) return 'is missing the claim aud.';
   const audiences = aud === undefined ? [clientId] : [aud].flat();
   return audiences.includes(audience) ? undefined : `is for another audience. Expected aud "${audience}".`;
 }

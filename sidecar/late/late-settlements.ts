@@ -158,7 +158,7 @@ export class LateSettlements {
     this.#retryTimer?.cancel();
     await within(graceMs, Promise.all([...this.#work].map((work) => this.#attempt(work))));
     if (this.#work.size > 0)
-      this.#options.log.warn('failed to store open jobs before shutdown: their estimates stay charged', {
+      this.#options.log.warn('failed to store open jobs before shutdown: their estimated costs remain charged', {
         count: this.#work.size,
       });
     for (const work of this.#work) this.#giveUp(work);
@@ -295,7 +295,7 @@ export class LateSettlements {
   #failed(reason: string): void {
     if (!this.#isFailing)
       this.#options.log.warn(
-        'failed to store or read open jobs: estimates stay charged until a retry succeeds',
+        'failed to store or read open jobs: estimated costs remain charged until a retry succeeds',
         {
           reason,
         },

@@ -55,7 +55,7 @@ function openOwnStore(
       isFailing = false;
     } catch (error) {
       if (!isFailing)
-        log.warn('failed to read the corrections of budgets', { reason: toProblem(error).message });
+        log.warn('failed to read budget corrections', { reason: toProblem(error).message });
       isFailing = true;
     }
   };

@@ -161,7 +161,7 @@ export class SqliteLateStore implements LateStore {
   #select(condition: string, ...values: SQLInputValue[]): StoredJob[] {
     return this.#run(`SELECT key, json FROM job WHERE ${condition}`, ...values).map(({ key, json }) => {
       const job = parseJob(String(json));
-      if (job === undefined) throw this.#toProblem(new Error('it has an invalid row'));
+      if (job === undefined) throw this.#toProblem(new Error('the database contains an invalid row'));
       return { key: String(key), job };
     });
   }
@@ -203,7 +203,7 @@ export class SqliteLateStore implements LateStore {
 
   #toProblem(error: unknown): Problem {
     const cause = error instanceof Error ? error.message : 'unknown error';
-    const fix = 'check its disk, or move the file away: its open jobs then keep their estimates';
+    const fix = 'check the disk, or move the file aside (its open jobs then remain charged at their estimated cost)';
     return new Problem('UNAVAILABLE', `cannot use ${this.#file}: ${cause}; ${fix}`, error);
   }
 }
@@ -246,7 +246,7 @@ function openDatabase(file: string | undefined): DatabaseSync {
   const database = new DatabaseSync(file ?? ':memory:', { timeout: LOCK_WAIT_MS });
   try {
     const format = Number(database.prepare('PRAGMA user_version').get()?.user_version);
-    if (format > LATE_FORMAT) throw new Error(`a newer flyball wrote it, in format ${format}`);
+    if (format > LATE_FORMAT) throw new Error(`the file was written by a newer flyball (format ${format})`);
     database.exec(format === 0 ? SCHEMA : 'PRAGMA synchronous = FULL');
     return database;
   } catch (error) {

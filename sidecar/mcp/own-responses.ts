@@ -35,7 +35,7 @@ const IN_BATCH =
   'This call was sent in a batch that failed as a whole, so the reason may be that of another call. Send them one at a time.';
 
 export const HEADERS_DIFFER = malformed(
-  'The headers Mcp-Method and Mcp-Name must name the method of the body, and its tool, task, prompt or resource.',
+  'The Mcp-Method and Mcp-Name headers must match the method in the body and its tool, task, prompt or resource.',
 );
 
 /** Sent instead of a listen-only stream. It ends immediately, and the client reconnects a second later. */

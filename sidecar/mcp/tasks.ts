@@ -172,7 +172,7 @@ const COMPLETE = { resultType: 'complete' };
 const NO_METHOD = {
   error: {
     code: METHOD_NOT_FOUND,
-    message: 'tasks have no such method in this revision of MCP; use tasks/get',
+    message: 'this task method does not exist in this MCP revision; use tasks/get',
   },
 };
 
@@ -205,7 +205,7 @@ async function callMethod(context: MethodContext, method: string, key: TaskKey):
     }
     case 'core tasks/cancel':
       if (!isOpen(await tasks.get(key)))
-        throw new Problem('INVALID', 'the task has ended, so it cannot be cancelled');
+        throw new Problem('INVALID', 'cannot cancel a task that has already ended');
       return describe(context, await tasks.cancel(key));
     case 'extension tasks/cancel':
       await tasks.cancel(key);
@@ -287,7 +287,7 @@ const METHODS: Readonly<Record<TaskDialect, readonly string[]>> = {
 const NOT_DECLARED = {
   error: {
     code: -32_021,
-    message: `the request must declare the extension ${EXTENSION} in the capabilities of its client`,
+    message: `the request must declare the extension ${EXTENSION} in its client capabilities`,
     data: { requiredCapabilities: { extensions: { [EXTENSION]: {} } } },
   },
 };

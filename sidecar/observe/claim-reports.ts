@@ -4,13 +4,13 @@ import type { Log } from '../../lib/runtime/log.ts';
 import type { ClaimListener } from '../identity/key-reader.ts';
 
 const MISSING =
-  'a user token lacks a claim, which counts as "unknown"; if it should have the claim, check its name and what the identity provider issues';
+  'a user token is missing a claim, which is treated as "unknown"; if the claim is expected, check its name and the identity provider configuration';
 
 const UNREADABLE =
-  'a claim of a user token cannot be read, so every rule on it applies; name a string of at most 256 characters, a number, a boolean or a list of these, such as claim:org.id for an object';
+  'a claim in a user token is unreadable, so all rules on that claim apply; use a claim that is a string of at most 256 characters, a number, a boolean or a list of these, such as claim:org.id for a field of an object';
 
 const OMITTED =
-  'the identity provider left a claim out of a user token, so every rule on it applies and limits per that claim deny the call; in Entra ID, issue only the groups assigned to the application';
+  'the identity provider omitted a claim from a user token, so all rules on that claim apply and limits per that claim deny the call; in Entra ID, issue only the groups assigned to the application';
 
 /** Returns a listener that logs each problem of each claim once. */
 export function reportClaimProblems(log: Pick<Log, 'info' | 'warn'>): ClaimListener {

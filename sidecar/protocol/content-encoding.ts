@@ -79,14 +79,14 @@ export async function decodeRequestBody(
   if (coding === 'unknown') {
     return {
       kind: 'invalid',
-      problem: 'content-encoding must be one of gzip, deflate, br and zstd, used once',
+      problem: 'content-encoding must be exactly one of gzip, deflate, br or zstd',
     };
   }
   try {
     return { kind: 'decoded', body: await decode(coding, body, maxDecodedBytes(body.length, maxBytes)) };
   } catch (error) {
     if (isTooLarge(error)) return { kind: 'too-large' };
-    return { kind: 'invalid', problem: `the body must be valid ${coding}, as its content-encoding says` };
+    return { kind: 'invalid', problem: `the body must be valid ${coding}, as declared in content-encoding` };
   }
 }
 

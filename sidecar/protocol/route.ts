@@ -13,7 +13,7 @@ export const FREE_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'DELETE
 
 const DISGUISED: Route = {
   kind: 'invalid',
-  problem: 'The path of a model call must be written exactly as the API has it.',
+  problem: 'The path of a model call must match the API path exactly.',
 };
 
 /** The fields of a service that routing needs. */

@@ -27,7 +27,7 @@ const withoutPolicy = {
   flag: '--without-policy',
   parser: oneOf(['allow', 'deny'] as const),
   default: 'allow',
-  doc: 'What happens to the calls of an agent that no policy selects.',
+  doc: 'How to handle calls from an agent that no policy selects.',
 } as const;
 const TEXT_SETTINGS = {
   withoutPolicy,
@@ -70,7 +70,7 @@ export function parseClusterSettings(json: string): ClusterSettings {
   if ((keys ?? url) === undefined && needsKeys !== undefined)
     throw new Problem(
       'INVALID',
-      `sidecar.${needsKeys}: users are verified only with sidecar.userKeys; give it too`,
+      `sidecar.${needsKeys} requires sidecar.userKeys to verify users`,
     );
   return {
     ...read.settings,
@@ -86,7 +86,7 @@ export function parseClusterSettings(json: string): ClusterSettings {
 
 function toTexts(json: string): ReadonlyMap<string, string> {
   const invalid = (cause?: unknown): Problem =>
-    new Problem('INVALID', 'the settings for sidecars are not a JSON object of strings', cause);
+    new Problem('INVALID', 'the sidecar settings must be a JSON object with string values', cause);
   let raw: unknown;
   try {
     raw = json === '' ? {} : JSON.parse(json);

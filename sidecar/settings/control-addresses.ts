@@ -32,11 +32,11 @@ export function controlUrls(): SettingParser<ControlAddresses> {
 
 function problemOf(urls: readonly URL[]): string | undefined {
   if (urls.some(({ pathname, search, hash }) => pathname + search + hash !== '/'))
-    return `has a path; write ${EXAMPLE}`;
+    return `must not have a path; use an address such as ${EXAMPLE}`;
   if (urls.every(isEncrypted)) return undefined;
-  if (urls.some(isEncrypted)) return 'mixes http:// and https://; write all of them alike';
+  if (urls.some(isEncrypted)) return 'mixes http:// and https://; use the same scheme for all addresses';
   const isLocal = urls.every((each) => isLoopback(hostOf(addressOf(each))));
-  return isLocal ? undefined : 'is not on this machine; write https://, or others can read and forge it';
+  return isLocal ? undefined : 'is not on this machine; use https:// to prevent eavesdropping and forgery';
 }
 
 function isEncrypted({ protocol }: URL): boolean {

@@ -53,7 +53,7 @@ export class SentSettings {
       this.#activate(text);
       return true;
     } catch (error) {
-      this.#log.error('the settings of the control plane cannot be used: upgrade this sidecar', { error });
+      this.#log.error('failed to apply settings from the control plane: upgrade this sidecar', { error });
       return false;
     }
   }

@@ -39,7 +39,7 @@ function namespaceLabels(): SettingParser<ReadonlyMap<string, string>> {
     parse: (text) => {
       const parsed = inner.parse(text);
       return parsed.kind === 'valid' && parsed.value.has(NAMESPACE_NAME_LABEL)
-        ? { kind: 'invalid', problem: `gives ${NAMESPACE_NAME_LABEL}, which is the name in --namespace` }
+        ? { kind: 'invalid', problem: `must not set ${NAMESPACE_NAME_LABEL}, which is derived from --namespace` }
         : parsed;
     },
   };
@@ -56,9 +56,9 @@ function headerName(): SettingParser<string> {
     parse: (text) => {
       const header = text.toLowerCase();
       if (!/^[a-z0-9-]{1,64}$/.test(header))
-        return { kind: 'invalid', problem: 'is not a header name of letters, digits and dashes' };
+        return { kind: 'invalid', problem: 'must be a header name of letters, digits and dashes' };
       if (knownRoleOf(header) !== undefined)
-        return { kind: 'invalid', problem: 'is a header that has another meaning; choose one of your own' };
+        return { kind: 'invalid', problem: 'is a reserved header; choose a custom header name' };
       return { kind: 'valid', value: header };
     },
   };
@@ -70,7 +70,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--policies',
     env: 'FLYBALL_POLICIES',
     parser: paths(),
-    doc: 'A policy file, or a directory of .yaml, .yml and .json files. The flag may be repeated. Changes apply without a restart.',
+    doc: 'A policy file, or a folder of .yaml, .yml and .json files. The flag may be repeated. Changes apply without a restart.',
   },
   control: {
     flag: '--control',
@@ -82,19 +82,19 @@ export const SIDECAR_SETTINGS = {
     flag: '--control-ca',
     env: 'FLYBALL_CONTROL_CA',
     parser: string('FILE'),
-    doc: 'PEM certificates to trust for control replicas; by default those of the system.',
+    doc: "PEM certificates to trust for control replicas; by default the system's CAs.",
   },
   controlCert: {
     flag: '--control-cert',
     env: 'FLYBALL_CONTROL_CERT',
     parser: string('FILE'),
-    doc: 'PEM certificate that identifies this sidecar to control replicas. Like the other --control-* files, it is read again for each connection.',
+    doc: 'PEM certificate that identifies this sidecar to control replicas. Like the other --control-* files, it is reloaded for each connection.',
   },
   controlKey: {
     flag: '--control-key',
     env: 'FLYBALL_CONTROL_KEY',
     parser: string('FILE'),
-    doc: 'PEM key of --control-cert.',
+    doc: 'PEM private key for --control-cert.',
   },
   controlToken: {
     flag: '--control-token',
@@ -106,7 +106,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--pod',
     env: 'FLYBALL_POD',
     parser: string('NAME'),
-    doc: 'The name of this process. It must be unique and stay the same after a restart; by default host name and port. The certificate of --control-cert may set it.',
+    doc: 'The name of this process. It must be unique and stable across restarts; by default the host name and port. The --control-cert certificate may set it.',
   },
   namespace: {
     flag: '--namespace',
@@ -119,36 +119,36 @@ export const SIDECAR_SETTINGS = {
     flag: '--namespace-label',
     env: 'FLYBALL_NAMESPACE_LABELS',
     parser: namespaceLabels(),
-    doc: `Labels of the namespace beside ${NAMESPACE_NAME_LABEL}, for the namespaceSelector of cluster policies.`,
+    doc: `Namespace labels in addition to ${NAMESPACE_NAME_LABEL}, for the namespaceSelector of cluster policies.`,
   },
   agent: {
     flag: '--agent',
     env: 'FLYBALL_AGENT',
     parser: name(),
-    doc: 'The agent of calls whose path names none; by default the name of the command or its script (run), or unknown (serve).',
+    doc: 'The agent name for calls whose path has none; by default the name of the command or its script (run), or unknown (serve).',
   },
   agentAlias: {
     env: 'FLYBALL_AGENT_ALIAS',
     parser: name(),
-    doc: 'serve: a second name of the agent, which stops and policies match too. Injection sets it to the name of the run.',
+    doc: 'serve: an alias for the agent, which stops and policies also match. Injection sets it to the name of the run.',
   },
   agents: {
     flag: '--agents',
     env: 'FLYBALL_AGENTS',
     parser: names(),
-    doc: 'run: further agents that the command starts, each with its own limits. serve: the only agents that may call; by default any.',
+    doc: 'run: additional agents that the command starts, each with separate limits. serve: the only agents allowed to call; by default any.',
   },
   user: {
     flag: '--user',
     env: 'FLYBALL_USER',
     parser: string('USER'),
-    doc: 'The user of calls that name none. This user counts as verified.',
+    doc: 'The user for calls that do not specify one. Treated as verified.',
   },
   userKeys: {
     flag: '--user-keys',
     env: 'FLYBALL_USER_KEYS',
     parser: string('FILE|URL'),
-    doc: 'Public keys for verifying user tokens (JWT): a JSON Web Key Set, or one key or certificate in PEM. A file is read at startup. An https URL is read every five minutes, and needs --user-audience.',
+    doc: 'Public keys for verifying user tokens (JWT): a JSON Web Key Set, or one key or certificate in PEM. A file is read at startup. An https URL is fetched every five minutes, and requires --user-audience.',
   },
   userTokenHeader: {
     flag: '--user-token-header',
@@ -162,7 +162,7 @@ export const SIDECAR_SETTINGS = {
     env: 'FLYBALL_USER_CLAIM',
     parser: string('CLAIM'),
     default: 'sub',
-    doc: 'Claim of a user token that names the user.',
+    doc: 'User token claim that identifies the user.',
   },
   userIssuer: {
     flag: '--user-issuer',
@@ -180,13 +180,13 @@ export const SIDECAR_SETTINGS = {
     flag: '--user-required-claim',
     env: 'FLYBALL_USER_REQUIRED_CLAIMS',
     parser: requiredClaims(),
-    doc: 'Claims that user tokens must have, such as hd=example.com. Each claim is required; one that is given twice may have either value. A list needs one matching member. Write ? for a comma in GLOB.',
+    doc: 'Claims that user tokens must have, such as hd=example.com. All are required; repeat a claim to allow either value. A list claim needs one matching member. Use ? to match a comma in GLOB.',
   },
   labels: {
     flag: '--label',
     env: 'FLYBALL_LABELS',
     parser: pairs('KEY=VALUE', 'app=code-review'),
-    doc: 'Labels of the agent, for the selectors of policies.',
+    doc: 'Labels of the agent, for policy selectors.',
   },
   upstreams: {
     flag: '--upstream',
@@ -205,7 +205,7 @@ export const SIDECAR_SETTINGS = {
     env: 'FLYBALL_CONTAINERS',
     parser: count(0, 1_000),
     default: '0',
-    doc: 'Set by injection: the number of containers whose base URLs and proxies the sidecar knows. FLYBALL_1_OPENAI_BASE_URL belongs to the first.',
+    doc: 'Set by injection: the number of containers whose base URLs and proxies are passed to the sidecar. FLYBALL_1_OPENAI_BASE_URL belongs to the first container.',
   },
   providerKeys: {
     env: 'FLYBALL_PROVIDER_KEYS',
@@ -215,13 +215,13 @@ export const SIDECAR_SETTINGS = {
   podCas: {
     env: 'FLYBALL_POD_CAS',
     parser: longText('PATH:...', 'files and folders, separated by colons'),
-    doc: 'Set by injection: files and folders of PEM certificates to trust for upstreams. Read again when they change.',
+    doc: 'Set by injection: files and folders of PEM certificates to trust for upstreams. Reloaded when they change.',
   },
   state: {
     flag: '--state',
     env: 'FLYBALL_STATE',
     parser: string('DIR'),
-    doc: 'A directory on a local disk, for this process only. Tasks and the usage of budgets and slow limits persist there across restarts. With --control it holds the policies and shares, so the sidecar can start without a replica. By default all flyball run processes of a user share saved budgets; none = save nothing, not even a quarantine; the stops of flyball stop still apply.',
+    doc: 'A folder on a local disk, for this process only. Tasks and the usage of budgets and slow limits persist there across restarts. With --control it stores the policies and shares, so the sidecar can start without a replica. By default all flyball run processes of a user share saved budgets; none = save nothing, not even a quarantine; stops set with flyball stop still apply.',
   },
   podState: {
     env: 'FLYBALL_POD_STATE',
@@ -231,18 +231,18 @@ export const SIDECAR_SETTINGS = {
   podCapture: {
     env: 'FLYBALL_POD_CAPTURE',
     parser: oneOf(['hooks', 'all'] as const),
-    doc: 'Set by injection: which calls that ignore the base URLs a sidecar in a pod captures. See docs/guides/agents-and-providers.md#capture-in-a-pod.',
+    doc: "Set by injection: the capture mode of a pod's sidecar, for calls that ignore the base URLs. See docs/guides/agents-and-providers.md#capture-in-a-pod.",
   },
   taskWebhooks: {
     flag: '--task-webhook',
     env: 'FLYBALL_TASK_WEBHOOKS',
     parser: urls('https://agent.example.com/hooks/tasks'),
-    doc: 'The only URLs that a caller may name for a webhook at the end of its task. See docs/reference/api.md#task-webhook.',
+    doc: 'The URLs that callers may use as task completion webhooks. See docs/reference/api.md#task-webhook.',
   },
   taskWebhookKeys: {
     env: 'FLYBALL_TASK_WEBHOOK_KEYS',
     parser: secret(webhookKeys()),
-    doc: 'The keys with which task webhooks are signed.',
+    doc: 'The keys for signing task webhooks.',
   },
   ...NOTICE_SETTINGS,
   prices: {
@@ -257,7 +257,7 @@ export const SIDECAR_SETTINGS = {
     env: 'FLYBALL_UNPRICED_MODELS',
     parser: oneOf(UNPRICED_MODELS),
     default: 'newest',
-    doc: 'How limits in dollars treat a model that is not in the price table. newest: it costs as much as the newest model of its family. family: as the most expensive one. deny: its calls are denied.',
+    doc: 'How limits in dollars treat a model that is not in the price table. newest: use the price of the newest model in its family. family: use the highest price in its family. deny: deny its calls.',
   },
   port: {
     flag: '--port',

@@ -158,7 +158,7 @@ export async function watchPolicies(
     await control.start(governor, take);
     return;
   }
-  if (source === undefined) throw new Error('a sidecar without policies and without a control plane');
+  if (source === undefined) throw new Error('a sidecar requires either policies or a control plane');
   const first = await source.load();
   const changes = new StepQueue();
   await changes.run(take(first));
@@ -169,7 +169,7 @@ export async function watchPolicies(
 }
 
 function logSelection(log: Log, selected: readonly Policy[]): void {
-  log.info('labels changed: these policies apply now', { policy: selected.map(policyLabel).join(' ') });
+  log.info('labels changed: updated the applicable policies', { policy: selected.map(policyLabel).join(' ') });
 }
 
 function logPriorities(log: Log, before: Priorities, { namespace, cluster }: Priorities): void {

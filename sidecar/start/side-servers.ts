@@ -77,7 +77,7 @@ export async function servePage(
     Omit<OwnPageParts, 'admin' | 'history' | 'activity'> & { records: CallRecords; proxy: HttpProxy },
 ): Promise<number> {
   const { history } = records;
-  if (history === undefined) throw new Problem('UNSUPPORTED', 'the page is that of the control plane');
+  if (history === undefined) throw new Problem('UNSUPPORTED', 'this sidecar has no web UI: use the web UI of the control plane');
   const { serveOwnPage } = await import('../observe/views/own-page.ts');
   const server = await serveOwnPage(options, {
     ...page,
@@ -117,7 +117,7 @@ export async function serveHealth(
     // Services, which would also cut off agent routes that call no model.
     readiness: () => [
       proxy.isTakingCalls
-        ? { name: 'calls', ok: true, detail: 'Calls are taken.' }
+        ? { name: 'calls', ok: true, detail: 'Accepting calls.' }
         : { name: 'calls', ok: false, detail: lifecycle.stopping ? 'Stopping.' : 'Starting.' },
       governor.active.policies.revision > 0
         ? { name: 'policies', ok: true, detail: `Revision ${governor.active.policies.revision} is active.` }

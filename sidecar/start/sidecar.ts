@@ -217,7 +217,7 @@ const openSockets: OpenSockets = async (context, start) =>
 
 async function stop({ grace }: SidecarSettings, { log }: SidecarParts, lifecycle: Lifecycle): Promise<void> {
   for (const { name, error } of await lifecycle.stop(grace + 2 * CLOSE_GRACE_MS))
-    log.error('stop failed', { name, error });
+    log.error('failed to stop a component', { name, error });
 }
 
 /** The folder where usage is saved. There is none when using a control plane, which stores usage itself. */

@@ -38,7 +38,7 @@ export class OwnBudgets {
     try {
       if (recordFolder !== undefined) appendBudgetHistory(recordFolder, [{ act: action, result }]);
     } catch (error) {
-      log.warn('the history of budgets cannot be written', { error });
+      log.warn('failed to write budget history', { error });
     }
     return result;
   }

@@ -50,7 +50,7 @@ type Context = {
   readonly onEvent: OnEvent;
 };
 
-const UNSAVED = 'usage cannot be saved, so budgets deny calls until it can';
+const UNSAVED = 'failed to save usage, so budgets deny calls until saving succeeds';
 
 /** Takes an exclusive lock, which is held until the database is closed. */
 const ALONE = 'PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;';
@@ -73,7 +73,7 @@ export function openPersistentUsage(
           level: 'error',
         });
     },
-    recovered: () => onEvent({ kind: 'saving-changed', sentence: 'usage is saved again', level: 'warn' }),
+    recovered: () => onEvent({ kind: 'saving-changed', sentence: 'resumed saving usage', level: 'warn' }),
   };
   const store = typeof place === 'string' ? openSqliteUseStore(place) : undefined;
   const saving = store && new UseSaver(store, observer);
@@ -124,7 +124,7 @@ function useUnder(rules: readonly LimitRule[], saved: readonly UseRecord[] = [])
   return saved.filter(({ ruleId }) => ids.has(ruleId));
 }
 
-const NO_HOME = 'neither HOME nor XDG_STATE_HOME says where to keep them; set one, or give --state DIR';
+const NO_HOME = 'no state folder, because neither HOME nor XDG_STATE_HOME is set; set one, or use --state DIR';
 
 function openBudgets(spending: SharedBudgets, folder: BudgetFolder | undefined, isFirst: boolean): void {
   try {
@@ -138,7 +138,7 @@ function openBudgets(spending: SharedBudgets, folder: BudgetFolder | undefined, 
 }
 
 function stateCheck({ isFailing }: Pick<UseSaver, 'isFailing'>): ReadinessCheck {
-  const detail = isFailing ? 'Usage cannot be saved: budgets deny calls.' : 'Usage is saved.';
+  const detail = isFailing ? 'Failed to save usage: calls that spend from a budget are denied.' : 'Usage is being saved.';
   return { name: 'state', ok: !isFailing, detail, advisory: true };
 }
 

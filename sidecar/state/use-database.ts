@@ -137,7 +137,7 @@ function prepare(database: DatabaseSync, file: string, locking: string): void {
   database.exec('COMMIT');
   chmodSync(file, 0o600);
   const [check] = database.prepare('PRAGMA quick_check(1)').all();
-  if (check?.quick_check !== 'ok') throw invalidFile(file, 'is damaged', MOVE_AWAY);
+  if (check?.quick_check !== 'ok') throw invalidFile(file, 'is corrupt', MOVE_AWAY);
 }
 
 /**
@@ -149,12 +149,12 @@ export function hasSchema(database: DatabaseSync, file: string): boolean {
   const version = pragma(database, 'user_version');
   const tables = database.prepare('SELECT count(*) AS count FROM sqlite_schema').get()?.count;
   if (applicationId === 0 && version === 0 && tables === 0) return false;
-  if (applicationId !== APPLICATION_ID) throw invalidFile(file, 'is not a state file of flyball', MOVE_AWAY);
+  if (applicationId !== APPLICATION_ID) throw invalidFile(file, 'is not a flyball state file', MOVE_AWAY);
   if (version !== VERSION) {
     const age = Number(version) > VERSION ? 'a newer' : 'an older';
     throw invalidFile(
       file,
-      `was written by ${age} flyball (format ${version}, this one reads ${VERSION})`,
+      `was written by ${age} flyball (format ${version}, expected ${VERSION})`,
       OTHER_VERSION,
     );
   }
@@ -243,10 +243,10 @@ function parseKey(text: string): readonly string[] | undefined {
   return Array.isArray(key) && key.every((part) => typeof part === 'string') ? key : undefined;
 }
 
-const MOVE_AWAY = 'put back a copy, or move the file away: budgets then start from zero';
-const GONE = 'was moved away or deleted while it was in use; put it back, or restart flyball';
-const OTHER_PLACE = 'give as --state DIR a directory that this user may write';
-const OTHER_VERSION = 'run that version, or move the file away: budgets then start from zero';
+const MOVE_AWAY = 'restore it from a backup, or move the file aside to restart budgets from zero';
+const GONE = 'was moved or deleted while in use; restore it, or restart flyball';
+const OTHER_PLACE = 'set --state DIR to a folder that this user can write to';
+const OTHER_VERSION = 'run that version, or move the file aside to restart budgets from zero';
 
 function invalidFile(file: string, what: string, fix: string): Problem {
   return new Problem('INVALID', `the state file ${file} ${what}; ${fix}`);
@@ -259,7 +259,7 @@ export function toStateProblem(error: unknown, file: string): Problem {
   if (code === 'EEXIST' || code === 'ENOTDIR') {
     return new Problem(
       'UNAVAILABLE',
-      `the state directory ${dirname(file)} or one of its parents is not a directory; give another --state DIR`,
+      `the state folder ${dirname(file)} or one of its parents is not a folder; use a different --state DIR`,
       error,
     );
   }
@@ -267,10 +267,10 @@ export function toStateProblem(error: unknown, file: string): Problem {
   switch (codeOf(error)) {
     case CODES.corrupt:
     case CODES.notADatabase:
-      return invalidFile(file, 'is damaged', MOVE_AWAY);
+      return invalidFile(file, 'is corrupt', MOVE_AWAY);
     case CODES.busy: {
-      const fix = 'give each its own --state DIR, or join the running one with --join';
-      return new Problem('CONFLICT', `the state file ${file} is in use by another flyball; ${fix}`, error);
+      const fix = 'use a separate --state DIR for each process, or connect to the running one with --join';
+      return new Problem('CONFLICT', `the state file ${file} is in use by another flyball process; ${fix}`, error);
     }
     default: {
       const why = error instanceof Error ? error.message : 'unknown error';

@@ -35,9 +35,9 @@ export function openTasks(
   const { clock, lifecycle, metrics } = context;
   const callbacks = taskWebhooks.map(({ href }) => href);
   if (callbacks.length > 0 && keys === undefined)
-    throw new Problem('INVALID', '--task-webhook needs a key to sign with: set FLYBALL_TASK_WEBHOOK_KEYS');
+    throw new Problem('INVALID', '--task-webhook requires a signing key: set FLYBALL_TASK_WEBHOOK_KEYS');
   if (callbacks.some(({ length }) => length > MAX_URL_LENGTH))
-    throw new Problem('INVALID', `a URL of --task-webhook is longer than ${MAX_URL_LENGTH} characters`);
+    throw new Problem('INVALID', `--task-webhook URLs must be at most ${MAX_URL_LENGTH} characters`);
   const store = new SqliteTaskStore(state, clock);
   lifecycle.onStop('task store', () => store.close(), 0);
   const records = new TaskRecords(shared ?? toOwnStorage(store, state !== undefined), context);

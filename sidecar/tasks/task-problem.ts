@@ -3,26 +3,26 @@
 import { Problem, type ProblemMeaning } from '../../lib/runtime/problem.ts';
 
 const KINDS = {
-  unknown: [404, 'there is no such task of this agent and user; ask as the one who made the call'],
-  expired: [410, 'the task has expired; a higher resultTTL keeps tasks for longer'],
+  unknown: [404, 'task not found for this agent and user; send the request as the agent and user that made the call'],
+  expired: [410, 'the task has expired; increase resultTTL to retain tasks longer'],
   open: [
     404,
-    'the task is still running or queued; to wait for its end, send "Prefer: wait=N" (seconds) with a GET of the task',
+    'the task is still running or queued; to wait for it to finish, GET the task with "Prefer: wait=N" (seconds)',
   ],
   answered: [
     404,
-    'the tool has answered, but that is not stored yet; the result can be read when the store of tasks is back',
+    'the tool has responded, but the result is not stored yet; it can be read once the task store is available again',
   ],
   ended: [
     404,
-    'the call has ended, but that is not stored yet; the task says how when the store of tasks is back',
+    'the call has ended, but its outcome is not stored yet; the task will show it once the task store is available again',
   ],
-  'no-result': [404, 'the task has no result; its state says why'],
+  'no-result': [404, 'the task has no result; see its state for the reason'],
   'result-lost': [
     410,
-    'the tool ran, but its result did not fit into the store; only the sidecar that ran it may still have it',
+    'the tool ran, but its result did not fit in the task store; only the sidecar that ran it may still have the result',
   ],
-  'key-reused': [422, 'this idempotency key was used for another request; give each call a key of its own'],
+  'key-reused': [422, 'this idempotency key was already used for a different request; use a unique key for each call'],
 } as const;
 
 export class TaskProblem extends Problem {

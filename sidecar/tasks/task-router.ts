@@ -132,7 +132,7 @@ export class TaskRouter {
     if (this.#options.callbacks.includes(href)) return href;
     throw new Problem(
       'FORBIDDEN',
-      'the URL in flyball-callback is not allowed; name it exactly with --task-webhook',
+      'the URL in flyball-callback is not allowed; add the exact URL to --task-webhook',
     );
   }
 

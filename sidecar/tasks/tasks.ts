@@ -54,8 +54,8 @@ const POLL_MS = 1_000;
 
 const UNSTORED_TEXTS: Readonly<Record<UnstoredEnd, string>> = {
   answered:
-    'The tool has answered, but that is not stored yet. The result can be read when the store of tasks is back.',
-  ended: 'The call has ended, but that is not stored yet. The task says how when the store of tasks is back.',
+    'The tool has responded, but the result is not stored yet. It can be read once the task store is available again.',
+  ended: 'The call has ended, but its outcome is not stored yet. The task will show it once the task store is available again.',
 };
 
 /**
@@ -102,7 +102,7 @@ export class Tasks {
       throw new TaskProblem('key-reused');
     const replayed = stored && (await this.records.change('replay', stored, replay));
     if (replayed === undefined)
-      throw new Problem('UNAVAILABLE', 'a call with this idempotency key is just ending; repeat this one');
+      throw new Problem('UNAVAILABLE', 'another call with this idempotency key is finishing; resend this request');
     const answer = submission.request.toAccepted(this.#kept(await this.#current(replayed)));
     const headers = [...answer.headers, ['idempotency-replayed', 'true'] as const];
     sendResponse(submission.messages.response, { ...answer, headers });
@@ -169,7 +169,7 @@ export class Tasks {
     let task = await this.get(key);
     const share = this.#watchers.shareOf(task.member);
     if (share.free === 0)
-      throw new Problem('EXHAUSTED', 'too many requests wait for tasks; poll without waiting');
+      throw new Problem('EXHAUSTED', 'too many requests are waiting for tasks; poll without waiting');
     const endMs = this.clock.nowMs() + waitMs;
     share.take(1);
     try {
@@ -191,7 +191,7 @@ export class Tasks {
     for (const running of this.#running.values()) running.drain();
     const count = [...this.#running.values()].filter(({ task }) => task.state === 'running').length;
     if (count > 0)
-      this.#log.warn('tasks are running; those that outlast the grace period fail, and may have run', {
+      this.#log.warn('tasks are still running at shutdown; any that exceed the grace period will fail, although their tools may have run', {
         count,
       });
   }
@@ -233,7 +233,7 @@ export class Tasks {
       return true;
     }
     await running.abort(SHUTTING_DOWN);
-    throw new Problem('UNAVAILABLE', 'the sidecar is stopping; repeat the call');
+    throw new Problem('UNAVAILABLE', 'the sidecar is shutting down; resend the call');
   }
 
   /** Reserves room for one more task, and returns a function that releases it. */
@@ -242,7 +242,7 @@ export class Tasks {
     if (open.free === 0 || memory.free - bytes < MEMORY_BYTES / 2)
       throw new Problem(
         'EXHAUSTED',
-        `this sidecar runs as many tasks as it can${member === undefined ? '' : ' for you'}; wait until one ends, or cancel one`,
+        `this sidecar is running the maximum number of tasks${member === undefined ? '' : ' for you'}; wait for one to finish, or cancel one`,
       );
     open.take(1);
     memory.take(bytes);

@@ -89,7 +89,7 @@ export class Webhooks {
     const { isDelivered, status, error } = await this.#post(url, next);
     metrics.taskWebhooks.at({ outcome: isDelivered ? 'delivered' : 'failed' }).add(1);
     if (!isDelivered)
-      log.warn('a webhook of a task was not delivered', {
+      log.warn('failed to deliver a task webhook', {
         name: task.id,
         address: new URL(url).host,
         status,

@@ -20,10 +20,10 @@ export function checkNoLoop({ upstreams, providers }: UpstreamTable, port: numbe
   for (const [name, { origin }] of upstreams) {
     if (!isSidecarAt(URL.parse(origin), port)) continue;
     const variables = providerOf(providers, name)?.baseUrlVariables.join(' and ');
-    const fix = variables ? `unset ${variables} for this command, or give` : 'give';
+    const fix = variables ? `unset ${variables} for this command, or set` : 'set';
     throw new Problem(
       'INVALID',
-      `the upstream ${name} is this sidecar itself (port ${port}): ${fix} --upstream ${name}=URL with its real address`,
+      `the upstream ${name} points to this sidecar (port ${port}): ${fix} --upstream ${name}=URL with its real address`,
     );
   }
 }

@@ -27,7 +27,7 @@ type BoundKey = HeldKey & {
 };
 
 const PLACEHOLDER_FORWARDED =
-  "a call was sent without its API key, because --hold-keys gives a key only to its own provider: export this address as that provider's base URL, or use this provider's key variable";
+  "a call was sent without its API key, because --hold-keys sends each key only to the provider it belongs to: export this address as that provider's base URL, or use this provider's key variable";
 
 export class HeldKeys {
   readonly #keys: readonly BoundKey[];

@@ -42,7 +42,7 @@ export class PodCas {
     const found = readCertificates(path);
     if (found.length === 0)
       this.#log.warn(
-        'no CA certificate can be read: the file must exist, hold PEM, and be readable for all users',
+        'failed to read any CA certificate: the file must exist, be in PEM format, and be readable by all users',
         {
           file: path,
         },

@@ -48,7 +48,7 @@ export class ProviderKey {
   #describe(text: string | undefined): string {
     const [secret, entry] = [basename(dirname(this.#file)), basename(this.#file)];
     return text === undefined
-      ? `create the Secret ${secret} with the entry ${entry} in the namespace of the pod, which needs no restart`
-      : `the entry ${entry} of the Secret ${secret} must hold the key alone, as one word of ASCII${oddCharacterHint(text)}`;
+      ? `create the Secret ${secret} with the entry ${entry} in the pod's namespace (no restart is needed)`
+      : `the entry ${entry} of the Secret ${secret} must contain only the key, in ASCII without whitespace${oddCharacterHint(text)}`;
   }
 }

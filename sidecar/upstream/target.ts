@@ -108,11 +108,11 @@ function callerOf(path: string): (Pick<OwnTarget, 'agent' | 'run'> & { readonly 
   const at = path.startsWith(RUN_PREFIX) ? endOfSegment(path, RUN_PREFIX.length) : 0;
   const run = at === 0 ? undefined : path.slice(RUN_PREFIX.length, at);
   if (run !== undefined && !RUN_ID.test(run))
-    return 'The id behind /run/ in the path is not an id: use letters, digits, ".", "_", ":" and "-", at most 256.';
+    return 'Invalid run id after /run/ in the path: must consist of at most 256 letters, digits, ".", "_", ":" and "-".';
   const end = path.startsWith('/@', at) ? endOfSegment(path, at + 2) : at;
   const agent = end === at ? undefined : path.slice(at + 2, end);
   if (agent !== undefined && !NAME.test(agent))
-    return 'The agent name in the path is not a name: use letters, digits, ".", "_" and "-", at most 63.';
+    return 'Invalid agent name in the path: must consist of at most 63 letters, digits, ".", "_" and "-".';
   return { agent, run, rest: path.slice(end) };
 }
 
@@ -189,7 +189,7 @@ function looseLocation(
 function namedLocation(providers: Providers, below: string): UpstreamLocation | string | undefined {
   if (below === '') return undefined;
   const address = below.slice(1, endOfSegment(below, 1));
-  if (!NAME.test(address)) return 'The upstream name in the path is missing or not a name.';
+  if (!NAME.test(address)) return 'The upstream name in the path is missing or invalid.';
   const path = below.slice(address.length + 1) || '/';
   return {
     upstream: providerOf(providers, address)?.name ?? address,
@@ -201,15 +201,15 @@ function namedLocation(providers: Providers, below: string): UpstreamLocation | 
 }
 
 function problemOf(path: string): string | undefined {
-  if (!PLAIN_PATH.test(path)) return 'The path must begin with "/" and hold printable ASCII only.';
-  if (path.includes('\\') || path.includes('#')) return 'The path must not hold "\\" or "#".';
-  if (path.includes('//')) return 'The path must not hold empty segments ("//").';
-  return DOTS.test(path) ? 'The path must not hold "." or ".." segments.' : undefined;
+  if (!PLAIN_PATH.test(path)) return 'The path must begin with "/" and contain only printable ASCII.';
+  if (path.includes('\\') || path.includes('#')) return 'The path must not contain "\\" or "#".';
+  if (path.includes('//')) return 'The path must not contain empty segments ("//").';
+  return DOTS.test(path) ? 'The path must not contain "." or ".." segments.' : undefined;
 }
 
 const DOTS = /\/\.\.?(?:[;/]|$)/;
 const DISGUISE =
-  'The path must not hold encoded letters, digits, "-._~", slashes, percent signs or control characters.';
+  'The path must not contain percent-encoded letters, digits, "-._~", slashes, percent signs or control characters.';
 
 function isDisguised(path: string, hasId: boolean): boolean {
   if (!path.includes('%')) return false;

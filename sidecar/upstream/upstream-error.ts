@@ -6,21 +6,21 @@ import { isUntrustedCertificate } from '../../lib/runtime/outbound/untrusted.ts'
 
 type Cause = { readonly reason: Reason; readonly detail: string };
 
-const DNS = 'The name of the upstream cannot be resolved: check its address, and the DNS of this machine.';
-const NO_ROUTE = 'There is no way to the address of the upstream from this machine.';
+const DNS = "Failed to resolve the upstream's host name: check its address and this machine's DNS configuration.";
+const NO_ROUTE = 'There is no network route from this machine to the upstream.';
 const SLOW = 'The upstream did not accept a connection in time (--connect-timeout).';
 const UNTRUSTED =
-  'The certificate of the upstream is not trusted here: name the CA that signed it with --upstream-ca, in a pod with the annotation flyball.dev/upstream-ca.';
-const NO_TLS = 'The upstream speaks no TLS that we know: its address may have to begin with http://.';
-const PROXY = 'The proxy did not connect to the upstream: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY.';
+  "The upstream's certificate is not trusted: specify the CA that signed it with --upstream-ca or, in a pod, with the annotation flyball.dev/upstream-ca.";
+const NO_TLS = 'The upstream does not support a compatible TLS version: its address may need to begin with http://.';
+const PROXY = 'The proxy failed to connect to the upstream: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY.';
 const PROXY_LOGIN =
-  'The proxy on the way to the upstream wants a user name and a password (407): write them into HTTPS_PROXY or HTTP_PROXY, as http://USER:PASSWORD@HOST:PORT.';
+  'The proxy to the upstream requires a user name and password (407): set HTTPS_PROXY or HTTP_PROXY to http://USER:PASSWORD@HOST:PORT.';
 
-const TOO_LARGE = `The headers of the upstream's answer are larger than ${MAX_HEAD_BYTES} bytes`;
+const TOO_LARGE = `The upstream's response headers are larger than ${MAX_HEAD_BYTES} bytes`;
 
 /** Descriptions of invalid responses, by error code. undici has no header size option for SOCKS proxies. */
 const BROKEN: Readonly<Record<string, string>> = {
-  MALFORMED_RESPONSE: 'The upstream answered with something that is no HTTP/1.1.',
+  MALFORMED_RESPONSE: "The upstream's response is not valid HTTP/1.1.",
   HEAD_TOO_LARGE: `${TOO_LARGE}.`,
   UND_ERR_HEADERS_OVERFLOW: `${TOO_LARGE}, or 16384 behind a SOCKS proxy.`,
 };
@@ -29,19 +29,19 @@ const BROKEN: Readonly<Record<string, string>> = {
 const UNREACHABLE: Readonly<Record<string, string>> = {
   ENOTFOUND: DNS,
   EAI_AGAIN: DNS,
-  ECONNREFUSED: 'The upstream refuses connections: nothing listens at its address.',
+  ECONNREFUSED: 'The upstream refused the connection: nothing is listening at its address.',
   EHOSTUNREACH: NO_ROUTE,
   ENETUNREACH: NO_ROUTE,
   ETIMEDOUT: SLOW,
   CONNECT_TIMEOUT: SLOW,
   UND_ERR_CONNECT_TIMEOUT: SLOW,
-  CERT_HAS_EXPIRED: 'The certificate of the upstream has expired: renew it there.',
+  CERT_HAS_EXPIRED: "The upstream's certificate has expired: renew it on the upstream.",
   ERR_TLS_CERT_ALTNAME_INVALID:
-    'The certificate of the upstream is for another host name: use a name that it has in the address.',
+    "The upstream's certificate does not match its host name: use a host name that the certificate lists.",
   EPROTO: NO_TLS,
   ERR_SSL_WRONG_VERSION_NUMBER: NO_TLS,
   ERR_SSL_PACKET_LENGTH_TOO_LONG: NO_TLS,
-  ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL: 'The upstream does not accept HTTP/1.1: enable it there.',
+  ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL: 'The upstream does not accept HTTP/1.1: enable HTTP/1.1 on the upstream.',
   UND_ERR_PRX_CONN: PROXY,
   UND_ERR_PRX_TLS: PROXY,
 };
@@ -61,11 +61,11 @@ function describeUnreachable(code: string, message: string): string {
   const known = isUntrustedCertificate({ code }) ? UNTRUSTED : UNREACHABLE[code];
   if (known !== undefined) return known;
   if (BAD_CERTIFICATE.test(code))
-    return `The certificate of the upstream is not valid (${code}): check it with openssl verify, and the clock of this machine.`;
+    return `The upstream's certificate is not valid (${code}): check it with openssl verify, and check this machine's clock.`;
   const [, status] = /^Proxy .*\((4\d\d)\)/.exec(message) ?? [];
   if (status !== undefined)
-    return `The proxy in HTTPS_PROXY or HTTP_PROXY denies connections to the upstream (${status}): ask its owner to allow that host, or list the host in NO_PROXY.`;
-  return message.startsWith('Proxy ') ? PROXY : 'No connection to the upstream could be made.';
+    return `The proxy in HTTPS_PROXY or HTTP_PROXY denied the connection to the upstream (${status}): ask its administrator to allow that host, or add the host to NO_PROXY.`;
+  return message.startsWith('Proxy ') ? PROXY : 'Failed to connect to the upstream.';
 }
 
 function causeOf(error: unknown, wasSent: boolean): Cause {
@@ -78,8 +78,8 @@ function causeOf(error: unknown, wasSent: boolean): Cause {
   // undici has no error code for a proxy's response, only this message.
   if (/^Proxy .*\(407\)/.test(message)) return { reason: 'UPSTREAM_UNREACHABLE', detail: PROXY_LOGIN };
   if (code === 'RESPONSE_TIMEOUT' || code === 'UND_ERR_HEADERS_TIMEOUT' || code === 'UND_ERR_BODY_TIMEOUT')
-    return { reason: 'UPSTREAM_TIMEOUT', detail: 'The upstream did not answer in time.' };
+    return { reason: 'UPSTREAM_TIMEOUT', detail: 'The upstream did not respond in time.' };
   if (!wasSent) return { reason: 'UPSTREAM_UNREACHABLE', detail: describeUnreachable(code, message) };
   const broken = BROKEN[code.startsWith('HPE_') ? 'MALFORMED_RESPONSE' : code];
-  return { reason: 'UPSTREAM_BROKEN', detail: broken ?? 'The upstream broke off before it answered.' };
+  return { reason: 'UPSTREAM_BROKEN', detail: broken ?? 'The upstream closed the connection before responding.' };
 }

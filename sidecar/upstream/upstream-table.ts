@@ -108,7 +108,7 @@ export function toUpstreamOptions(settings: SidecarSettings, log: Pick<Log, 'war
   const egress = toEgress(settings, log);
   // Node ignores a file without certificates. This is only a warning, because older versions accepted such files.
   if (egress.cas.some((text) => !/-----BEGIN [A-Z\d ]*CERTIFICATE-----/.test(text)))
-    log.warn("--upstream-ca contains no PEM certificate, so it has no effect; name the CA's certificate", {
+    log.warn('--upstream-ca contains no PEM certificate, so it has no effect; set it to a CA certificate file', {
       file: settings.upstreamCa ?? '',
     });
   return {
@@ -160,7 +160,7 @@ export function readUpstreamCas({ upstreamCa: caFile }: Pick<SidecarSettings, 'u
   try {
     return caFile === undefined ? [] : [readTextFileSync(caFile)];
   } catch (error) {
-    throw new Problem('INVALID', `the certificates ${caFile} cannot be read`, error);
+    throw new Problem('INVALID', `failed to read CA certificates from ${caFile}`, error);
   }
 }
 

@@ -28,7 +28,7 @@ export async function readAccess(
   isEncrypted: boolean,
 ): Promise<StreamAccess> {
   if (!isEncrypted && !isLoopback(hostOf(address)))
-    throw new Problem('FORBIDDEN', 'a replica on another machine is reached by https:// alone');
+    throw new Problem('FORBIDDEN', 'a control replica on another machine requires https://');
   const metadata = new Metadata();
   const token = await readCredential(files.controlToken);
   if (token !== null)
@@ -38,7 +38,7 @@ export async function readAccess(
     [files.controlCa, files.controlCert, files.controlKey],
     hostOf(address),
     (cert, key) =>
-      `the files of --control-ca, --control-cert and --control-key are no certificates and key${oddCharacterHint(cert, '--control-cert')}${oddCharacterHint(key, '--control-key')}`,
+      `invalid certificate or key in --control-ca, --control-cert or --control-key${oddCharacterHint(cert, '--control-cert')}${oddCharacterHint(key, '--control-key')}`,
   );
   return { ...certificates, metadata };
 }
@@ -48,6 +48,6 @@ function toToken(text: string, path = ''): string {
   if (/^[ -~]*$/.test(token)) return token;
   throw new Problem(
     'INVALID',
-    `the file ${path} must hold one token, as one line of ASCII${oddCharacterHint(text)}`,
+    `the file ${path} must contain one token, as a single line of ASCII${oddCharacterHint(text)}`,
   );
 }

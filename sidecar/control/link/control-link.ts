@@ -86,7 +86,7 @@ const SPREAD_MS = 1_000;
 
 const FOREIGN = 'control replica uses another registry and is ignored: restart this sidecar to switch to it';
 const FOREIGN_TO_KEPT =
-  'control replica uses another registry and is ignored: to switch to it, delete the file of kept policies and restart this sidecar, or replace its pod';
+  'control replica uses another registry and is ignored: to switch to it, delete the saved policies file and restart this sidecar, or replace its pod';
 
 /** Maintains a stream to each replica. The constructor starts connecting. */
 export class ControlLink {
@@ -262,7 +262,7 @@ export class ControlLink {
     if (trouble === this.#troubles.get(address)) return;
     if (trouble === undefined) {
       this.#troubles.delete(address);
-      log.warn('control replica is connected again', { address });
+      log.warn('reconnected to control replica', { address });
       return;
     }
     this.#troubles.set(address, trouble);

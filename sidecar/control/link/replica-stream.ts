@@ -81,7 +81,7 @@ export class ReplicaStream {
         resolve();
       });
     });
-    this.#cancelAfter(WELCOME_TIMEOUT_MS, new Problem('TIMEOUT', 'the replica does not answer'));
+    this.#cancelAfter(WELCOME_TIMEOUT_MS, new Problem('TIMEOUT', 'the replica is not responding'));
     this.send({ message: { case: 'hello', value: hello } });
   }
 
@@ -135,7 +135,7 @@ export class ReplicaStream {
       } else if (this.#isWelcome && message.case !== 'welcome') {
         // A replica of a later version may send unknown kinds of message.
         if (message.case !== undefined) this.#listener.received(message);
-      } else throw new Problem('INVALID', 'the replica does not begin with one welcome');
+      } else throw new Problem('INVALID', 'protocol error: the replica must start the stream with exactly one welcome message');
     } catch (error) {
       this.fail(error);
     }
@@ -152,7 +152,7 @@ export class ReplicaStream {
 const NOT_HTTP2 = 'Protocol error';
 
 const WRONG_PORT =
-  "what answers there does not speak gRPC: give --control the address of a replica's --listen (port 15590 by default), not that of its --health";
+  "the server at this address does not speak gRPC: set --control to a replica's --listen address (port 15590 by default), not its --health address";
 
 /**
  * Converts a gRPC status to a Problem. Its details come from the gRPC library or the replica, and contain no data from

@@ -73,7 +73,7 @@ export class ReservingCall implements SharedGrant {
   }
 
   get #options(): ReservingCallOptions {
-    if (this.#undecided === undefined) throw new Error('a call was granted, and is decided again');
+    if (this.#undecided === undefined) throw new Error('cannot decide a call that was already granted');
     return this.#undecided;
   }
 

@@ -46,7 +46,7 @@ export class SavedPolicies {
 
   /** Logs that the file is unusable. The next policies replace it. */
   reportUnusable(error: unknown): void {
-    this.#log.warn('kept policies cannot be used and are ignored', { file: this.path, error });
+    this.#log.warn('failed to load saved policies: ignoring them', { file: this.path, error });
   }
 
   /** Replaces the saved policies in the background. A failure is logged once, and the old file stays. */
@@ -70,12 +70,12 @@ function format({ lineage, revision, documents }: SavedRevision): string {
 function parse(text: string): SavedRevision {
   const [first = '', ...documents] = text.split('\n');
   const head = parseHead(first);
-  if (head?.format !== FORMAT) throw new Problem('INVALID', `it is no file of format ${FORMAT}`);
+  if (head?.format !== FORMAT) throw new Problem('INVALID', `unsupported file format: expected format ${FORMAT}`);
   const { lineage, revision, digest } = head;
   // The text must end with a line feed.
-  if (documents.pop() !== '' || digest !== digestOf(documents)) throw new Problem('INVALID', 'it is damaged');
+  if (documents.pop() !== '' || digest !== digestOf(documents)) throw new Problem('INVALID', 'the file is corrupt');
   if (typeof lineage !== 'string' || !CLEAN_ID.test(lineage))
-    throw new Problem('INVALID', 'it names no registry');
+    throw new Problem('INVALID', 'the file does not specify a registry');
   return { lineage, revision: readWhole('revision', Number(revision), 1), documents };
 }
 

@@ -31,7 +31,7 @@ export class SavedShareFile {
     } catch (error) {
       // Do not log the error: it may quote the file, which contains user names.
       if (!isMissing(error))
-        this.#log.warn('kept shares and allowances cannot be used and are ignored', {
+        this.#log.warn('failed to load saved shares and allowances: ignoring them', {
           file: join(this.#folder, FILE),
         });
     }
@@ -57,7 +57,7 @@ export class SavedShareFile {
     } catch (error) {
       this.#remove(path);
       // Log at debug level, because saving the policies to the same folder also fails and already logs a warning.
-      this.#log.debug('shares and allowances cannot be kept for the next start', { file: path, error });
+      this.#log.debug('failed to save shares and allowances for the next start', { file: path, error });
     }
   }
 

@@ -28,7 +28,7 @@ export function lockState(folder: string): () => void {
   } catch (error) {
     lock?.close();
     if (toStateProblem(error, file).code !== 'CONFLICT') return () => undefined;
-    const message = `the state directory ${folder} is in use by another flyball; give each its own --state DIR`;
+    const message = `the state folder ${folder} is in use by another flyball process; use a separate --state DIR for each process`;
     throw new Problem('CONFLICT', message, error);
   }
 }

@@ -34,7 +34,7 @@ export function parseProxyTarget(
 }
 
 const NOT_CAPTURED = unknownRoute(
-  'The Host header names no host that this sidecar captures: send the name that you connect to, or use --capture off.',
+  'The Host header does not match any host that this sidecar captures: send the host name that you connect to, or use --capture off.',
 );
 
 /** Paths that a server might normalize to a different path, such as a model endpoint or a named upstream. */
@@ -70,7 +70,7 @@ export class CapturedRequests implements ForwardFrontEnd {
     if (!('rest' in place)) {
       this.#report(place, method, path);
       if (!AMBIGUOUS.test(path) || host.isUnrelated(request)) passOn(messages, place.upstream, port);
-      else port.deny(messages, malformed('The path can be read in several ways.'));
+      else port.deny(messages, malformed('The path is ambiguous.'));
       return true;
     }
     const { upstream, rest } = place;

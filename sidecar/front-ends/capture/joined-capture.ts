@@ -47,9 +47,9 @@ const BOUNDS = { maxHeadBytes: MAX_HEAD_BYTES, headMs: 60_000, requestMs: 3_600_
 const MAX_NAMED_HOSTS = 100;
 
 const NOT_SERVED =
-  'calls to this host are not governed, because the joined sidecar has no upstream there: give flyball serve --upstream NAME=API+URL';
+  'calls to this host are not governed, because the joined sidecar has no upstream for it: start flyball serve with --upstream NAME=API+URL';
 const SIGNED =
-  "signed calls to this host are not governed, because a joined sidecar cannot keep their signature: set the agent's endpoint variable, as in docs/guides/agents-and-providers.md#amazon-bedrock";
+  "signed calls to this host are not governed, because a joined sidecar cannot preserve their signature: set the agent's endpoint variable, as in docs/guides/agents-and-providers.md#amazon-bedrock";
 
 /**
  * Like `openCapture`, but forwards the captured calls to a joined sidecar.

@@ -26,12 +26,12 @@ export type CaptureContext = {
 
 const DIRECT = {
   hooks:
-    'a program is connected to an address of this upstream, past every limit: if it calls models there, give it the base URL, or give --capture all',
-  all: 'a program is connected to an address of this upstream, past every limit: if it calls models there, give it the base URL',
+    'a program connected directly to an address of this upstream, bypassing all limits: if it calls models there, configure it to use the base URL, or use --capture all',
+  all: 'a program connected directly to an address of this upstream, bypassing all limits: if it calls models there, configure it to use the base URL',
 } as const;
 
 const UNKNOWN_ENDPOINT =
-  'a request to an unknown endpoint of a model provider was forwarded without being counted: to govern all its paths, name the provider with --upstream';
+  "a request to an unknown endpoint of a model provider was forwarded without being counted: to govern all of the provider's paths, add it with --upstream";
 
 const MAX_LISTED_HOSTS = 10;
 

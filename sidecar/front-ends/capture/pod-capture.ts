@@ -58,7 +58,7 @@ export async function openPodCapture(
   // A container spec copied from an injected pod has the sidecar itself as its proxy, which would make every tunnel
   // loop forever.
   if (table.options.proxy?.httpsProxy === tunnelVariables(port).HTTPS_PROXY)
-    throw new Problem('INVALID', 'HTTPS_PROXY of a container names this sidecar: remove it from the pod');
+    throw new Problem('INVALID', "a container's HTTPS_PROXY points to this sidecar: remove it from the pod");
   const file = join(stateFolder, FILE);
   const saved = await readSaved(file, clock.wallMs(), log);
   const certify = async (names: readonly string[]): Promise<CaptureCertificates> => {
@@ -75,7 +75,7 @@ export async function openPodCapture(
     await captured.close();
     throw new Problem(
       'UNAVAILABLE',
-      `the hooks cannot be written to ${hookFolder}: is the node's disk full?`,
+      `failed to write the capture hooks to ${hookFolder}: check whether the node's disk is full`,
       error,
     );
   }
@@ -101,7 +101,7 @@ function keepHookFolder(
     try {
       write();
     } catch (error) {
-      log.warn('the changed CA certificates cannot be passed on to the agent', { error });
+      log.warn('failed to update the CA certificates for the agent', { error });
     }
   };
   const timer = podCas && setInterval(follow, CHECK_MS).unref();
@@ -125,7 +125,7 @@ async function readSaved(
   }
   // Do not log the error, which may contain the key.
   log.warn(
-    'the saved certificates for capture are damaged or near their end, and running agents do not trust the new ones: replace the pod',
+    'the saved capture certificates are corrupt or about to expire, and running agents do not trust the new ones: replace the pod',
     { file },
   );
   return undefined;

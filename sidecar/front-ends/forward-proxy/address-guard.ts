@@ -19,7 +19,7 @@ CLOSED.addAddress('fd20:ce::254', 'ipv6');
 
 /** The denial message for a blocked host. */
 export const CLOSED_HOST =
-  'The forward proxy does not connect to loopback, link-local or metadata addresses: add the host to NO_PROXY, or name it with --upstream.';
+  'The forward proxy does not connect to loopback, link-local or metadata addresses: add the host to NO_PROXY, or configure it with --upstream.';
 
 /** Whether a `ProxyDestination.host` is blocked, as far as that is known without DNS. */
 export function isClosedHost(host: string): boolean {

@@ -29,10 +29,10 @@ import { Tunnel } from './tunnel.ts';
 import { beginsRequest, toEstablished } from './tunnel-head.ts';
 
 const BAD_CALLER = identityInvalid(
-  'The user and password of the proxy URL must be an agent name and a run id: write http://AGENT:RUN@HOST:PORT.',
+  'The user name and password in the proxy URL must be an agent name and a run id: use http://AGENT:RUN@HOST:PORT.',
 );
-const BAD_TUNNEL = malformed('CONNECT must name HOST:PORT, have no body, and not be sent inside a tunnel.');
-const BAD_URL = malformed('The target must be a URL of http or https, without a user or a fragment.');
+const BAD_TUNNEL = malformed('A CONNECT request must specify HOST:PORT, must not have a body, and must not be sent inside a tunnel.');
+const BAD_URL = malformed('The request target must be an http or https URL without a user name or a fragment.');
 
 /** How long a client may take to start its request in a tunnel that is expected to carry plain HTTP. */
 const FIRST_BYTES_MS = 5_000;
@@ -65,7 +65,7 @@ export class ForwardProxy implements ForwardFrontEnd {
     if (hops.some((hop) => isLoopback(hostOf(hop)) && portOf(hop) === ownPort))
       throw new Problem(
         'INVALID',
-        'HTTP_PROXY or HTTPS_PROXY names this sidecar: set them only for its agents',
+        'HTTP_PROXY or HTTPS_PROXY points to this sidecar: set these variables only for its agents',
       );
   }
 

@@ -81,11 +81,11 @@ export function readCall(
   const { roster, prices, tools } = context;
   const message = request.call;
   if (message === undefined) {
-    problems.add('call', 'is missing; say what is to be called');
+    problems.add('call', 'is required; describe the call');
     return { kind: 'invalid' };
   }
   const kind = KINDS.get(message.kind);
-  if (kind === undefined) problems.add('call.kind', 'is not set or unknown; send LLM, TOOL or HTTP');
+  if (kind === undefined) problems.add('call.kind', 'is missing or unknown; must be LLM, TOOL or HTTP');
   checkNames(message, problems);
   const said = readAmounts(message, problems);
   if (kind === undefined || problems.found.length > 0) return { kind: 'invalid' };
@@ -157,10 +157,10 @@ function checkNames(message: CallMessage, problems: FieldProblems): void {
   problems.checkText('call.upstream', message.upstream);
   problems.checkArguments('call.args', message.args);
   if (message.kind === CallKind.LLM && message.model === '')
-    problems.add('call.model', 'is missing; a call of kind LLM must name its model');
+    problems.add('call.model', 'is required for a call of kind LLM');
   if (message.kind === CallKind.TOOL && message.tool === '')
-    problems.add('call.tool', 'is missing; a call of kind TOOL must name its tool');
-  if (message.model === UNREADABLE_MODEL) problems.add('call.model', 'is a word that this program reserves');
+    problems.add('call.tool', 'is required for a call of kind TOOL');
+  if (message.model === UNREADABLE_MODEL) problems.add('call.model', 'is a reserved name');
 }
 
 function readAmounts(message: CallMessage, problems: FieldProblems): DeclaredAmounts {
@@ -192,7 +192,7 @@ function givenText(text: string): string | undefined {
   return text === '' ? undefined : text;
 }
 
-const NO_NAME = 'is not a name; send letters, digits, ".", "_" and "-", at most 63';
+const NO_NAME = 'must consist of at most 63 letters, digits, ".", "_" and "-"';
 
 /** A placeholder call, used to record a request that could not be parsed. */
 export function unreadCall(context: ReadingContext): Call {

@@ -25,13 +25,13 @@ export class FieldProblems {
 
   /** Checks that a string does not exceed the maximum id length. */
   checkText(field: string, text: string): void {
-    if (text.length > MAX_TEXT) this.add(field, `is longer than ${MAX_TEXT} characters; send a shorter name`);
+    if (text.length > MAX_TEXT) this.add(field, `must be at most ${MAX_TEXT} characters`);
   }
 
   /** Checks that a tool call's arguments have a bounded number of values. */
   checkArguments(field: string, args: unknown): void {
     if (hasMoreThan(MAX_VALUES, args))
-      this.add(field, `is more than ${MAX_VALUES} values; leave out what no policy looks at`);
+      this.add(field, `must have at most ${MAX_VALUES} values; omit those that no policy uses`);
   }
 
   /** Checks an amount and returns it as a number. Undefined if it is absent or out of range. */
@@ -39,14 +39,14 @@ export class FieldProblems {
     if (amount === undefined) return undefined;
     const value = Number(amount);
     if (value >= 0 && value <= MAX_AMOUNT) return value;
-    this.add(field, `is outside 0 to ${MAX_AMOUNT.toFixed(0)}; leave it out when it is not known`);
+    this.add(field, `must be from 0 to ${MAX_AMOUNT.toFixed(0)}; omit it if unknown`);
     return undefined;
   }
 
   /** Checks that a duration is from 1 to `maxMs` milliseconds. */
   checkDuration(field: string, durationMs: number, maxMs: number): void {
     if (durationMs >= 1 && durationMs <= maxMs) return;
-    this.add(field, `is outside 1 to ${maxMs} milliseconds`);
+    this.add(field, `must be from 1 to ${maxMs} milliseconds`);
   }
 }
 

@@ -172,7 +172,7 @@ function createHealthService(
     check: ({ request }, reply) => {
       const service = request.message?.service ?? '';
       if (known.has(service)) reply(null, stateOf(service));
-      else reply(toGrpcError(status.NOT_FOUND, 'There is no service of this name here.', 'SERVICE_UNKNOWN'));
+      else reply(toGrpcError(status.NOT_FOUND, 'Unknown service.', 'SERVICE_UNKNOWN'));
     },
     list: (_rpc, reply) => {
       const statuses = Object.fromEntries([...known].map((name) => [name, stateOf(name)]));

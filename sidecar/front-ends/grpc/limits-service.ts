@@ -52,8 +52,8 @@ export type LimitsContext = ReserveContext & {
 };
 
 /** The denial for a request that does not decode as the expected message. */
-const NO_MESSAGE = malformed('The request is no such message: use the contracts of proto/flyball/v1.');
-const WRONG_FIELDS = malformed('Fields of the request are wrong.');
+const NO_MESSAGE = malformed('Failed to decode the request message: use the definitions in proto/flyball/v1.');
+const WRONG_FIELDS = malformed('The request has invalid fields.');
 
 /** Creates the handlers of the Limits service. */
 export function createLimitsService(context: LimitsContext): Handlers<typeof LimitsService> {
@@ -112,7 +112,7 @@ function settle(
   const problems = new FieldProblems();
   if (request !== undefined) checkUsage(request.usage, problems);
   const outcome = OUTCOMES.get(request?.outcome ?? Outcome.UNSPECIFIED);
-  if (outcome === undefined) problems.add('outcome', 'is unknown; send COMPLETE, FAILED or NOT_SENT');
+  if (outcome === undefined) problems.add('outcome', 'must be COMPLETE, FAILED or NOT_SENT');
   if (request === undefined || outcome === undefined || problems.found.length > 0) {
     reply(invalid(problems.found));
     return;
@@ -273,12 +273,12 @@ function invalid(problems: readonly FieldProblem[]): GrpcDenial {
 
 /** The error for a connection or process that has reached its reservation limit. */
 function tooManyOpen(): GrpcDenial {
-  const text = `Too many reservations are open: at most ${MAX_OPEN_PER_CONNECTION} of one connection and ${MAX_OPEN} in all. Settle some, or give them a shorter ttl_ms.`;
+  const text = `Too many open reservations: the maximum is ${MAX_OPEN_PER_CONNECTION} per connection and ${MAX_OPEN} in total. Settle some, or use a shorter ttl_ms.`;
   return toGrpcError(status.RESOURCE_EXHAUSTED, text, 'TOO_MANY_RESERVATIONS');
 }
 
 function unknownReservation(): GrpcDenial {
-  const text = 'No reservation of this id is remembered; nothing was changed.';
+  const text = 'Reservation not found; nothing was changed.';
   return toGrpcError(status.NOT_FOUND, text, 'RESERVATION_UNKNOWN');
 }
 
@@ -287,6 +287,6 @@ function notRenewable(why: 'has-ended' | 'is-bound'): GrpcDenial {
   const text =
     why === 'has-ended'
       ? 'The reservation has ended: reserve again.'
-      : 'The reservation is bound to its connection: only one with a ttl_ms is renewed.';
+      : 'The reservation is bound to its connection: only reservations with a ttl_ms can be renewed.';
   return toGrpcError(status.FAILED_PRECONDITION, text, 'RESERVATION_NOT_RENEWABLE');
 }

@@ -21,7 +21,7 @@ export async function listenOnUnixSocket(server: Server, path: string): Promise<
   if (bytes > MAX_PATH_BYTES) {
     throw new Problem(
       'INVALID',
-      `the path of the gRPC socket has ${bytes} bytes, and the system takes ${MAX_PATH_BYTES}: choose a shorter one with --grpc-socket`,
+      `the gRPC socket path is ${bytes} bytes long, but the system maximum is ${MAX_PATH_BYTES}: choose a shorter path with --grpc-socket`,
     );
   }
   await clearStale(path);
@@ -46,7 +46,7 @@ async function clearStale(path: string): Promise<void> {
   if (await isAnswered(path))
     throw new Problem(
       'CONFLICT',
-      `another process listens on ${path}: choose another path with --grpc-socket`,
+      `another process is listening on ${path}: choose another path with --grpc-socket`,
     );
   await unlink(path);
 }

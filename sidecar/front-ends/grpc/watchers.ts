@@ -29,7 +29,7 @@ export class Watchers {
     read: () => MessageShape<Schema>,
   ): void {
     if (this.#watchers.size === MAX_WATCHERS) {
-      const text = `At most ${MAX_WATCHERS} streams are watched at once.`;
+      const text = `At most ${MAX_WATCHERS} watch streams may be open concurrently.`;
       stream.emit('error', toGrpcError(status.RESOURCE_EXHAUSTED, text, 'TOO_MANY_WATCHERS'));
       return;
     }

@@ -55,7 +55,7 @@ export class AbandonedCalls {
     if (this.#reported.has(paths)) return;
     this.#reported.add(paths);
     this.#log.warn(
-      'a call ended early at an upstream that may continue to generate and bill it: such calls are charged their reservation',
+      'a call ended early, but the upstream may continue to generate and bill the response: such calls are charged their full reservation',
       { upstream: name },
     );
   }

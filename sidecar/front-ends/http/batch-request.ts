@@ -127,7 +127,7 @@ export class BatchRequest {
     if (warned.has(this.#context)) return;
     warned.add(this.#context);
     this.#context.log.warn(
-      'the cost of a batch is not recorded without a limit on tokens or dollars; add one, even in mode Shadow',
+      'batch costs are recorded only under a limit on tokens or dollars; add such a limit (Shadow mode is sufficient)',
     );
   }
 
@@ -216,7 +216,7 @@ export class BatchRequest {
   ): void {
     const { maxBodyBytes } = this.#context;
     const { messages } = this.#request;
-    const why = `The input of the batch is larger than ${maxBodyBytes} bytes: split it, or raise --max-body (FLYBALL_MAX_BODY).`;
+    const why = `The batch's input is larger than ${maxBodyBytes} bytes: split it, or raise --max-body (FLYBALL_MAX_BODY).`;
     const contentType = fieldValue(messages.request.fields, 'content-type') ?? '';
     readWholeBody(messages, maxBodyBytes, (body) => {
       if (body.kind === 'denied') this.#host.deny(body.denial);

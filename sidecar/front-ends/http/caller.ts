@@ -117,7 +117,7 @@ export class RequestCaller {
     const { userTokens, findDelegation } = this.#context.callers;
     const { repeated, single } = this.headers;
     if (repeated !== undefined) {
-      const detail = `The header ${repeated.name} must be sent once.`;
+      const detail = `The ${repeated.name} header must not be repeated.`;
       done(repeated.role === 'identity' ? identityInvalid(detail) : malformed(detail));
       return;
     }

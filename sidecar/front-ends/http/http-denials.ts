@@ -15,7 +15,7 @@ export function upgradeNotForwarded(protocol: string | undefined): Denial {
 const NO_WEBSOCKETS =
   'This WebSocket is not forwarded: send each call over HTTP instead (POST /v1/responses or /v1/chat/completions, with "stream": true for live output).';
 const NO_UPGRADES =
-  'Protocol upgrades and CONNECT are not forwarded, since calls inside cannot be metered: send each call over HTTP/1.1 to a base URL of this sidecar.';
+  'Protocol upgrades and CONNECT are not forwarded, because tunneled calls cannot be metered: send each call over HTTP/1.1 to a base URL of this sidecar.';
 
 /**
  * The denial for a WebSocket if its module cannot be loaded, because the installation changed while the sidecar was
@@ -24,14 +24,14 @@ const NO_UPGRADES =
 export const SOCKETS_NOT_LOADED = denial(
   'INVALID',
   'UPGRADE_NOT_FORWARDED',
-  'The sidecar cannot load its code for WebSockets: restart it, or send each call over HTTP.',
+  'The sidecar failed to load its WebSocket module: restart it, or send each call over HTTP.',
 );
 
 /** The denial for creating a batch if the batch module cannot be loaded. */
 export const BATCHES_NOT_LOADED = denial(
   'FORBIDDEN',
   'ROUTE_NOT_METERED',
-  'The sidecar cannot load its code for batches: restart it.',
+  'The sidecar failed to load its batch module: restart it.',
 );
 
 /** Denies a request for an unknown path. */

@@ -21,9 +21,9 @@ import type { OwnTarget } from '../../upstream/target.ts';
 import { unknownRoute } from './http-denials.ts';
 
 const DECISIONS = '/v1/decisions/';
-const UNKNOWN_DECISION = 'No decision of this id is remembered; older ones are in the decision log.';
+const UNKNOWN_DECISION = 'Decision not found; older decisions are in the decision log.';
 const OWN_PATHS =
-  '/upstream/NAME/..., /v1/about, /v1/limits, /v1/usage, /v1/tasks, /v1/decisions/ID, and without an agent /v1/top.';
+  '/upstream/NAME/..., /v1/about, /v1/limits, /v1/usage, /v1/tasks, /v1/decisions/ID, and /v1/top (without an agent in the path).';
 
 /** The data sources for these endpoints. */
 type OwnContext = {
@@ -66,7 +66,7 @@ function describeUnknown(path: string, providers: readonly ProviderAddress[]): s
   const [, first = ''] = path.split('/');
   const name = providerOf(PROVIDERS, first)?.name;
   if (name !== undefined && providerOf(providers, name) === undefined)
-    return `The upstream ${name} is a tool server, at /upstream/${name}/: for a model server, write --upstream ${name}=${name}+URL.`;
+    return `The upstream ${name} is configured as a tool server, at /upstream/${name}/: if it is a model server, use --upstream ${name}=${name}+URL.`;
   const meant = nearestProvider(first);
   if (meant !== undefined && PROVIDERS.some((provider) => provider.name === meant))
     return `Unknown provider: ${suggestProvider(first, [meant])}.`;

@@ -29,14 +29,14 @@ export function servePersonRoute(
       .then(route)
       .then(
         (body) => send(200, body),
-        () => send(500, { status: 500, detail: 'It could not be done: see the terminal of this process.' }),
+        () => send(500, { status: 500, detail: "The operation failed: see this process's terminal output for the cause." }),
       );
   else if (confirmation.kind === 'unseen')
-    send(403, { status: 403, detail: 'This process has no terminal, and so no confirmation code.' });
+    send(403, { status: 403, detail: 'No confirmation code is available, because this process has no terminal.' });
   else
     send(401, {
       status: 401,
-      detail: `Only a person can do this: ${CODE_HEADER} needs the confirmation code.`,
+      detail: `This action requires the confirmation code: send it in the ${CODE_HEADER} header.`,
     });
   return true;
 }

@@ -67,7 +67,7 @@ export class Redirects {
     const url = URL.canParse(location, from) ? new URL(location, from) : undefined;
     if (url?.origin !== origin) {
       if (!this.#warned.has(name))
-        this.#log.warn('an upstream redirects clients to another host, where no limit applies', {
+        this.#log.warn('an upstream redirects clients to another host, which bypasses all limits', {
           upstream: name,
           origin: url?.origin ?? '',
         });

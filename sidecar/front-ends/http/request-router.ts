@@ -140,7 +140,7 @@ export class RequestRouter implements RequestHandler {
       return;
     }
     const isMet = request.expectation === undefined || request.expectation === '100-continue';
-    const problem = isMet ? requestProblem(request.fields) : 'The Expect header may only say 100-continue.';
+    const problem = isMet ? requestProblem(request.fields) : 'The Expect header must be 100-continue.';
     if (problem === undefined) this.#route(messages);
     else this.#deny(messages, malformed(problem));
   }
@@ -314,7 +314,7 @@ function isSwitch({ method, upgrade = 'h2c' }: RequestHead): boolean {
 
 function describeMissing(name: string): string {
   const provider = PROVIDERS.find((each) => each.name === name);
-  if (provider === undefined) return 'There is no upstream of this name; add it with --upstream NAME=URL.';
+  if (provider === undefined) return 'Unknown upstream; add it with --upstream NAME=URL.';
   const [variable] = provider.baseUrlVariables;
   const otherFix = variable === undefined ? '' : `, or with ${variable} set`;
   return `The sidecar has no address for ${name}: start it with --upstream ${name}=${name}+URL${otherFix}.`;

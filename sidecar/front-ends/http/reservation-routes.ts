@@ -43,8 +43,8 @@ export const RESERVATION_SERVICE: Service = {
 
 const MAX_REPORT_BYTES = 1_024;
 
-const NOT_POST = unknownRoute(`${RESERVATIONS_PATH} takes only POST.`);
-const NOT_OPEN = { title: 'Not Found', status: 404, detail: 'No reservation of this id is open.' };
+const NOT_POST = unknownRoute(`${RESERVATIONS_PATH} accepts only POST.`);
+const NOT_OPEN = { title: 'Not Found', status: 404, detail: 'No open reservation has this id.' };
 
 /** The operations that the proxy provides to these routes. */
 export type ReservationActions = {
@@ -80,7 +80,7 @@ export class ReservationRoutes {
       this.#open.set(id, (given) => {
         report = given;
         if (given.outcome === 'complete') handler.onEnd(NO_BYTES, NO_FIELDS);
-        else if (given.outcome === 'failed') handler.onError(new Error('the tool has failed'));
+        else if (given.outcome === 'failed') handler.onError(new Error('the tool call failed'));
         else response.destroy();
       });
       // Use an event stream, because only then are the headers flushed before the body.
@@ -116,9 +116,9 @@ function parseQuery(query: URLSearchParams): { readonly name: string; readonly f
     (key) => query.get(key) || undefined,
   );
   const costUsd = price === undefined ? undefined : Number(price);
-  if (tool === undefined) return 'The name of the tool is missing: send it as ?tool=NAME.';
+  if (tool === undefined) return 'The tool name is missing: send it as ?tool=NAME.';
   if (!NAME.test(name))
-    return 'The upstream is not a name: use letters, digits, ".", "_" and "-", at most 63.';
-  if (!isAmount(costUsd ?? 0)) return 'costUsd must be a number of dollars of at least 0, or be left out.';
+    return 'Invalid upstream name: must consist of at most 63 letters, digits, ".", "_" and "-".';
+  if (!isAmount(costUsd ?? 0)) return 'costUsd must be a non-negative number of dollars, or be omitted.';
   return { name, facts: { ...NO_FACTS, kind: 'Tool', tools: namesOfTool(tool), user, session, costUsd } };
 }

@@ -20,11 +20,11 @@ type Outcomes = {
 };
 
 const SIGNED_EVENTS =
-  'A request whose events are signed one by one is not forwarded: give this client the endpoint of Bedrock itself.';
+  'Requests with individually signed events are not forwarded: configure this client to use the Bedrock endpoint directly.';
 
 const NOT_LOADED = {
   kind: 'refused',
-  problem: 'The sidecar cannot load its code for AWS signatures: restart it.',
+  problem: 'The sidecar failed to load its AWS signing module: restart it.',
 } as const;
 
 /**

@@ -26,7 +26,7 @@ export function parseToolReport(text: string): ToolReport | string {
   if (!isMap(json) || !OUTCOMES.some((outcome) => outcome === json.outcome))
     return 'The report must be a JSON object of at most 1 KiB whose outcome is complete, failed or cancelled.';
   const wrong = AMOUNTS.find((name) => json[name] !== undefined && !isAmount(json[name]));
-  if (wrong !== undefined) return `${wrong} must be a number from 0 to ${MAX_AMOUNT}, or be left out.`;
+  if (wrong !== undefined) return `${wrong} must be a number from 0 to ${MAX_AMOUNT}, or be omitted.`;
   return json as ToolReport; // The cast is safe because every field was validated above.
 }
 

@@ -65,7 +65,7 @@ const DECLARED: readonly ToolProtocol[] = [
 const MAX_UNREAD_MODELS = 100;
 
 const UNREAD_MODEL =
-  'rules on tools do not apply to the answers of this upstream: if it serves models, name it openai, anthropic or gemini, or write NAME=API+URL';
+  'tool rules do not apply to responses from this upstream: if it serves models, name it openai, anthropic or gemini, or use NAME=API+URL';
 
 export class ToolServers {
   readonly protocols: readonly ToolProtocol[];

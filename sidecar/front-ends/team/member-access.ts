@@ -28,8 +28,8 @@ export type MemberAccess = {
 };
 
 const NO_CREDENTIAL =
-  'This team server needs a token or a client certificate: start the agent with flyball run --join URL --token FILE.';
-const NO_TOKENS = 'This team server accepts no tokens: give --cert and --key instead of --token.';
+  'This team server requires a token or a client certificate: start the agent with flyball run --join URL --token FILE.';
+const NO_TOKENS = 'This team server does not accept tokens: use --cert and --key instead of --token.';
 
 /**
  * Watches the user keys and the --revoked file. Keys at a URL are fetched only by `sidecarTokens`, so that the
@@ -66,7 +66,7 @@ export async function openMemberAccess(
           ? await ofToken(token, tokens.current)
           : ofCertificate(socket as TLSSocket, clock.wallMs()); // The gate accepts only TLS connections.
       return typeof member !== 'string' && isRevoked(member)
-        ? 'Your access is revoked: ask the owner of the team server.'
+        ? "Your access has been revoked: contact the team server's administrator."
         : member;
     },
   };
@@ -83,13 +83,13 @@ function ofCertificate(socket: TLSSocket, nowMs: number): Member | string {
   // The certificate is null once the socket has closed, and empty if the client sent none.
   const certificate = socket.getPeerCertificate();
   if (certificate?.raw === undefined) return NO_CREDENTIAL;
-  if (!socket.authorized) return `The client certificate is not accepted (${socket.authorizationError}).`;
+  if (!socket.authorized) return `The client certificate was rejected (${socket.authorizationError}).`;
   // Check expiry on every request, because a connection may outlive its certificate.
   if (Date.parse(certificate.valid_to) < nowMs) return 'The client certificate has expired.';
   const user = certificate.subject?.CN;
   return typeof user === 'string' && CLEAN_ID.test(user)
     ? { user, id: certificate.serialNumber }
-    : 'The client certificate must name its user in one common name (CN).';
+    : 'The client certificate must have exactly one common name (CN), which identifies the user.';
 }
 
 /** Each line is revoked both verbatim and with its comment stripped, so an ambiguous `#` never grants access. */

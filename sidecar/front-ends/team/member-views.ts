@@ -17,7 +17,7 @@ export type MemberViews = {
 const NOT_FOUND = {
   title: 'Not Found',
   status: 404,
-  detail: 'No decision of yours with this id is remembered.',
+  detail: 'Decision not found among your recent decisions.',
 };
 
 export function createMemberViews(

@@ -22,13 +22,13 @@ export function toPems([certFile, keyFile, caFile]: Three, [cert, key, ca]: Thre
   if (!toCertificate(cert, certFile).checkPrivateKey(toPrivateKey(key, keyFile)))
     throw new Problem(
       'INVALID',
-      `${keyFile} is not the key of ${certFile}: give the two that belong together`,
+      `the private key ${keyFile} does not match the certificate ${certFile}`,
     );
   try {
     createSecureContext({ cert, key });
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException; // OpenSSL errors always have a `code`.
-    throw new Problem('INVALID', `${certFile} cannot be used for TLS (${code}): have it issued again`, error);
+    throw new Problem('INVALID', `${certFile} cannot be used for TLS (${code}): reissue the certificate`, error);
   }
   return { ...trust, cert, key };
 }
@@ -41,8 +41,8 @@ export function toPrivateKey(text: string, file: string | undefined): KeyObject 
   try {
     return createPrivateKey(text);
   } catch (error) {
-    const fix = `give a private key in PEM, without a passphrase${oddCharacterHint(text)}`;
-    throw new Problem('INVALID', `${file} holds no key that can be used: ${fix}`, error);
+    const fix = `expected a PEM private key without a passphrase${oddCharacterHint(text)}`;
+    throw new Problem('INVALID', `no usable key found in ${file}: ${fix}`, error);
   }
 }
 
@@ -52,7 +52,7 @@ function toCertificate(text: string, file: string | undefined): X509Certificate 
   } catch (error) {
     throw new Problem(
       'INVALID',
-      `${file} holds no certificate: give one in PEM${oddCharacterHint(text)}`,
+      `no certificate found in ${file}: expected PEM format${oddCharacterHint(text)}`,
       error,
     );
   }

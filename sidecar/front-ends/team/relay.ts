@@ -67,7 +67,7 @@ export async function startRelay(
   const waiting = (cause: string | undefined): void => {
     if (isWaiting === (cause !== undefined)) return;
     isWaiting = !isWaiting;
-    say(isWaiting ? `calls wait for the team server: ${cause}` : 'the team server answers again');
+    say(isWaiting ? `calls are waiting for the team server: ${cause}` : 'the team server is available again');
   };
   const context = { link, room: { freeBytes: MAX_KEPT_BYTES }, maxWaitMs, waiting };
   const own = createServer(SERVER_OPTIONS);
@@ -139,7 +139,7 @@ function attempt(hop: Hop, body: BufferedBody, { link, waiting }: RelayContext):
       }
       request.unpipe(sent);
       sent.destroy();
-      resolve('it is stopping');
+      resolve('the server is shutting down');
     });
     sent.on('error', (error) => {
       // The call may have been executed, so close the connection as if the provider's connection had failed.

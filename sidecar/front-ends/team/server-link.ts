@@ -58,7 +58,7 @@ export async function openServerLink(
       }).once('socket', (socket) => socket.setDefaultEncoding('latin1')),
     close: () => agent.current.destroy(),
   };
-  const problem = await probe(link).catch((error: Error) => `cannot be used: ${describeFailure(error)}`);
+  const problem = await probe(link).catch((error: Error) => `is unavailable: ${describeFailure(error)}`);
   if (problem === undefined) return link;
   link.close();
   throw new Problem('INVALID', `the team server at ${url.origin} ${problem}`);
@@ -67,12 +67,12 @@ export async function openServerLink(
 /** Describes why a connection failed and how to fix it. */
 export function describeFailure({ code = 'ETIMEDOUT' }: NodeJS.ErrnoException): string {
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
-    return 'its certificate is for another name; join it by that name';
-  if (code === 'CERT_HAS_EXPIRED') return 'its certificate has expired; ask its owner to renew it';
+    return 'its certificate is for a different host name; use that name in --join';
+  if (code === 'CERT_HAS_EXPIRED') return 'its certificate has expired; ask its administrator to renew it';
   if (/CERT|SIGNATURE/.test(code))
-    return `its certificate is not trusted (${code}); give its CA with --ca FILE`;
-  if (/SSL|EPROTO/.test(code)) return `TLS fails (${code}); use the port of its --listen`;
-  return `no answer (${code}); check the address, and that it runs`;
+    return `its certificate is not trusted (${code}); specify its CA with --ca FILE`;
+  if (/SSL|EPROTO/.test(code)) return `TLS handshake failed (${code}); use the server's --listen port`;
+  return `no response (${code}); check the address and that the server is running`;
 }
 
 /** Builds the token header. Content that is not a JWT may be another secret, so it is never sent. */
@@ -80,8 +80,8 @@ function toTokenField(text: string | undefined, file: string | undefined): Field
   if (text === undefined) return [];
   const token = text.replace(/^\s*Bearer\s|\s/gi, '');
   if (JWT.test(token)) return [TOKEN_HEADER, token];
-  const fix = `it must hold one JSON Web Token, as flyball token prints it${oddCharacterHint(text)}`;
-  throw new Problem('INVALID', `${file} holds no token: ${fix}`);
+  const fix = `expected one JSON Web Token, as printed by flyball token${oddCharacterHint(text)}`;
+  throw new Problem('INVALID', `no token found in ${file}: ${fix}`);
 }
 
 /** Checks that the server accepts the member. Resolves to an error message, or undefined on success. */
@@ -97,8 +97,8 @@ async function probe(link: ServerLink): Promise<string | undefined> {
     if (answer.statusCode === 200) return undefined;
     const { detail } = mapOf(parseJsonText(text));
     return answer.headers['flyball-origin'] !== undefined && typeof detail === 'string'
-      ? `rejects this run: ${toPrintable(detail, MAX_DETAIL)}`
-      : `answers ${answer.statusCode}, and is no flyball: check the address`;
+      ? `rejected this run: ${toPrintable(detail, MAX_DETAIL)}`
+      : `returned status ${answer.statusCode} and is not a Flyball server: check the address`;
   } finally {
     clearTimeout(timer);
   }

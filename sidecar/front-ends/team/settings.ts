@@ -9,19 +9,19 @@ export const SERVER_SETTINGS = {
     flag: '--listen',
     env: 'FLYBALL_TEAM_LISTEN',
     parser: hostPort(),
-    doc: 'Serve other machines at this address, such as *:15443. It needs TLS, and --user-keys or --client-ca. See docs/guides/team-server.md#set-up-the-server.',
+    doc: 'Serve other machines at this address, such as *:15443. Requires TLS, and --user-keys or --client-ca. See docs/guides/team-server.md#set-up-the-server.',
   },
   tlsCert: {
     flag: '--tls-cert',
     env: 'FLYBALL_TEAM_TLS_CERT',
     parser: string('FILE'),
-    doc: 'PEM certificate chain for --listen. Like the other files for --listen, it is read again when it changes.',
+    doc: 'PEM certificate chain for --listen. Like the other files for --listen, it is reloaded when it changes.',
   },
   tlsKey: {
     flag: '--tls-key',
     env: 'FLYBALL_TEAM_TLS_KEY',
     parser: string('FILE'),
-    doc: 'PEM key of --tls-cert.',
+    doc: 'PEM private key for --tls-cert.',
   },
   clientCa: {
     flag: '--client-ca',
@@ -33,7 +33,7 @@ export const SERVER_SETTINGS = {
     flag: '--revoked',
     env: 'FLYBALL_TEAM_REVOKED',
     parser: string('FILE'),
-    doc: 'What --listen rejects, one on each line: a user, the id or email of a token, or the serial number of a certificate.',
+    doc: 'Revocation list for --listen, one entry per line: a user, the id or email of a token, or a certificate serial number.',
   },
 } as const satisfies SettingsTable;
 
@@ -42,7 +42,7 @@ export const MEMBER_SETTINGS = {
     flag: '--token',
     env: 'FLYBALL_JOIN_TOKEN',
     parser: string('FILE'),
-    doc: 'A file with your token for the team server of --join. Like --ca, --cert and --key, it is read again when it changes.',
+    doc: 'A file with your token for the --join team server. Like --ca, --cert and --key, it is reloaded when it changes.',
   },
   ca: {
     flag: '--ca',
@@ -60,7 +60,7 @@ export const MEMBER_SETTINGS = {
     flag: '--key',
     env: 'FLYBALL_JOIN_KEY',
     parser: string('FILE'),
-    doc: 'PEM key of --cert.',
+    doc: 'PEM private key for --cert.',
   },
 } as const satisfies SettingsTable;
 
@@ -80,12 +80,12 @@ export function serverProblem(
 ): string | undefined {
   if (!given.has('listen')) return withoutEffect(given, SERVER_SETTINGS, '--listen HOST:PORT');
   if (awsSigning === 'any')
-    return '--listen: with --aws-signing any, every member could call with the AWS credentials of this machine; leave it out, and let members use Bedrock API keys';
+    return "--listen cannot be combined with --aws-signing any, which would let every member use this machine's AWS credentials; have members use Bedrock API keys instead";
   if (!given.has('tlsCert') || !given.has('tlsKey'))
-    return '--listen: other machines are served only over TLS; give --tls-cert FILE and --tls-key FILE';
+    return '--listen requires TLS: set --tls-cert FILE and --tls-key FILE';
   return given.has('userKeys') || given.has('clientCa')
     ? undefined
-    : '--listen: other machines are served only with tokens or client certificates; give --user-keys FILE or --client-ca FILE';
+    : '--listen requires authentication by token or client certificate: set --user-keys FILE or --client-ca FILE';
 }
 
 /** Returns an error message if a team server would be joined without a credential, or a flag has no effect. */
@@ -93,15 +93,15 @@ export function memberProblem(given: Given, isTeam: boolean): string | undefined
   // Ignore environment variables, which may be set for other runs that do join a team.
   const flags = new Map([...given].filter(([, origin]) => origin.startsWith('--')));
   if (!isTeam) return withoutEffect(flags, MEMBER_SETTINGS, '--join https://HOST');
-  if (given.has('cert') !== given.has('key')) return '--cert and --key belong together: give both';
+  if (given.has('cert') !== given.has('key')) return '--cert and --key must be used together';
   return given.has('token') || given.has('cert')
     ? undefined
-    : '--join: a team server must know who calls; give --token FILE, or --cert FILE and --key FILE';
+    : '--join requires credentials for the team server: set --token FILE, or --cert FILE and --key FILE';
 }
 
 function withoutEffect(given: Given, table: SettingsTable, needed: string): string | undefined {
   const origins = Object.keys(table).flatMap((name) => given.get(name) ?? []);
   return origins.length === 0
     ? undefined
-    : `${origins.join(', ')}: this has no effect without ${needed}; give it too`;
+    : `${origins.join(', ')} cannot be used without ${needed}`;
 }

@@ -65,7 +65,7 @@ const PASSED = /^\/v1\/(?:about$|limits$|(?:tasks|reservations)(?:\/|$)|mcp\/|re
 const DECISION = /^\/v1\/decisions\/(.*)/;
 
 const LOCAL = unknownRoute(
-  'A team server serves other machines only calls, and their own /v1/limits, /v1/usage, /v1/tasks and /v1/decisions/ID.',
+  'From other machines, a team server accepts only calls and requests for their own /v1/limits, /v1/usage, /v1/tasks and /v1/decisions/ID.',
 );
 
 export class TeamGate {

@@ -45,7 +45,7 @@ export class UserPasses {
    * @throws Error if `extend` has not been called.
    */
   issue(user: string, claims: Claims = {}): UserPass {
-    if (this.#tokens === undefined) throw new Error('no sidecar accepts passes');
+    if (this.#tokens === undefined) throw new Error('cannot issue a user pass before extend() is called');
     const number = ++this.#count;
     this.#unread.add(number);
     const member = Buffer.from(JSON.stringify([user, claims])).toString('base64url');

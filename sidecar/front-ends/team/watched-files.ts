@@ -35,12 +35,12 @@ export async function watchFiles<Value>(
       if (changed.length > 0) {
         watched.current = make(now);
         texts = now;
-        say(`${changed.join(' and ')} read again`);
+        say(`reloaded ${changed.join(' and ')}`);
       }
       failure = undefined;
     } catch (error) {
       const { message } = toProblem(error);
-      if (message !== failure) say(`warning: ${message}; the earlier content stays active`);
+      if (message !== failure) say(`warning: ${message}; continuing with the last valid contents`);
       failure = message;
     }
     later();
@@ -52,7 +52,7 @@ export async function watchFiles<Value>(
 
 function read(file: string): Promise<string> {
   return readTextFile(file).catch((error: NodeJS.ErrnoException) => {
-    const fix = error.code === 'EACCES' ? 'let this user read it' : 'check the path';
-    throw new Problem('INVALID', `${file} cannot be read (${error.code}): ${fix}`, error);
+    const fix = error.code === 'EACCES' ? 'make it readable by this user' : 'check the path';
+    throw new Problem('INVALID', `failed to read ${file} (${error.code}): ${fix}`, error);
   });
 }

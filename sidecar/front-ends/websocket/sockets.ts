@@ -79,7 +79,7 @@ export class Sockets implements SocketFrontEnd {
   #denialOf(handshake: Handshake): Denial | undefined {
     const { context, request, caller } = handshake;
     if (this.#isDraining) return stopping(request.messages.connection.id);
-    if (this.#sockets.size >= MAX_SOCKETS) return useHttp(`${MAX_SOCKETS} WebSockets are open already.`);
+    if (this.#sockets.size >= MAX_SOCKETS) return useHttp(`The maximum of ${MAX_SOCKETS} open WebSockets has been reached.`);
     if (request.kind !== 'responses') return voiceDenialOf(handshake);
     const declined = this.#declined.get(request.upstream);
     if (declined !== undefined && declined.untilMs > context.clock.nowMs()) return declined.denial;
@@ -111,7 +111,7 @@ export class Sockets implements SocketFrontEnd {
       ...readAnswerHeaders(switched.fields).forwarded,
     ];
     const agent = handshake.request.messages.switchProtocols?.(fields);
-    if (agent === undefined) throw new Error('a WebSocket was served for a request that is no upgrade');
+    if (agent === undefined) throw new Error('cannot serve a WebSocket for a request that is not an upgrade');
     const socket = new ProxiedSocket(handshake, agent, switched, (opened) => this.#openSession(opened));
     this.#sockets.set(handshake, socket);
     if (this.#isDraining) socket.drain();
@@ -131,7 +131,7 @@ export class Sockets implements SocketFrontEnd {
     const failure = result.kind === 'failed' ? upstreamFailed(result.error, result.wasSent) : undefined;
     const status = result.kind === 'refused' ? result.head.status : 0;
     const declined = useHttp(
-      failure?.detail ?? `The upstream answered the WebSocket handshake with ${status}.`,
+      failure?.detail ?? `The upstream rejected the WebSocket handshake with status ${status}.`,
     );
     if (NO_SUCH_SOCKET.has(status) || failure?.reason === 'UPSTREAM_TIMEOUT')
       this.#declined.set(upstream, { untilMs: this.#context.clock.nowMs() + DECLINED_MS, denial: declined });

@@ -238,5 +238,5 @@ function send({ to }: Peer, bytes: Buffer | string): Promise<void> {
 }
 
 function tooLong(side: string): string {
-  return `A message of the ${side} was dropped: it is longer than ${MAX_LINE_BYTES} bytes.`;
+  return `Dropped a message from the ${side}: it is longer than ${MAX_LINE_BYTES} bytes.`;
 }

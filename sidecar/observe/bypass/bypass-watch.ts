@@ -94,7 +94,7 @@ export class BypassWatch {
       return remotes;
     } catch (error) {
       if (!this.#hasWarned && !this.#isClosed)
-        log.warn('the connections of the pod cannot be seen: calls past the sidecar are not noticed', {
+        log.warn("failed to list the pod's connections: calls that bypass the sidecar will not be detected", {
           error,
         });
       this.#hasWarned = true;
@@ -148,7 +148,7 @@ export class ForeignConnections {
     // The uid is taken from the table, because in a sandbox it may differ from the process's own.
     const ownUid = sockets.find(({ state, local }) => state === 'listening' && local.port === ownPort)?.uid;
     if (ownUid === undefined)
-      throw new Problem('UNSUPPORTED', `${folder}/tcp lacks the sidecar's own sockets`);
+      throw new Problem('UNSUPPORTED', `${folder}/tcp does not list the sidecar's own sockets`);
     // On the first scan, treat closed connections as our own, because an earlier sidecar in this pod may have left
     // them.
     if (this.#isFirst) for (const { state, local } of sockets) if (state === 'closed') own.adopt(local.port);

@@ -41,8 +41,8 @@ export type Callers = {
 };
 
 const WARNINGS = {
-  sure: 'calls go past the sidecar, and no limit counts them: let the agent take its base URL from the environment, or use the annotation flyball.dev/capture (docs/kubernetes/security.md#bypass-detection)',
-  hint: 'calls may go past the sidecar: the pod connects to the address of an upstream, which other sites may share (docs/kubernetes/security.md#bypass-detection)',
+  sure: 'calls are bypassing the sidecar and all limits: configure the agent to read its base URL from the environment, or use the annotation flyball.dev/capture (docs/kubernetes/security.md#bypass-detection)',
+  hint: 'calls may be bypassing the sidecar: the pod connects to the address of an upstream, which other sites may share (docs/kubernetes/security.md#bypass-detection)',
 };
 
 /**
@@ -56,7 +56,7 @@ export class TrafficRecord {
 
   /** Loads the record from the folder, or starts empty if the file is missing or damaged. */
   static async open(folder: string, clock: Clock, log: Log): Promise<TrafficRecord> {
-    const file = new SavedFile(join(folder, FILE), 'sightings of calls past the sidecar', log);
+    const file = new SavedFile(join(folder, FILE), 'bypass detections', log);
     const atMs = clock.wallMs();
     const saved = await readFile(file.path, 'utf8')
       .then((text) => SAVED_TRAFFIC.parse(JSON.parse(text)))
@@ -106,7 +106,7 @@ export class TrafficRecord {
     for (const [key, each] of sightings) {
       if (Math.abs(wallMs - each.seenAtMs) < PAST_MEMORY_MS) continue;
       sightings.delete(key);
-      this.#log.info('no further connection past the sidecar was seen', toSighting(each));
+      this.#log.info('no further connections have bypassed the sidecar', toSighting(each));
     }
     const hasCalled = before.hasCalled || callers.hasCalled;
     const after = { ...before, hasCalled, excused, sightings: [...sightings.values()] };

@@ -17,9 +17,9 @@ const NAME = {
   env: 'OTEL_TRACES_SAMPLER',
   parser: oneOf([...ROOTS, ...ROOTS.map((root) => PARENT_BASED + root)]),
   default: 'parentbased_always_on',
-  doc: 'The sampler.',
+  doc: 'The trace sampler.',
 };
-const RATIO = { env: 'OTEL_TRACES_SAMPLER_ARG', parser: ratio(), default: '1', doc: 'Its ratio.' };
+const RATIO = { env: 'OTEL_TRACES_SAMPLER_ARG', parser: ratio(), default: '1', doc: 'The sampling ratio.' };
 
 /**
  * Returns a parent-based sampler with this ratio, or else the sampler configured by the standard OTEL environment
@@ -37,7 +37,7 @@ function readVariable<T>(row: SettingRow<T> & { readonly default: string }, env:
   const source = { flag: new Map(), env: { get: (name: string) => env[name]?.trim().toLowerCase() } };
   const read = readSettings({ value: row }, source);
   if (read.kind === 'invalid')
-    throw new Problem('INVALID', `${read.problems.join('; ')}. Or give --trace-ratio`);
+    throw new Problem('INVALID', `${read.problems.join('; ')}. Alternatively, set --trace-ratio`);
   return read.settings.value;
 }
 

@@ -147,7 +147,7 @@ function openDecisionLogger(
           flushMs: DECISION_LOG_FLUSH_MS,
           onFailure: ({ code }) =>
             failed(
-              `the decision log ${decisionLog} cannot be written: ${code === 'ENOSPC' ? 'its disk is full; make room' : code} (lines may be lost; limits still hold)`,
+              `failed to write the decision log ${decisionLog}: ${code === 'ENOSPC' ? 'the disk is full; free up space' : code} (lines may be lost; limits are still enforced)`,
             ),
         });
   const decisionLogger = createDecisionLogger({
@@ -168,7 +168,7 @@ function openDecisionLogger(
     try {
       writer?.reopen();
     } catch (error) {
-      failed(`the decision log stays in its old file: ${toProblem(error).message}`);
+      failed(`failed to reopen the decision log, so the old file is still in use: ${toProblem(error).message}`);
     }
   };
   return { decisionLogger, reopenLog };
@@ -196,7 +196,7 @@ function startHistorySaver(
       isFailing = false;
     } catch (error) {
       for (const sum of taken) sums.add(sum);
-      if (!isFailing) failed(`${toProblem(error).message} (usage is not saved; limits still hold)`);
+      if (!isFailing) failed(`${toProblem(error).message} (usage is not saved; limits are still enforced)`);
       isFailing = true;
     }
   };

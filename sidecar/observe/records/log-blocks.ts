@@ -87,13 +87,13 @@ async function* decompress(path: string, head: Buffer, blocks: Blocks): Blocks {
   if (compression === undefined) return yield* blocks;
   const { name, open } = compression;
   const subject = `the decision log ${path} is compressed with ${name}`;
-  if (open === undefined) throw new Problem('INVALID', `${subject}: unpack it, or use gzip or zstd`);
+  if (open === undefined) throw new Problem('INVALID', `${subject}: decompress it, or use gzip or zstd`);
   try {
     // An error of either stream ends the iteration.
     yield* pipeline(blocks, open(), () => undefined);
   } catch (error) {
     if (error instanceof Problem) throw error;
-    throw new Problem('INVALID', `${subject}, and damaged or cut off: copy it again, or leave it out`, error);
+    throw new Problem('INVALID', `${subject}, but is corrupt or truncated: copy it again, or omit it`, error);
   }
 }
 

@@ -23,7 +23,7 @@ export async function readLogFile(
   id: string,
 ): Promise<LogEntry | undefined> {
   if (!isDecisionId(id)) {
-    throw new Problem('INVALID', 'not a decision id: copy the 26 characters of the header flyball-decision');
+    throw new Problem('INVALID', 'invalid decision id: expected the 26-character value of the flyball-decision header');
   }
   let decision: DecisionLine | undefined;
   let settle: SettleLine | undefined;

@@ -57,7 +57,7 @@ function toSource(page: OwnPageParts, limits: LimitSampler): PageSource {
   const { governor, stops, admin, history } = page;
   const orProblem = <T>(work: Promise<T>): Promise<T> =>
     work.catch((error: NodeJS.ErrnoException) => {
-      const cause = `The state folder cannot be used (${error.code}): check its rights and the disk.`;
+      const cause = `Failed to access the state folder (${error.code}): check its permissions and the disk.`;
       throw error instanceof Problem ? error : new Problem('UNAVAILABLE', cause, error);
     });
   const readActions = async () => ({

@@ -8,11 +8,11 @@ import { modelOf } from './model-id.ts';
 const FREE: Route = { kind: 'free' };
 const NO_MODEL: Route = {
   kind: 'invalid',
-  problem: 'The path must name a model by its id or ARN, in at most 256 characters.',
+  problem: 'The path must specify a model id or ARN of at most 256 characters.',
 };
 const BOTH_WAYS: Route = {
   kind: 'invalid',
-  problem: 'Bidirectional streams are not forwarded: give this client the endpoint of Bedrock itself.',
+  problem: 'Bidirectional streams are not forwarded: configure this client to use the Bedrock endpoint directly.',
 };
 
 const MODEL_CALL = /^\/model\/(.+)\/([a-z-]+)$/;

@@ -20,6 +20,6 @@ export const http: Protocol = { route, toDenialResponse };
 function route(method: string, path: string): Route {
   const tools = toolNamesOf(path);
   if (tools === undefined)
-    return { kind: 'invalid', problem: 'The path has too many segments or a broken escape.' };
+    return { kind: 'invalid', problem: 'The path has too many segments or an invalid escape sequence.' };
   return { kind: 'unparsed', paid: method === 'POST' && MODEL_CALL.test(path), tools };
 }

@@ -39,7 +39,7 @@ function fieldToRead(scan: JsonScan, keys: JsonKeyTable, seen: number): number {
   const name = index < 0 ? undefined : keys.names[index];
   if (name === undefined) scan.skip();
   else if ((seen & (1 << index)) === 0) return index;
-  else scan.fail(`${name} is given twice`);
+  else scan.fail(`${name} is specified more than once`);
   return NO_KEY;
 }
 

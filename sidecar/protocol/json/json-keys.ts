@@ -40,7 +40,7 @@ export class JsonKeyTable<Name extends string = string> {
     this.byLength = groupByLength(names);
     const isLower = names.every((name, index) => name === this.folded[index] || name === FOREIGN_NAME);
     const exception = names.some((name) => name === FOREIGN_NAME) ? ` except ${FOREIGN_NAME}` : '';
-    this.spelling = isLower ? `in lower case${exception}` : 'as the API has them';
+    this.spelling = isLower ? `in lower case${exception}` : 'as defined by the API';
   }
 
   /** Matches the key in `[start, end)`, inside its quotes. Returns the name's index, NO_KEY or LOOK_ALIKE. */

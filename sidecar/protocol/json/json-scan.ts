@@ -34,8 +34,8 @@ const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 
 const NOT_JSON = 'the body must be a well-formed JSON object';
-const TOO_MANY = `the body must not hold more than ${MAX_VALUES} values`;
-const TOO_MANY_NUMBERS = `the body must not hold more than ${MAX_NUMBERS} numbers`;
+const TOO_MANY = `the body must not contain more than ${MAX_VALUES} values`;
+const TOO_MANY_NUMBERS = `the body must not contain more than ${MAX_NUMBERS} numbers`;
 const TOO_DEEP = `the body must not nest deeper than ${MAX_DEPTH} levels`;
 
 /**
@@ -194,7 +194,7 @@ export class JsonScan {
   /** The index of the last consumed key in the table, or NO_KEY. A look-alike key fails the scan. */
   keyIn(table: JsonKeyTable): number {
     const index = table.find(this.bytes, this.keyFrom, this.keyTo);
-    if (index === LOOK_ALIKE) this.fail(`the names of fields must be written exactly, ${table.spelling}`);
+    if (index === LOOK_ALIKE) this.fail(`field names must be spelled exactly, ${table.spelling}`);
     return index;
   }
 

@@ -64,7 +64,7 @@ function* takeMap(scan: JsonScan): Steps<object> {
     },
     *takeLong() {
       const key = scan.keyText();
-      if (key === undefined) throw new SyntaxError('a key is no valid string');
+      if (key === undefined) throw new SyntaxError('an object key is not a valid string');
       add(key, yield* takeValue(scan));
     },
   });

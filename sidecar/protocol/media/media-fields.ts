@@ -96,7 +96,7 @@ function* readFormFields<Name extends string>(
 
 function* readJsonField<Name>(scan: JsonScan, fields: Map<Name, MediaField>, name: Name): Steps {
   if (takeNull(scan)) return;
-  if (fields.has(name)) scan.fail('a field is given twice');
+  if (fields.has(name)) scan.fail('a field is specified more than once');
   const first = scan.peek();
   const start = scan.pos;
   let text: string | undefined;

@@ -74,7 +74,7 @@ export async function openPrices(
   const apply = (): void => {
     const update = toUpdate();
     if (update?.changedMs !== used?.changedMs)
-      log.info('other list prices are in use', { value: update?.date ?? 'built in' });
+      log.info('list prices changed', { value: update?.date ?? 'built in' });
     used = update;
     prices.use(toRules());
   };
@@ -118,7 +118,7 @@ class LocalPrices implements PriceKeeper {
   async read(): Promise<PriceUpdate | undefined> {
     let last: PriceUpdate | undefined;
     const saved = await readSavedPrices(this.#folders, (file, error) => {
-      this.#log.warn('saved prices cannot be used and are ignored: run flyball prices update', {
+      this.#log.warn('failed to load saved prices, ignoring them: run flyball prices update', {
         file,
         error,
       });
@@ -143,7 +143,7 @@ class LocalPrices implements PriceKeeper {
       await savePrices(this.#writable, update);
       this.#unsaved = undefined;
     } catch (error) {
-      this.#log.warn('new prices cannot be kept for the next start', { file: this.#writable, error });
+      this.#log.warn('failed to save new prices for the next start', { file: this.#writable, error });
     }
   }
 }

@@ -37,7 +37,7 @@ export function parsePrices(written: string, name: string, list = new PriceList(
   } catch (error) {
     throw new Problem(
       'INVALID',
-      `the price table ${name} cannot be read as JSON${jsonHint(text, error)}`,
+      `the price table ${name} is not valid JSON${jsonHint(text, error)}`,
       error,
     );
   }

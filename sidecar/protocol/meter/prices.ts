@@ -112,7 +112,7 @@ export class Prices {
       this.#guess(model, call, wallMs) ??
       this.#untilNotified(call, wallMs);
     if (price !== undefined && seller?.billing !== 'reported' && lacksTier(price, tier))
-      this.#logOnce('a service tier has no price and counts as the standard one', served, tier ?? '');
+      this.#logOnce('a service tier has no price and is charged as the standard tier', served, tier ?? '');
     return price;
   }
 
@@ -153,7 +153,7 @@ export class Prices {
           : book.guess(model, seller?.name, wallMs, versionsFor(this.#rules.unpriced))) ?? null;
     const price = entry.guess?.at(wallMs);
     if (price?.guessedFrom !== undefined && !isUnread)
-      this.#logOnce('a model has no price and counts as another one', model, price.guessedFrom);
+      this.#logOnce('a model has no price and is charged at the price of another model', model, price.guessedFrom);
     return price;
   }
 
@@ -170,7 +170,7 @@ export class Prices {
     if (this.#logged.has(key) || this.#logged.size === MAX_LOGGED) return;
     this.#logged.add(key);
     this.#log.warn(
-      `${what}: run flyball prices update, or give its price in a price file (docs/reference/files.md#price-table)`,
+      `${what}: run flyball prices update, or add its price to a price file (docs/reference/files.md#price-table)`,
       {
         name,
         value,

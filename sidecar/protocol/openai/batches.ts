@@ -88,7 +88,7 @@ function* readUpload(
   const [file, ...others] = parts?.filter(({ name }) => name === 'file') ?? [];
   if (file === undefined || others.length > 0)
     return unreadable(
-      "The input file's upload was not a plain form with one file: upload it again with an official SDK.",
+      'The input file was not uploaded as a plain form with one file: upload it again with an official SDK.',
     );
   return yield* readLines(file.value, new InputTally(estimate));
 }

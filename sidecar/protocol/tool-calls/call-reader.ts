@@ -60,7 +60,7 @@ export abstract class CallReader implements ToolCallReader {
   protected open(index: unknown, part: JsonObject, pieces: JsonObject[] = [], key?: unknown): UnfinishedCall {
     const call = { index, key, part, pieces, input: '', isAmbiguous: false };
     if (this.#unfinished.add(call).size > this.maxUnfinished)
-      throw new UnreadableAnswer(`it has more than ${this.maxUnfinished} of them unfinished`);
+      throw new UnreadableAnswer(`it has more than ${this.maxUnfinished} unfinished tool calls`);
     return call;
   }
 

@@ -16,7 +16,7 @@ export function parsersForModel(
 ): Pick<Endpoint, 'parseRequest' | 'parseInSteps'> {
   const model = detached(headers.get(header) ?? '');
   if (!MODEL_NAME.test(model)) {
-    const problem = `The header ${header} must name a model in at most 256 printable characters.`;
+    const problem = `The ${header} header must be a model name of at most 256 printable characters.`;
     return { parseRequest: () => ({ kind: 'invalid', problem }) };
   }
   return jsonParsers((scan) => parse(scan, model));

@@ -17,11 +17,11 @@ export function reportAdaptations(governor: Governor, metrics: Metrics, log: Log
     const { cause, isShadow } = adaptation;
     const names = namesOf(adaptation);
     if (cause === undefined) {
-      log.warn('a limit is as written again', names);
+      log.warn('adaptive limit recovered to its configured value', names);
       return;
     }
     metrics.adaptations.at({ ...names, cause }).add(1);
-    log.warn(isShadow ? 'a limit would shrink' : 'a limit shrinks', { ...names, reason: cause });
+    log.warn(isShadow ? 'adaptive limit would be reduced' : 'adaptive limit reduced', { ...names, reason: cause });
   });
 }
 

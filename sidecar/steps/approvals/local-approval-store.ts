@@ -57,7 +57,7 @@ export class LocalApprovalStore implements ApprovalStore {
       // A crash may have left an unterminated line.
       await appendLines(file, `\n${JSON.stringify(answered)}\n`, { flush: false });
     } catch (error) {
-      this.#log.warn('an answer to an approval request cannot be recorded', { file, error });
+      this.#log.warn('failed to record the verdict on an approval request', { file, error });
     }
   }
 }

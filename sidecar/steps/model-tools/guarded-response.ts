@@ -16,7 +16,7 @@ const KEEP_ALIVE_SECONDS = 5;
 
 /** Nearly every response is smaller than this when decompressed. */
 const SMALL_DECODED_BYTES = 4 * 2 ** 20;
-const UNDECODABLE = 'it is compressed, and damaged or larger than --max-body';
+const UNDECODABLE = 'its compressed body is corrupt or larger than --max-body';
 
 export interface ResponseGuard extends ToolJudge {
   readonly dialect: ToolDialect;
@@ -174,7 +174,7 @@ export class GuardedResponse implements ResponseWriter {
       else this.#send(output);
     } catch (error) {
       // Other errors come, for example, from JSON that nests too deeply to be serialized.
-      this.#giveUp(error instanceof UnreadableAnswer ? error.message : 'it has an unexpected form');
+      this.#giveUp(error instanceof UnreadableAnswer ? error.message : 'it has an unexpected format');
     }
   }
 

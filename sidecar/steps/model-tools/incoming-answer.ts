@@ -143,7 +143,7 @@ export class IncomingAnswer {
 
   #count(calls: ToolCall[]): ToolCall[] {
     this.#calls += calls.length;
-    if (this.#calls > MAX_CALLS) throw new UnreadableAnswer(`it has more than ${MAX_CALLS} of them`);
+    if (this.#calls > MAX_CALLS) throw new UnreadableAnswer(`it has more than ${MAX_CALLS} tool calls`);
     return calls;
   }
 

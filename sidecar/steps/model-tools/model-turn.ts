@@ -196,7 +196,7 @@ export class ModelTurn implements ResponseGuard {
 
   fail(cause: string): void {
     this.#decisions?.abandon();
-    const detail = `The answer cannot be checked for tool calls: ${cause}.`;
+    const detail = `The response cannot be checked for tool calls: ${cause}.`;
     this.#host.fail(denial('UPSTREAM_FAILED', 'UPSTREAM_BROKEN', detail));
   }
 

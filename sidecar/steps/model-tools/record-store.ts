@@ -155,7 +155,7 @@ export class RecordStore {
       return step();
     } catch (error) {
       if (!this.#hasWarned)
-        this.#log.warn(`${this.#content} cannot be kept on disk: a restart forgets them`, { error });
+        this.#log.warn(`failed to persist ${this.#content}: they will be lost on restart`, { error });
       this.#hasWarned = true;
       return undefined;
     }

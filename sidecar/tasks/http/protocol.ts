@@ -21,7 +21,7 @@ import type { TaskOutcome, TaskRequest } from '../task-request.ts';
 import { parsePrefer } from './prefer.ts';
 import { toPollHeaders, toProblemAnswer, toView, type ViewContext } from './task-answers.ts';
 
-const TOO_LARGE = `the body of a task may have ${MAX_REQUEST_BYTES} bytes; send less, or leave the header Prefer out`;
+const TOO_LARGE = `the request body of a task must be at most ${MAX_REQUEST_BYTES} bytes; send a smaller body, or omit the Prefer header`;
 
 export const httpTasks: TaskProtocol = ({ tasks, governor, messages: { request }, target }) => {
   const { isAsync, waitMs, others } = parsePrefer(fieldValue(request.fields, 'prefer'));

@@ -38,7 +38,7 @@ export async function answerTaskRoute(
 ): Promise<void> {
   const route = ROUTES.get(`${messages.request.method} ${path.replace(ID_IN_PATH, 'ID')}`);
   if (route === undefined)
-    throw new Problem('INVALID', `the routes of tasks are ${[...ROUTES.keys()].join(', ')}`);
+    throw new Problem('INVALID', `unknown task route: must be one of ${[...ROUTES.keys()].join(', ')}`);
   await route(context, messages, { caller, id: ID_IN_PATH.exec(path)?.[0] ?? '' });
 }
 

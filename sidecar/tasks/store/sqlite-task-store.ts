@@ -114,15 +114,15 @@ export class SqliteTaskStore implements TaskStore {
 
   #checkRoom(member: string | undefined, added: StoreSize): void {
     if (added.tasks === 0 && added.bytes === 0) return;
-    const fix = 'wait until some expire, or lower resultTTL';
+    const fix = 'wait for tasks to expire, or lower resultTTL';
     const used = this.#sizeOf('true');
     if (!fits(used, added, NAMESPACE_BOUNDS))
-      throw new Problem('EXHAUSTED', `the store of tasks is full; ${fix}`);
+      throw new Problem('EXHAUSTED', `the task store is full; ${fix}`);
     // Finding a member's tasks requires parsing all tasks. Skip that if the member's share would fit even if it owned
     // all current usage.
     if (member === undefined || fitsShare(used, used, added)) return;
     if (!fitsShare(used, this.#sizeOf(`json ->> 'member' = ?`, member), added))
-      throw new Problem('EXHAUSTED', `your share of the store of tasks is full; ${fix}`);
+      throw new Problem('EXHAUSTED', `your share of the task store is full; ${fix}`);
   }
 
   #sizeOf(condition: string, ...values: SQLInputValue[]): StoreSize {
@@ -147,10 +147,10 @@ export class SqliteTaskStore implements TaskStore {
       return this.#database.prepare(statement).all(...values);
     } catch (error) {
       const why = error instanceof Error ? error.message : 'unknown error';
-      const fix = 'check its disk, or move the file away and restart: its tasks are then lost';
+      const fix = 'check the disk, or move the file aside and restart, which discards its tasks';
       throw new Problem(
         'UNAVAILABLE',
-        `tasks.db in the state directory cannot be used (${why}); ${fix}`,
+        `failed to access tasks.db in the state folder (${why}); ${fix}`,
         error,
       );
     }
@@ -164,7 +164,7 @@ function open(file: string | undefined): DatabaseSync {
   try {
     database.exec('PRAGMA locking_mode = EXCLUSIVE');
     const format = Number(database.prepare('PRAGMA user_version').get()?.user_version);
-    if (format > FORMAT) throw new Error(`a newer flyball wrote it, in format ${format}`);
+    if (format > FORMAT) throw new Error(`the file was written by a newer flyball (format ${format})`);
     database.exec(SCHEMA);
     return database;
   } catch (error) {

@@ -107,7 +107,7 @@ export class TaskRecords {
     const { clock, log } = this.#context;
     if (clock.nowMs() - this.#warnedMs < WARNING_GAP_MS) return;
     this.#warnedMs = clock.nowMs();
-    log.warn('the store of tasks failed', { error });
+    log.warn('task store operation failed', { error });
   }
 
   async #put({ task, revision }: StoredTask, body?: Buffer): Promise<StoredTask | undefined> {

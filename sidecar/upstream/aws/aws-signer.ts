@@ -50,12 +50,12 @@ const RUNTIME_HOST = /(?:^|\.)bedrock-runtime(?:-fips)?\./;
 const MAX_AGE_MS = 15 * 60_000;
 
 const PROBLEMS = {
-  malformed: 'The Authorization header is not a signature of AWS Signature Version 4 for Bedrock.',
+  malformed: 'The Authorization header is not a valid AWS Signature Version 4 for Bedrock.',
   noKeys:
-    'The sidecar has no AWS credentials to sign the call with: give it those of the agent (variables, a profile or the role of the pod), or use a Bedrock API key.',
+    "The sidecar has no AWS credentials to sign the call: provide the agent's credentials (environment variables, a profile or the pod's role), or use a Bedrock API key.",
   foreign:
-    'The call is signed with other AWS credentials than the sidecar has, as it is with a role or SSO: to sign such calls as the sidecar, set --aws-signing any (in a pod, the annotation flyball.dev/aws-signing).',
-  wrong: 'The signature of the call is wrong, or older than 15 minutes: check the secret key and the clock.',
+    "The call is signed with AWS credentials that differ from the sidecar's, as happens with a role or SSO: to sign such calls with the sidecar's credentials, set --aws-signing any (in a pod, the annotation flyball.dev/aws-signing).",
+  wrong: 'The request signature is incorrect or older than 15 minutes: check the secret key and the clock.',
 } as const;
 
 export class AwsSigner {
@@ -86,7 +86,7 @@ export class AwsSigner {
     const { host, region = scope.region, service = scope.service } = readOrigin(upstream.origin);
     if (region !== scope.region)
       return refused(
-        `The call is signed for another region than ${region}: add an upstream for that region.`,
+        `The call is signed for a region other than ${region}: add an upstream for that region.`,
       );
     const bodyHash = await hashBody(body);
     const { method, target, fields } = request;
@@ -112,7 +112,7 @@ export class AwsSigner {
 
   async #keysForEdit(parts: SignedParts, signature: ClientSignature): Promise<AwsKeys> {
     const keys = await this.#chooseKeys(parts, signature);
-    if (typeof keys === 'string') throw new UnsentError(`A limit or rule has edited this call. ${keys}`);
+    if (typeof keys === 'string') throw new UnsentError(`A limit or rule modified this call, so it must be signed again. ${keys}`);
     return keys();
   }
 
@@ -185,7 +185,7 @@ type Signing = {
   readonly signed?: SignedParts | undefined;
 };
 
-const LOST_KEYS = 'The AWS credentials of the sidecar could not be renewed: log in again, or check its role.';
+const LOST_KEYS = "Failed to refresh the sidecar's AWS credentials: log in again, or check the sidecar's role.";
 
 /** A dispatcher that signs requests. A body that the sidecar has not read must already have arrived completely. */
 class SigningDispatcher implements Dispatcher {

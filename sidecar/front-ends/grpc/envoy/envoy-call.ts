@@ -21,7 +21,7 @@ import { type ReadingContext, readCall } from '../call-request.ts';
 import { FieldProblems } from '../field-problems.ts';
 
 const NO_REPORT =
-  'The proxy has not promised to report tokens: add a descriptor with the unit total_tokens and 0 hits, and report them when the call ends.';
+  'The proxy has not declared that it reports tokens: add a descriptor with the unit total_tokens and 0 hits, and report the tokens when the call ends.';
 
 export type EnvoyCall = {
   /**
@@ -114,7 +114,7 @@ const COMPLETE = {
 } as const;
 
 function invalid(problem: string): InvalidCall {
-  return { kind: 'invalid', denial: malformed(`In the rate limit request of the proxy, ${problem}.`) };
+  return { kind: 'invalid', denial: malformed(`In the proxy's rate limit request, ${problem}.`) };
 }
 
 function kindOf(hits: Hits): EnvoyCall['kind'] {
@@ -178,13 +178,13 @@ function withRequests(one: CallCost, requests: number): CallCost {
  */
 function readDescriptors(request: RateLimitRequest, problems: FieldProblems): DescribedCall {
   const described: DescribedCall = { names: {}, hits: {} };
-  if (request.descriptors.length === 0) problems.add('descriptors', 'is empty; send at least one');
+  if (request.descriptors.length === 0) problems.add('descriptors', 'must not be empty');
   for (const descriptor of request.descriptors) {
     addNames(described.names, descriptor, problems);
     const given = descriptor.entries.find(({ key }) => key === 'unit')?.value ?? 'requests';
     const unit = HIT_UNITS.find((each) => each === given);
     const amount = problems.amount('hits_addend', hitsOf(descriptor, request)) ?? 0;
-    if (unit === undefined) problems.add('unit', `is unknown; send one of ${HIT_UNITS.join(', ')}`);
+    if (unit === undefined) problems.add('unit', `must be one of ${HIT_UNITS.join(', ')}`);
     else described.hits[unit] = Math.max(described.hits[unit] ?? 0, amount);
   }
   return described;
@@ -195,7 +195,7 @@ function addNames(names: DescribedCall['names'], { entries }: RateLimitDescripto
     // Tag names are caller input, which error messages never quote.
     const field = key.startsWith(TAG) ? 'a tag' : NAME_KEYS.find((each) => each === key);
     if (field === undefined || value === '') continue;
-    if ((names[key] ?? value) !== value) problems.add(field, 'has two values; a request describes one call');
+    if ((names[key] ?? value) !== value) problems.add(field, 'has conflicting values; a request must describe a single call');
     names[key] = value;
   }
 }

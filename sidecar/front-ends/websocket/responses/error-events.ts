@@ -61,7 +61,7 @@ export function toSteerFailure(steer: EventFields): string {
   const error = {
     type: 'invalid_request_error',
     code: 'steering_not_supported',
-    message: 'Flyball does not forward steering: send the input with the next response.create.',
+    message: 'Flyball does not forward steering events: send the input with the next response.create.',
   };
   const start = JSON.stringify({ type: 'response.steer.failed', sequence_number: 0, error }).slice(0, -1);
   const previous = JSON.stringify(steer.text('previous_response_id'));

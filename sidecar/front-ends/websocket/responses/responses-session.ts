@@ -47,7 +47,7 @@ const WARM_UP_SKIPPED = JSON.stringify({
   error: {
     type: 'invalid_request_error',
     code: 'warm_up_skipped',
-    message: 'Flyball has skipped the warm-up.',
+    message: 'Flyball skipped the warm-up request.',
   },
 });
 
@@ -69,7 +69,7 @@ export class ResponsesSession implements Session {
   constructor(socket: ProxiedSocket, conversations: Conversations) {
     const { upstream, target } = socket.request;
     const route = routeOf(upstream.service, 'POST', target.path);
-    if (route.kind !== 'metered') throw new Error('a socket for responses was opened at another path');
+    if (route.kind !== 'metered') throw new Error('a Responses WebSocket was opened at an unexpected path');
     this.#socket = socket;
     this.#conversations = conversations;
     // On a socket every response is streamed, regardless of the request.
@@ -83,14 +83,14 @@ export class ResponsesSession implements Session {
   fromAgent(message: Message): void {
     const event = EventFields.of(message.data);
     const type = event?.text('type') ?? '';
-    if (event === undefined) this.#refuse('', 'An event must be one JSON object, with each field once.');
+    if (event === undefined) this.#refuse('', 'An event must be a single JSON object without duplicate fields.');
     else if (type === 'response.create') this.#enqueue(event);
     else if (type === 'response.steer') this.#socket.reply(Buffer.from(toSteerFailure(event)));
     else if (CONTROLS.has(type)) {
       for (const { call } of this.#lanes.values()) call?.forgetOutput();
       this.#socket.toUpstream(message);
     } else
-      this.#refuse('', 'The type of the event is not known, so it cannot be governed: send response.create.');
+      this.#refuse('', 'The event type is unknown, so the event cannot be governed: send response.create.');
   }
 
   fromUpstream(message: Message): void {
@@ -117,7 +117,7 @@ export class ResponsesSession implements Session {
     else if (call?.isRunning) call.receive(type, data);
     else if (ERROR_TYPE.test(type)) this.#socket.toAgent(message);
     // Close the socket, because this output and its tool calls were never submitted for a decision.
-    else this.#socket.close(CLOSE.failed, 'The upstream sent a response that no call asked for.');
+    else this.#socket.close(CLOSE.failed, 'The upstream sent an unsolicited response.');
   }
 
   #collectText(call: LaneCall, event: Buffer): void {
@@ -142,7 +142,7 @@ export class ResponsesSession implements Session {
     if (!this.#lanes.has(name) && this.#lanes.size >= MAX_LANES) {
       this.#refuse(
         name,
-        `A socket may have ${MAX_LANES} values of stream_id: use one again, or open another.`,
+        `A socket may use at most ${MAX_LANES} stream_id values: reuse one, or open another socket.`,
       );
       return;
     }
